@@ -20,8 +20,9 @@ import java.util.UUID;
 /// @param secret in hexadecimal digits: whoever knows it may join the volume over the network
 /// @param exclusive only one mount at a time
 /// @param compliance not even root shortens a retention
+/// @param format see [Formats]
 public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Part data, Instant created,
-        SlotTable slots, boolean journalBorn, long dataAllocZoneBlocks, String secret, boolean exclusive, boolean compliance) {
+        SlotTable slots, boolean journalBorn, long dataAllocZoneBlocks, String secret, boolean exclusive, boolean compliance, int format) {
     private static final int SECRET_BYTES = 32;
     public static final int METADATA_BLOCK_BYTES = MetadataBlock.BYTES;
     public static final int DATA_BLOCK_BYTES = 4096;
@@ -84,20 +85,24 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
     /// The same volume's label for the device of this role.
     public DeviceLabel withRole(Role other) {
         return new DeviceLabel(other, fsid, sequence, metadata, data, created, slots, journalBorn,
-                dataAllocZoneBlocks, secret, exclusive, compliance);
+                dataAllocZoneBlocks, secret, exclusive, compliance, format);
     }
 
     DeviceLabel withJournalBorn() {
-        return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, slots, true, dataAllocZoneBlocks, secret, exclusive, compliance);
+        return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, slots, true, dataAllocZoneBlocks, secret, exclusive, compliance, format);
     }
 
     DeviceLabel withBlocks(long metadataBlocks, long dataBlocks) {
         return new DeviceLabel(role, fsid, sequence + 1, metadata.withBlocks(metadataBlocks), data.withBlocks(dataBlocks),
-                created, slots, journalBorn, dataAllocZoneBlocks, secret, exclusive, compliance);
+                created, slots, journalBorn, dataAllocZoneBlocks, secret, exclusive, compliance, format);
     }
 
     DeviceLabel withSlots(SlotTable next) {
-        return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, next, journalBorn, dataAllocZoneBlocks, secret, exclusive, compliance);
+        return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, next, journalBorn, dataAllocZoneBlocks, secret, exclusive, compliance, format);
+    }
+
+    DeviceLabel withFormat(int next) {
+        return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, slots, journalBorn, dataAllocZoneBlocks, secret, exclusive, compliance, next);
     }
 
     static String newSecret() {
@@ -121,6 +126,7 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
                 .setCreatedUnixMillis(created.toEpochMilli())
                 .setJournalBorn(journalBorn).setDataAllocZoneBlocks(dataAllocZoneBlocks)
                 .setSecret(ByteString.copyFrom(HexFormat.of().parseHex(secret))).setExclusive(exclusive).setCompliance(compliance).setSlots(slots.toMessage());
+        if (format > Formats.V2) message.setFormat(format);
         return message.build().toByteArray();
     }
 
@@ -137,6 +143,7 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
     public static DeviceLabel fromBytes(byte[] bytes) {
         try {
             var message = dev.cairn.proto.DeviceLabel.parseFrom(bytes);
+            if (Integer.compareUnsigned(message.getFormat(), Formats.NEWEST) > 0) throw new IllegalArgumentException(Formats.tooNew(message.getFormat()));
             var role = switch (message.getRole()) {
                 case METADATA -> Role.METADATA;
                 case DATA -> Role.DATA;
@@ -148,7 +155,8 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
             return new DeviceLabel(role, message.getFsid(), message.getSequence(),
                     fromMessage(Role.METADATA, message.getMetadata()), fromMessage(Role.DATA, message.getData()),
                     Instant.ofEpochMilli(message.getCreatedUnixMillis()), SlotTable.of(message.getSlots()), message.getJournalBorn(),
-                    message.getDataAllocZoneBlocks(), HexFormat.of().formatHex(message.getSecret().toByteArray()), message.getExclusive(), message.getCompliance());
+                    message.getDataAllocZoneBlocks(), HexFormat.of().formatHex(message.getSecret().toByteArray()), message.getExclusive(), message.getCompliance(),
+                    Formats.ofField(message.getFormat()));
         } catch (InvalidProtocolBufferException e) {
             throw new IllegalArgumentException("is not a label message: " + e.getMessage(), e);
         }

@@ -15,14 +15,16 @@ import java.util.OptionalLong;
 /// @param dataAllocZoneBlocks data blocks of a zone that one mount fills by itself while there are any; 0: no zones
 /// @param exclusive only one mount at a time: its kernel may remember everything for as long as it likes
 /// @param compliance not even root shortens a retention
+/// @param format see [Formats]
 /// @param force overwrite a file system, partition table or Cairn label that is there; never one in use
 public record FormatRequest(Path metaPath, Path dataPath, OptionalLong metaBytes, OptionalLong dataBytes,
         List<QuorumSlot> slots, long dataAllocZoneBlocks, long minimumMetaBytes, long minimumDataBytes, boolean allowSmall, boolean force,
-        boolean exclusive, boolean compliance) {
+        boolean exclusive, boolean compliance, int format) {
     /// A volume for any number of mounts.
     public FormatRequest(Path metaPath, Path dataPath, OptionalLong metaBytes, OptionalLong dataBytes, List<QuorumSlot> slots,
             long dataAllocZoneBlocks, long minimumMetaBytes, long minimumDataBytes, boolean allowSmall, boolean force) {
-        this(metaPath, dataPath, metaBytes, dataBytes, slots, dataAllocZoneBlocks, minimumMetaBytes, minimumDataBytes, allowSmall, force, false, false);
+        this(metaPath, dataPath, metaBytes, dataBytes, slots, dataAllocZoneBlocks, minimumMetaBytes, minimumDataBytes, allowSmall, force, false, false,
+                Formats.NEWEST);
     }
 
     public FormatRequest {

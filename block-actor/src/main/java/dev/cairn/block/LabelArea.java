@@ -18,7 +18,7 @@ import org.slf4j.LoggerFactory;
 /// One place, little-endian:
 ///
 ///      0  u64  magic     "CAIRNLBL"
-///      8  u32  version   of the format of the label; 1
+///      8  u32  version   the volume's format ([Formats]); formats 1 and 2 both have 1 here
 ///     12  u32  length    of the message
 ///     16  u32  checksum  CRC32C of bytes 8 to 16 and 20 to the end
 ///     20  u32  zero
@@ -31,7 +31,7 @@ final class LabelArea {
     private static final Logger LOG = LoggerFactory.getLogger(LabelArea.class);
     static final long BYTES = 256 * 1024;
     static final int PLACES = 2, PLACE_BYTES = 4096;
-    static final int VERSION = 1;
+    private static final int VERSION_BEFORE_FORMAT_3 = 1;
 
     private static final int MAGIC_AT = 0, VERSION_AT = 8, LENGTH_AT = 12, CHECKSUM_AT = 16, MESSAGE_AT = 24;
     private static final int MESSAGE_BYTES_MAX = PLACE_BYTES - MESSAGE_AT;
@@ -57,7 +57,7 @@ final class LabelArea {
     }
 
     static void encode(DeviceLabel label, MemorySegment place) {
-        encode(label, VERSION, place);
+        encode(label, label.format() < Formats.V3 ? VERSION_BEFORE_FORMAT_3 : label.format(), place);
     }
 
     static void encode(DeviceLabel label, int version, MemorySegment place) {
@@ -78,8 +78,8 @@ final class LabelArea {
         int stored = place.get(U32, CHECKSUM_AT), actual = checksum(place);
         if (stored != actual) return new Broken("checksum is %08x, header says %08x".formatted(actual, stored));
         int version = place.get(U32, VERSION_AT);
-        if (version > VERSION || version < 0) return new Newer(version);
-        if (version != VERSION) return new Broken("version is " + version);
+        if (version > Formats.NEWEST || version < 0) return new Newer(version);
+        if (version < Formats.V3 && version != VERSION_BEFORE_FORMAT_3) return new Broken("version is " + version);
         int length = place.get(U32, LENGTH_AT);
         if (length < 0 || length > MESSAGE_BYTES_MAX) return new Broken("length is " + length);
         try {
@@ -124,9 +124,7 @@ final class LabelArea {
         var places = places(device);
         for (int i = 0; i < PLACES; i++)
             if (places[i] instanceof Newer(int version))
-                throw new LabelException(LabelException.Problem.NEWER_VERSION, ("%s: label is of format version %d and "
-                        + "this program knows versions up to %d; use a newer Cairn").formatted(device.name(),
-                        version, VERSION));
+                throw new LabelException(LabelException.Problem.NEWER_VERSION, device.name() + ": " + Formats.tooNew(version));
         var best = newest(places);
         if (best < 0) throw none(device, places);
         for (int i = 0; i < PLACES; i++)

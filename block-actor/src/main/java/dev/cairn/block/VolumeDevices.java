@@ -162,6 +162,11 @@ public final class VolumeDevices implements AutoCloseable {
         if (slots.version() > label.slots().version()) change(now -> slots.version() > now.slots().version() ? now.withSlots(slots) : now);
     }
 
+    /// Writes a higher format to both labels. Programs that do not know it refuse the devices from then on.
+    public synchronized void raiseFormat(int format) throws DeviceException {
+        if (format > label.format()) change(now -> format > now.format() ? now.withFormat(format) : now);
+    }
+
     /// The volume uses so many blocks of each device from now on, the label area included: the open devices follow, then
     /// both labels, durably. Does nothing when that is so already. After a failure the devices have grown, for reading
     /// and writing, and the labels perhaps not: to be called again at the next start.

@@ -121,7 +121,7 @@ public final class VolumeFormat {
         wipeLabels(data);
         var label = new DeviceLabel(Role.METADATA, randomFsid(), 1, Part.of(Role.METADATA, metaBlocks),
                 Part.of(Role.DATA, dataBlocks), Instant.now(), slots, false, request.dataAllocZoneBlocks(),
-                DeviceLabel.newSecret(), request.exclusive(), request.compliance());
+                DeviceLabel.newSecret(), request.exclusive(), request.compliance(), request.format());
         LabelArea.write(whole(data), label.withRole(Role.DATA));
         LabelArea.write(whole(meta), label);
         return new Formatted(label.fsid(), metaBlocks, dataBlocks, slots.all());

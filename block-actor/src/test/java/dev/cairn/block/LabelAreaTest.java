@@ -24,12 +24,12 @@ class LabelAreaTest {
     static DeviceLabel label(Role role, long fsid) {
         return new DeviceLabel(role, fsid, 1, Part.of(Role.METADATA, 256), Part.of(Role.DATA, 1024),
                 Instant.now(), SlotTable.of(List.of(new QuorumSlot(0, "127.0.0.1", 12345), new QuorumSlot(14, "fe80::1", 65535))),
-                false, 0, DeviceLabel.newSecret(), false, false);
+                false, 0, DeviceLabel.newSecret(), false, false, Formats.NEWEST);
     }
 
     private static DeviceLabel atSequence(DeviceLabel label, long sequence) {
         return new DeviceLabel(label.role(), label.fsid(), sequence, label.metadata(), label.data(), label.created(),
-                label.slots(), label.journalBorn(), label.dataAllocZoneBlocks(), label.secret(), label.exclusive(), label.compliance());
+                label.slots(), label.journalBorn(), label.dataAllocZoneBlocks(), label.secret(), label.exclusive(), label.compliance(), label.format());
     }
 
     private static SimulatedDevice device() {
@@ -51,7 +51,7 @@ class LabelAreaTest {
             slots.add(new QuorumSlot(nr, "2001:db8:1111:2222:3333:4444:5555:" + nr, 65535, Long.MAX_VALUE));
         var small = label(Role.DATA, -1);
         var large = new DeviceLabel(Role.DATA, -1, Long.MAX_VALUE, small.metadata(), small.data(), small.created(), new SlotTable(Long.MAX_VALUE, slots),
-                true, Long.MAX_VALUE, DeviceLabel.newSecret(), true, true);
+                true, Long.MAX_VALUE, DeviceLabel.newSecret(), true, true, Formats.NEWEST);
         var device = device();
         LabelArea.write(device, large);
         assertThat(LabelArea.read(device)).isEqualTo(large);
@@ -156,9 +156,10 @@ class LabelAreaTest {
             assertProblem(device, Problem.MISSING, "no Cairn label");
             LabelArea.write(device, label(Role.DATA, 3));
             var newer = arena.allocate(LabelArea.PLACE_BYTES);
-            LabelArea.encode(label(Role.DATA, 3), 2, newer);
+            LabelArea.encode(label(Role.DATA, 3), 4, newer);
             device.write(LabelArea.placeAt(1), newer);
-            assertProblem(device, Problem.NEWER_VERSION, "version 2");
+            assertProblem(device, Problem.NEWER_VERSION, "has format 4");
+            assertProblem(device, Problem.NEWER_VERSION, "formats up to 3");
         }
         assertProblem(SimulatedDevice.create("sim", 4096, 10), Problem.MISSING, "too few");
     }

@@ -2,6 +2,7 @@ package dev.cairn.it;
 
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
+import dev.cairn.block.Formats;
 import dev.cairn.block.simulated.Recording;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.filesystem.Caller;
@@ -154,7 +155,7 @@ final class SimulatedVolume implements AutoCloseable {
         return Behaviors.setup(context -> {
             var core = new ServerCore(state, ServerSettings.DEFAULT);
             var mounts = new HashMap<Long, ActorRef<ServerProtocol.ToMount>>();
-            var geometry = VolumeGeometry.newBuilder().setFsid(FSID).setMetadataBlocks(metadata.blocks())
+            var geometry = VolumeGeometry.newBuilder().setFormat(Formats.NEWEST).setFsid(FSID).setMetadataBlocks(metadata.blocks())
                     .setMetadataFirst(METADATA_FIRST).setDataBlocks(data.blocks()).setDataFirst(DATA_FIRST).build();
             carryOut(core, core.startTerm(geometry, 0, System.nanoTime()), mounts);
             context.getSystem().receptionist().tell(

@@ -3,6 +3,7 @@ package dev.cairn.node;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.Formats;
 import dev.cairn.block.SlotTable;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.proto.VolumeGeometry;
@@ -88,7 +89,8 @@ final class LocalDevices extends NodeDevices implements DeviceSizes, SlotLabels 
         return VolumeGeometry.newBuilder().setFsid(label.fsid())
                 .setMetadataBlocks(label.metadata().blocks()).setMetadataFirst(label.metadata().firstUsableBlock())
                 .setDataBlocks(label.data().blocks()).setDataFirst(label.data().firstUsableBlock())
-                .setDataZoneBlocks(label.dataAllocZoneBlocks()).setExclusive(label.exclusive()).setCompliance(label.compliance()).build();
+                .setDataZoneBlocks(label.dataAllocZoneBlocks()).setExclusive(label.exclusive()).setCompliance(label.compliance())
+                .setFormat(label.format()).build();
     }
 
     @Override
@@ -104,6 +106,7 @@ final class LocalDevices extends NodeDevices implements DeviceSizes, SlotLabels 
     public void follow(VolumeGeometry geometry) {
         try {
             files.grow(geometry.getMetadataBlocks(), geometry.getDataBlocks());
+            files.raiseFormat(geometry.getFormat());
         } catch (DeviceException e) {
             throw new UncheckedIOException(e.getMessage(), e);
         }
@@ -118,6 +121,13 @@ final class LocalDevices extends NodeDevices implements DeviceSizes, SlotLabels 
         } catch (DeviceException e) {
             throw new UncheckedIOException(e.getMessage(), e);
         }
+    }
+
+    @Override
+    public int format() {
+        // The newest format cannot rise under this program, so the devices need not be asked.
+        if (label().format() < Formats.NEWEST) read();
+        return label().format();
     }
 
     @Override

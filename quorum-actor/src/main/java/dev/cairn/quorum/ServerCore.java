@@ -74,6 +74,7 @@ public final class ServerCore {
     private final ServerClock clock;
     private final LeaseDesk leases;
     private final SizeDesk size;
+    private final FormatDesk formats;
     private long lastPushes;
 
     /// For a volume that does not grow.
@@ -97,6 +98,7 @@ public final class ServerCore {
         clock = new ServerClock(state, timeOfDay);
         leases = new LeaseDesk(state, settings, locks);
         size = new SizeDesk(state, capacity);
+        formats = new FormatDesk(state);
     }
 
     /// First call of a term, after the journal has been replayed; its events are persisted before any request is decided.
@@ -113,6 +115,7 @@ public final class ServerCore {
                     .formatted(state.geometry(), geometry));
         step.emit(ServerEvent.newBuilder().setTermStarted(
                 ServerEvent.TermStarted.newBuilder().setTerm(state.term() + 1).setSlot(slot)));
+        formats.startTerm(step, geometry);
         state.takeDelta();     // what the replay collected
         seqs.startAt(state.seqEnd());
         locks.expect(state.mounts().keySet());
@@ -160,6 +163,9 @@ public final class ServerCore {
         else if (request.hasFindMount())
             step.reply(rid, nr, ServerReply.newBuilder().setMountFound(MountFound.newBuilder().setKnown(leases.lives(request.getFindMount().getRid()))));
         else if (request.hasProcessEnded()) processEnded(request.getProcessEnded().getNodesList());
+        else if (request.hasRaiseFormat()) formats.raise(step, request).ifPresent(why -> invalid(step, request, why));
+        else if (request.hasRegisterMount() && !formats.admits(rid, request.getRegisterMount()))
+            refuse(step, request, Refused.Kind.WRONG_PROTOCOL, formats.whyNotAdmitted(rid));
         else if (request.hasRegisterMount() && !state.mounts().containsKey(rid))
             register(step, request, request.getRegisterMount(), nowNanos);
         else if (leases.lives(rid))
@@ -211,6 +217,7 @@ public final class ServerCore {
                     .setInTheWay(leases.inTheWay(mount.rid))
                     .setContentsWaits(waits.count()).setContentsWaitsMillis(waits.longest().toMillis());
         }
+        seen.getMountsBuilderList().forEach(formats::describe);
         return seen.addAllAgents(archive.agents()).build();
     }
 

@@ -4,9 +4,11 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.proto.FenceMount;
 import dev.cairn.proto.FindMount;
+import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.GetMounts;
 import dev.cairn.proto.MendTotals;
 import dev.cairn.proto.MountsSeen;
+import dev.cairn.proto.RaiseFormat;
 import dev.cairn.proto.ReadState;
 import dev.cairn.proto.Resize;
 import dev.cairn.proto.Resized;
@@ -104,6 +106,11 @@ public final class ServerQuestion {
     /// Lets the volume use more of its devices. The open devices and their labels have followed when the answer comes.
     public Resized resize(Resize sizes, Duration within) {
         return answer(ServerRequest.newBuilder().setResize(sizes), within).getResized();
+    }
+
+    /// Raises the volume's format. The labels have followed when the answer comes.
+    public FormatRaised raiseFormat(int format, Duration within) {
+        return answer(ServerRequest.newBuilder().setRaiseFormat(RaiseFormat.newBuilder().setFormat(format)), within).getFormatRaised();
     }
 
     /// Adds what was found missing from totals that were counted again, in the volume as of an event.

@@ -5,6 +5,7 @@ import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.HolderId;
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.Extent;
+import dev.cairn.block.Formats;
 import dev.cairn.proto.KeptReply;
 import dev.cairn.proto.Manifest;
 import dev.cairn.proto.ManifestDelta;
@@ -82,6 +83,7 @@ public final class ServerState {
                 mount(answered.getRid()).keep(answered.getKept().getRequestNr(), answered.getKept().getReply());
             }
             case VOLUME_GROWN -> grow(event.getVolumeGrown());
+            case FORMAT_RAISED -> geometry = geometry.toBuilder().setFormat(event.getFormatRaised().getFormat()).build();
             case CLOCK_REACHED -> clockSeconds = event.getClockReached().getUnixSeconds();
             case LIMITS_SET -> limits.set(event.getLimitsSet().getTotal(), event.getNr());
             case TOTALS_MENDED -> {
@@ -264,6 +266,11 @@ public final class ServerState {
 
     public VolumeGeometry geometry() {
         return geometry;
+    }
+
+    /// See [Formats]. It can rise within a term, and never falls.
+    public int format() {
+        return Formats.ofField(geometry == null ? 0 : geometry.getFormat());
     }
 
     public Manifest manifest() {

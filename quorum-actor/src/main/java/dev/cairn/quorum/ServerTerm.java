@@ -230,7 +230,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
 
     private void done(ServerState state, Decision decision, boolean tick) {
         // Before anybody hears of new blocks. A failure ends the term, and the next one begins with this.
-        if (decision.events().stream().anyMatch(ServerEvent::hasVolumeGrown)) settings.devices().follow(state.geometry());
+        if (decision.events().stream().anyMatch(event -> event.hasVolumeGrown() || event.hasFormatRaised())) settings.devices().follow(state.geometry());
         send(decision.sends());
         // Nodes and operators ask as well, each time under another name.
         if (mounts.size() > state.mountCount()) mounts.keySet().retainAll(state.mounts().keySet());

@@ -10,6 +10,9 @@ public interface SlotLabels {
     /// What the labels say now; other nodes write them, too.
     SlotTable read();
 
+    /// The volume's format as the labels have it now. `cairn upgrade` raises it while the slots run.
+    int format();
+
     /// Does nothing when they say so already, or have a later version.
     void write(SlotTable slots);
 }

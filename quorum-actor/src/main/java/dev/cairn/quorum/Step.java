@@ -45,7 +45,7 @@ final class Step {
     }
 
     void send(long rid, ServerMessage.Builder message) {
-        sends.add(message.setRid(rid).setTerm(state.term()).build());
+        sends.add(message.setRid(rid).setTerm(state.term()).setFormat(state.format()).build());
     }
 
     void reply(long rid, long requestNr, ServerReply.Builder reply) {

@@ -1,6 +1,7 @@
 package dev.cairn.quorum;
 
 import com.typesafe.config.ConfigFactory;
+import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.proto.ServerMessage;
@@ -50,6 +51,13 @@ final class TestNode implements AutoCloseable {
 
     /// Of devices that all nodes have.
     static final class Labels implements SlotLabels {
+        volatile int format = Formats.NEWEST;
+
+        @Override
+        public int format() {
+            return format;
+        }
+
         private SlotTable slots;
 
         Labels(SlotTable slots) {

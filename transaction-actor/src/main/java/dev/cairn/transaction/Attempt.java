@@ -258,6 +258,11 @@ final class Attempt implements Tx {
     }
 
     @Override
+    public int format() {
+        return mount.format;
+    }
+
+    @Override
     public boolean compliance() {
         return mount.clock.getCompliance();
     }

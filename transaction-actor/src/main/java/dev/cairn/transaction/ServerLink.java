@@ -1,5 +1,6 @@
 package dev.cairn.transaction;
 
+import dev.cairn.block.Formats;
 import dev.cairn.proto.AcquireLock;
 import dev.cairn.proto.AskInUse;
 import dev.cairn.proto.ClaimMerge;
@@ -136,7 +137,8 @@ final class ServerLink {
     }
 
     private RegisterMount.Builder identity() {
-        return RegisterMount.newBuilder().setNodeId(settings.nodeId()).setNodeIncarnation(settings.nodeIncarnation());
+        return RegisterMount.newBuilder().setNodeId(settings.nodeId()).setNodeIncarnation(settings.nodeIncarnation())
+                .setVersion(Formats.programVersion()).setFormatMax(Formats.NEWEST);
     }
 
     void farewell(Runnable then) {
@@ -237,6 +239,7 @@ final class ServerLink {
 
     void heard(ServerMessage message) {
         if (message.getRid() != settings.rid() || !session.accepts(message.getTerm())) return;
+        transactions.format = Math.max(transactions.format, message.getFormat());
         if (registered && !ended && session.term() > registeredTerm) registerAgain();
         switch (message.getBodyCase()) {
             case REPLY -> session.taken(message.getReply());

@@ -4,6 +4,7 @@ import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.MountShare;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.Extent;
+import dev.cairn.block.Formats;
 import dev.cairn.proto.BlockRange;
 import dev.cairn.proto.RunRef;
 import dev.cairn.proto.Space;
@@ -48,6 +49,8 @@ final class Transactions {
     final KnownLimits limits = new KnownLimits();
     /// As the server has said last.
     VolumeClock clock = VolumeClock.getDefaultInstance();
+    /// See [Tx#format].
+    int format = Formats.V2;
     final InodeGroups inodeGroups = new InodeGroups();
     final FileNumbers fileNumbers = new FileNumbers(locks);
     /// So that a commit's message, and its event in the journal, stay far below a megabyte.

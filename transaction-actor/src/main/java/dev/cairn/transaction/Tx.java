@@ -1,6 +1,7 @@
 package dev.cairn.transaction;
 
 import dev.cairn.block.Extent;
+import dev.cairn.block.Formats;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.TotalCounts;
@@ -77,6 +78,12 @@ public interface Tx extends Items {
     /// The time that the server goes by, in seconds since 1970: the same on all mounts, to some seconds.
     default long volumeSeconds() {
         return 0;
+    }
+
+    /// The volume's format, see [Formats]. It can rise between two operations, and never falls. A mount learns of a rise before it
+    /// gets a lock under which another mount has used the new format.
+    default int format() {
+        return Formats.NEWEST;
     }
 
     /// Whether not even root may shorten a retention.

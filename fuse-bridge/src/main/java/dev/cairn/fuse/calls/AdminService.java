@@ -95,7 +95,7 @@ final class AdminService {
                 }
                 case STAT_VOLUME -> AdminReply.newBuilder().setStatVolume(StatVolumeReply.newBuilder()
                         .setFsid(calls.settings.fsid()).setRid(calls.settings.rid().getAsLong())
-                        .setCommittedSeq(tx.horizon()).setSpace(calls.fileSystem.statfs(tx, r.node()))).build();
+                        .setFormat(tx.format()).setCommittedSeq(tx.horizon()).setSpace(calls.fileSystem.statfs(tx, r.node()))).build();
                 case MAP_EXTENTS -> extents(request.getMapExtents(), node(request, r), calls, tx);
                 case GET_TOTALS -> totals(request.getGetTotals(), r, tx);
                 case SET_PROJECT -> project(request.getSetProject(), r, calls, tx);

@@ -1,5 +1,6 @@
 package dev.cairn.it.cluster;
 
+import dev.cairn.block.Formats;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeGeometry;
@@ -17,7 +18,7 @@ import java.util.TreeSet;
 /// The clock, the devices, the journal, and what goes wrong.
 final class Cluster {
     static final long FSID = 0xc1a5_7e12;
-    static final VolumeGeometry GEOMETRY = VolumeGeometry.newBuilder().setFsid(FSID).setMetadataBlocks(2048).setMetadataFirst(4)
+    static final VolumeGeometry GEOMETRY = VolumeGeometry.newBuilder().setFormat(Formats.NEWEST).setFsid(FSID).setMetadataBlocks(2048).setMetadataFirst(4)
             .setDataBlocks(32768).setDataFirst(64).build();
     private static final long MILLI = 1_000_000, SECOND = 1000 * MILLI;
 

@@ -3,6 +3,7 @@ package dev.cairn.node.cli;
 import dev.cairn.allocator.ReservePolicy;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.FormatRequest;
+import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeFormat;
 import dev.cairn.block.VolumeFormatException;
@@ -48,6 +49,9 @@ final class MkfsCommand extends Cairn.Subcommand {
     @Option(names = "--compliance", description = "What is retained stays until its date, whatever root says: see 'cairn retain --help'.")
     boolean compliance;
 
+    @Option(names = "--format", paramLabel = "NR", description = "2 makes a volume that Cairn 0.1 can use too. Default: the newest format.")
+    int format = Formats.NEWEST;
+
     @Option(names = "--json", description = "Print JSON.")
     boolean json;
 
@@ -59,11 +63,12 @@ final class MkfsCommand extends Cairn.Subcommand {
 
     @Override
     public Integer call() {
+        if (format < Formats.V2 || format > Formats.NEWEST) throw usage("--format: this Cairn makes formats 2 to " + Formats.NEWEST);
         var parsed = slots.stream().map(this::slot).toList();
         var metaPath = environment().absolute(meta);
         var dataPath = environment().absolute(data);
         var request = new FormatRequest(metaPath, dataPath, size("-m", metaSize), size("-d", dataSize), parsed, zoneBlocks,
-                META_BYTES_MIN, DATA_BYTES_MIN, allowSmall, force, exclusive, compliance);
+                META_BYTES_MIN, DATA_BYTES_MIN, allowSmall, force, exclusive, compliance, format);
         VolumeFormat.Formatted made;
         try {
             made = VolumeFormat.format(request);

@@ -1,6 +1,7 @@
 package dev.cairn.node.cli;
 
 import dev.cairn.block.FormatRequest;
+import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeFormat;
 import dev.cairn.block.VolumeFormatException;
@@ -65,7 +66,7 @@ final class NewVolume {
         sparse(data, dataBytes);
         try {
             VolumeFormat.format(new FormatRequest(meta, data, OptionalLong.empty(), OptionalLong.empty(),
-                    List.of(new QuorumSlot(0, LOOPBACK, freePort())), 0, 0, 0, true, true, true, false));
+                    List.of(new QuorumSlot(0, LOOPBACK, freePort())), 0, 0, 0, true, true, true, false, Formats.NEWEST));
         } catch (VolumeFormatException e) {
             Files.deleteIfExists(meta);
             Files.deleteIfExists(data);

@@ -1,0 +1,38 @@
+package dev.cairn.block;
+
+/// The numbers of the volume formats, and what this program says about itself when it meets another node.
+/// docs/architecture.md lists what differs between the formats.
+public final class Formats {
+    /// One machine only. A node converts such a volume before it uses it.
+    public static final int V1 = 1;
+    /// Clusters. Nodes of Cairn 0.1 may use such a volume, so nobody stores or sends what they cannot read or ignore.
+    public static final int V2 = 2;
+    /// Needs Cairn 0.2 on every node.
+    public static final int V3 = 3;
+    /// The format of new volumes, and the highest one that this program opens.
+    public static final int NEWEST = V3;
+
+    private Formats() {}
+
+    /// The meaning of a format field in a message. Format 2 had no such fields, so they read as 0.
+    public static int ofField(int field) {
+        return field == 0 ? V2 : field;
+    }
+
+    /// The version of this program.
+    public static String programVersion() {
+        var version = Formats.class.getPackage().getImplementationVersion();
+        return version == null ? "development" : version;
+    }
+
+    /// The meaning of a version field in a message. Cairn 0.1 did not send its version.
+    public static String versionOfField(String field) {
+        return field.isEmpty() ? "0.1" : field;
+    }
+
+    /// Why this program refuses a volume of a higher format.
+    public static String tooNew(int format) {
+        return "the volume has format %s, and this Cairn (%s) opens formats up to %d; use a newer Cairn"
+                .formatted(Integer.toUnsignedString(format), programVersion(), NEWEST);
+    }
+}
