@@ -1,5 +1,6 @@
 package dev.cairn.block;
 
+import dev.cairn.linux.DiskCalls;
 import dev.cairn.linux.Libc;
 import java.lang.foreign.MemorySegment;
 import java.nio.file.Path;
@@ -52,14 +53,18 @@ final class DeviceFile implements AutoCloseable {
         boolean writable = mode != LocalDevice.Mode.READ_ONLY, shared = mode == LocalDevice.Mode.SHARED;
         int flags = (writable ? Libc.O_RDWR : Libc.O_RDONLY) | (shared ? Libc.O_DIRECT : 0) | Libc.O_CLOEXEC;
         // O_EXCL without O_CREAT has the kernel refuse a block device that is mounted, swapped to, or in a RAID or LVM.
-        if (before.stat().isBlockDevice() && writable && !shared) flags |= Libc.O_EXCL;
+        if (before.stat().isBlockDevice() && writable) flags |= Libc.O_EXCL;
         int fd = Libc.open(name, flags);
+        // Only one of a machine's nodes can hold that claim on a shared device. It keeps mkfs.ext4 and the like away for all of them.
+        if (fd == -Libc.EBUSY && shared) fd = Libc.open(name, flags & ~Libc.O_EXCL);
         if (fd == -Libc.EBUSY) throw new DeviceInUseException(name
                 + ": is in use: mounted, used for swapping, part of a RAID or volume group, or open in a Cairn node");
         if (fd < 0) throw new DeviceException(name + ": cannot be opened for "
                 + (writable ? "writing: " : "reading: ") + Libc.reason(-fd));
         try {
-            return locked(name, fd, mode);
+            var file = locked(name, fd, mode);
+            if (shared) file.checkShareable();
+            return file;
         } catch (DeviceException | RuntimeException | Error e) {
             Libc.close(fd);
             throw e;
@@ -69,10 +74,7 @@ final class DeviceFile implements AutoCloseable {
     private static DeviceFile locked(String name, int fd, LocalDevice.Mode mode) throws DeviceException {
         var after = Libc.stat(fd);
         if (after.errno() != 0) throw new DeviceException(name + ": " + Libc.reason(after.errno()));
-        int lock = Libc.flock(fd, (mode == LocalDevice.Mode.READ_WRITE ? Libc.LOCK_EX : Libc.LOCK_SH) | Libc.LOCK_NB);
-        if (lock == -Libc.EAGAIN) throw new DeviceInUseException(name
-                + ": is in use by another process, probably a Cairn node or mkfs; stop it first");
-        if (lock < 0) throw new DeviceException(name + ": cannot be locked: " + Libc.reason(-lock));
+        DeviceLock.take(name, fd, after.stat(), mode == LocalDevice.Mode.READ_WRITE);
         if (mode == LocalDevice.Mode.READ_WRITE) hearOfEarlierWrites(name, fd);
         return new DeviceFile(name, fd, after.stat(), size(name, fd), mode == LocalDevice.Mode.SHARED);
     }
@@ -83,6 +85,14 @@ final class DeviceFile implements AutoCloseable {
     private static void hearOfEarlierWrites(String name, int fd) {
         int answer = Libc.fdatasync(fd);
         if (answer != 0) LOG.warn("{}: writes before it was opened were lost, none of them acknowledged: {}", name, Libc.reason(-answer));
+    }
+
+    /// Two machines that write neighbouring 4 KiB blocks of one larger sector would overwrite each other.
+    void checkShareable() throws DeviceException {
+        int sectorBytes = stat.isBlockDevice() ? DiskCalls.logicalBlockBytes(fd) : 0;
+        if (sectorBytes < 0) throw new DeviceException(name + ": logical block size unknown: " + Libc.reason(-sectorBytes));
+        if (sectorBytes > DirectTransfer.ALIGNMENT) throw new DeviceException(name + ": has logical blocks of " + sectorBytes
+                + " bytes; a shared volume needs a device with at most " + DirectTransfer.ALIGNMENT);
     }
 
     String name() {
@@ -203,9 +213,11 @@ final class DeviceFile implements AutoCloseable {
         try {
             for (long done = 0; done < wanted; ) {
                 long count = Libc.pwrite(fd, done == 0 ? from : from.asSlice(done), wanted - done, offset + done);
+                // A block device that has shrunk answers ENOSPC, as a full thin pool does.
+                boolean pastEnd = count == 0 || count == -Libc.ENOSPC && stat.isBlockDevice() && size(name, fd) <= offset + done;
+                if (pastEnd) throw new DeviceException("%s: write of block %d (%d bytes at %d): device ends at %d"
+                        .formatted(name, offset / blockBytes, wanted, offset, size(name, fd)));
                 if (count < 0) throw failed("write", offset + done, wanted - done, blockBytes, (int) -count);
-                if (count == 0) throw new DeviceException("%s: write of block %d (%d bytes at %d): device ends at %d"
-                        .formatted(name, offset / blockBytes, wanted, offset, offset + done));
                 done += count;
             }
         } finally {

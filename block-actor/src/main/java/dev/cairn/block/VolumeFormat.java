@@ -29,6 +29,10 @@ public final class VolumeFormat {
         try {
             VolumeDevices.refuseSame(request.metaPath(), request.dataPath());
             try (var meta = open(request.metaPath(), Role.METADATA); var data = open(request.dataPath(), Role.DATA)) {
+                if (slots.isShared()) {
+                    meta.checkShareable();
+                    data.checkShareable();
+                }
                 long metaBlocks = blocks(meta, Role.METADATA, request.metaBytes(), request.minimumMetaBytes(),
                         META_BYTES_MIN, request.allowSmall());
                 long dataBlocks = blocks(data, Role.DATA, request.dataBytes(), request.minimumDataBytes(),

@@ -1,0 +1,45 @@
+package dev.cairn.block;
+
+import dev.cairn.linux.DiskCalls;
+import dev.cairn.linux.Libc;
+import java.time.Duration;
+import java.util.concurrent.locks.LockSupport;
+
+/// Keeps two Cairn processes of one machine from using a device in conflicting ways. A lock lasts until its descriptor is closed.
+///
+/// Files are locked with flock(2). On a block device flock belongs to udev: it holds one while it probes, and postpones the disk's
+/// events while another process holds one. So block devices get an fcntl(2) lock, which udev does not see.
+final class DeviceLock {
+    private static final Duration PROBE_TIMEOUT = Duration.ofSeconds(10);
+    private static final Duration RETRY_INTERVAL = Duration.ofMillis(20);
+    private static final int LOCK_UN = 8;
+
+    private DeviceLock() {}
+
+    static void take(String name, int fd, Libc.Stat stat, boolean exclusive) throws DeviceException {
+        int flock = (exclusive ? Libc.LOCK_EX : Libc.LOCK_SH) | Libc.LOCK_NB;
+        if (!stat.isBlockDevice()) {
+            check(name, Libc.flock(fd, flock));
+            return;
+        }
+        check(name, DiskCalls.tryLock(fd, exclusive));
+        // udev lets go soon. A partitioning tool or a node of an earlier version does not, and must keep us out.
+        long deadline = System.nanoTime() + PROBE_TIMEOUT.toNanos();
+        int answer = Libc.flock(fd, flock);
+        while (answer == -Libc.EAGAIN && System.nanoTime() - deadline < 0) {
+            LockSupport.parkNanos(RETRY_INTERVAL.toNanos());
+            answer = Libc.flock(fd, flock);
+        }
+        check(name, answer);
+        check(name, Libc.flock(fd, LOCK_UN));
+    }
+
+    private static void check(String name, int answer) throws DeviceException {
+        if (answer == -Libc.EAGAIN) {
+            throw new DeviceInUseException(name + ": is in use by another process, probably a Cairn node or mkfs; stop it first");
+        }
+        if (answer < 0) {
+            throw new DeviceException(name + ": cannot be locked: " + Libc.reason(-answer));
+        }
+    }
+}

@@ -1,0 +1,117 @@
+package dev.cairn.block;
+
+import static dev.cairn.block.LocalDevice.Mode.READ_ONLY;
+import static dev.cairn.block.LocalDevice.Mode.READ_WRITE;
+import static dev.cairn.block.LocalDevice.Mode.SHARED;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import dev.cairn.linux.Libc;
+import java.io.RandomAccessFile;
+import java.lang.foreign.Arena;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.TimeUnit;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/// Real block devices (loop devices), beside udev and other programs that open them.
+@Timeout(90)
+class DiskTest {
+    @TempDir
+    Path dir;
+    private Path disk;
+
+    private boolean losetup(String arguments) throws Exception {
+        var process = new ProcessBuilder("sh", "-c", "exec losetup " + arguments + " >out 2>err").directory(dir.toFile()).start();
+        try {
+            return process.waitFor(30, TimeUnit.SECONDS) && process.exitValue() == 0;
+        } finally {
+            process.destroyForcibly();
+        }
+    }
+
+    private void attach(int sectorBytes) throws Exception {
+        TestFiles.sparse(dir.resolve("image"), 8 << 20);
+        assumeTrue(losetup("--find --show --sector-size " + sectorBytes + " image"), "needs such a loop device");
+        disk = Path.of(Files.readString(dir.resolve("out")).strip());
+    }
+
+    @AfterEach
+    void detach() throws Exception {
+        if (disk != null) {
+            assertThat(losetup("--detach " + disk)).isTrue();
+        }
+    }
+
+    private int flocked() {
+        int fd = Libc.open(disk.toString(), Libc.O_RDONLY | Libc.O_CLOEXEC);
+        await("the flock").until(() -> Libc.flock(fd, Libc.LOCK_EX | Libc.LOCK_NB) == 0);
+        return fd;
+    }
+
+    @Test
+    void an_open_disk_keeps_cairn_out_and_lets_udev_in() throws Exception {
+        attach(512);
+        try (var _ = DeviceFile.open(disk, READ_WRITE)) {
+            Libc.close(flocked());
+            for (var mode : LocalDevice.Mode.values()) {
+                assertThatThrownBy(() -> DeviceFile.open(disk, mode)).isInstanceOf(DeviceInUseException.class);
+            }
+        }
+        try (var _ = DeviceFile.open(disk, READ_ONLY)) {
+            assertThatThrownBy(() -> DeviceFile.open(disk, READ_WRITE)).isInstanceOf(DeviceInUseException.class);
+        }
+    }
+
+    @Test
+    void opening_waits_while_udev_probes() throws Exception {
+        attach(512);
+        int udev = flocked();
+        var opening = new FutureTask<>(() -> DeviceFile.open(disk, READ_WRITE));
+        try {
+            var thread = Thread.ofPlatform().daemon().start(opening);
+            await().until(() -> opening.isDone() || thread.getState() == Thread.State.TIMED_WAITING);
+            assertThat(opening.isDone()).isFalse();
+        } finally {
+            Libc.close(udev);
+        }
+        opening.get(30, TimeUnit.SECONDS).close();
+    }
+
+    @Test
+    void a_shared_disk_is_busy_for_mkfs_and_open_to_a_second_node() throws Exception {
+        attach(4096);
+        try (var first = DeviceFile.open(disk, SHARED); var second = DeviceFile.open(disk, SHARED)) {
+            assertThat(Libc.open(disk.toString(), Libc.O_RDONLY | Libc.O_EXCL | Libc.O_CLOEXEC)).isEqualTo(-Libc.EBUSY);
+            var written = Arena.ofAuto().allocate(4096).fill((byte) 7);
+            var read = Arena.ofAuto().allocate(4096);
+            second.discard(1 << 20, 4096, 4096);
+            second.write(0, written, 4096);
+            first.read(0, read, 4096);
+            assertThat(read.mismatch(written)).isEqualTo(-1);
+        }
+    }
+
+    @Test
+    void a_disk_with_large_sectors_cannot_be_shared() throws Exception {
+        attach(16384);
+        assertThatThrownBy(() -> DeviceFile.open(disk, SHARED)).hasMessageContaining("logical blocks of 16384 bytes");
+    }
+
+    @Test
+    void a_disk_that_has_shrunk_is_not_called_full() throws Exception {
+        attach(512);
+        try (var device = DeviceFile.open(disk, READ_WRITE); var image = new RandomAccessFile(dir.resolve("image").toFile(), "rw")) {
+            image.setLength(1 << 20);
+            assertThat(losetup("--set-capacity " + disk)).isTrue();
+            assertThatThrownBy(() -> device.write(2 << 20, Arena.ofAuto().allocate(4096), 4096))
+                    .hasMessageEndingWith("device ends at 1048576");
+        }
+    }
+}
