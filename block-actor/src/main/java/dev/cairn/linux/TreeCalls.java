@@ -28,7 +28,9 @@ public final class TreeCalls {
     private static final int AT_SYMLINK_NOFOLLOW = 0x100, TYPE = 0xf000, DIRECTORY = 0x4000, XATTR_BYTES_MAX = 1 << 16;
 
     private static final MethodHandle MKDIR = call("mkdir", JAVA_INT, ADDRESS, JAVA_INT);
-    private static final MethodHandle MKNOD = call("mknod", JAVA_INT, ADDRESS, JAVA_INT, JAVA_LONG);
+    // glibc exports mknod and mknodat only since 2.33.
+    private static final long SYS_MKNODAT = System.getProperty("os.arch").equals("aarch64") ? 33 : 259;
+    private static final MethodHandle MKNODAT = Binding.variadic("syscall", 1, JAVA_LONG, JAVA_LONG, JAVA_INT, ADDRESS, JAVA_INT, JAVA_LONG);
     private static final MethodHandle SYMLINK = call("symlink", JAVA_INT, ADDRESS, ADDRESS);
     private static final MethodHandle LINKAT = call("linkat", JAVA_INT, JAVA_INT, ADDRESS, JAVA_INT, ADDRESS, JAVA_INT);
     private static final MethodHandle LCHOWN = call("lchown", JAVA_INT, ADDRESS, JAVA_INT, JAVA_INT);
@@ -75,7 +77,7 @@ public final class TreeCalls {
     /// A directory, file, fifo, socket or device; the process's umask takes bits away.
     public static int make(byte[] path, int mode, long device) {
         return (mode & TYPE) == DIRECTORY ? run("mkdir", (errno, arena) -> (int) MKDIR.invokeExact(errno, string(arena, path), mode & ~TYPE))
-                : run("mknod", (errno, arena) -> (int) MKNOD.invokeExact(errno, string(arena, path), mode, device));
+                : run("mknod", (errno, arena) -> (int) (long) MKNODAT.invokeExact(errno, SYS_MKNODAT, Libc.AT_FDCWD, string(arena, path), mode, device));
     }
 
     public static int symlink(byte[] target, byte[] path) {

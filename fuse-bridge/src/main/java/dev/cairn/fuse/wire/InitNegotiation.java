@@ -2,6 +2,7 @@ package dev.cairn.fuse.wire;
 
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
+import dev.cairn.linux.Libc;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;
 
@@ -13,7 +14,8 @@ import java.lang.foreign.MemorySegment;
 public record InitNegotiation(int minor, long flags, int maxReadahead) {
     /// Bytes of one READ or WRITE, and the pages that hold them. 256 pages is the kernel's default limit.
     public static final int IO_BYTES_MAX = 1 << 20;
-    static final int PAGES_MAX = IO_BYTES_MAX / 4096;
+    /// In this machine's pages: the kernel refuses a ring whose buffers are smaller than this many.
+    static final int PAGES_MAX = IO_BYTES_MAX / Libc.pageBytes();
     /// Bytes of one READ: a mount option, not a part of INIT. With its header it fits into a pipe of the transport, and readahead
     /// has two of them under way where it would have one.
     public static final int READ_BYTES_MAX = 512 << 10;

@@ -37,7 +37,7 @@ record MountArguments(NodeConfig.Volume volume, OptionalInt slot, Optional<Path>
     /// What mount(8) and fstab say to themselves and pass on; and what changes nothing here: times are never only in memory
     /// for longer than what they belong to (lazytime), the kernel's cache answers most reads and tells nobody (strictatime), nobody
     /// is told a version (iversion), and locks are advisory, as in every Linux since 5.15 (mand).
-    private static final Pattern FOR_MOUNT = Pattern.compile("defaults|_netdev|nofail|auto|noauto|(user|nouser|users|owner|group|comment)(=.*)?|[xX]-.*"
+    private static final Pattern FOR_MOUNT = Pattern.compile("defaults|_netdev|nofail|auto|noauto|((no)?(users?|owner|group)|u?helper|comment)(=.*)?|[xX]-.*"
             + "|silent|loud|norelatime|(no)?strictatime|(no)?lazytime|(no)?iversion|(no)?mand");
 
     /// Throws IllegalArgumentException that names the option and what is wrong with it.
