@@ -52,8 +52,9 @@ groups:
           action: "Nobody has made room. Find who fills the volume (`cairn walk-inodes data_seq` lists the latest changes) and delete, or enlarge the device."
 
       # The second half: a counter begins with its first ENOSPC, and increase() does not see a counter begin.
+      # A counter is new if a successful scrape lacked it; a gap in the scrapes does not make it new.
       - alert: CairnEnospcAnswered
-        expr: increase(cairn_enospc_total[5m]) > 0 or (cairn_enospc_total unless cairn_enospc_total offset 5m)
+        expr: increase(cairn_enospc_total[5m]) > 0 or count_over_time(cairn_enospc_total[5m]) < on(job, instance) group_left sum_over_time(up[5m]) and cairn_enospc_total
         labels: {severity: ticket}
         annotations:
           summary: "{{ $labels.operation }} on {{ $labels.instance }} was refused for lack of {{ $labels.kind }}"

@@ -144,6 +144,11 @@ final class AdminHttp implements AutoCloseable {
             }
             var body = answer.body.getBytes(StandardCharsets.UTF_8);
             exchange.getResponseHeaders().set("Content-Type", answer.type);
+            if (exchange.getRequestMethod().equals("HEAD")) {
+                exchange.getResponseHeaders().set("Content-Length", Integer.toString(body.length));
+                exchange.sendResponseHeaders(answer.code, -1);
+                return;
+            }
             exchange.sendResponseHeaders(answer.code, body.length);
             exchange.getResponseBody().write(body);
         }
@@ -154,7 +159,7 @@ final class AdminHttp implements AutoCloseable {
     private Answer answer(HttpExchange exchange) {
         var path = exchange.getRequestURI().getPath();
         return switch (exchange.getRequestMethod()) {
-            case "GET" -> switch (path) {
+            case "GET", "HEAD" -> switch (path) {
                 case "/metrics" -> new Answer(200, TEXT, control.metrics());
                 case "/status" -> json(200, control.report());
                 case "/health" -> status(NodeStatus::healthy);
@@ -172,7 +177,7 @@ final class AdminHttp implements AutoCloseable {
                         : refusal(403, "want the token of the state directory");
                 default -> refusal(404, "there is no " + path);
             };
-            default -> refusal(405, "want GET or POST");
+            default -> refusal(405, "want GET, HEAD or POST");
         };
     }
 

@@ -126,6 +126,18 @@ class NodeTest {
     }
 
     @Test
+    void head_answers_as_get_does_without_the_body() throws Exception {
+        volume.term = OptionalLong.empty();
+        for (var path : List.of("/health", "/ready", "/metrics", "/", "/stop", "/none")) {
+            var get = get(path);
+            var head = client.send(HttpRequest.newBuilder(get.uri()).HEAD().build(), HttpResponse.BodyHandlers.ofString());
+            assertThat(head.statusCode()).as(path).isEqualTo(get.statusCode());
+            assertThat(head.headers().firstValue("Content-Type")).isEqualTo(get.headers().firstValue("Content-Type"));
+            assertThat(head.body()).isEmpty();
+        }
+    }
+
+    @Test
     void status_says_everything() throws Exception {
         var status = ConfigFactory.parseString(get("/status").body());
         assertThat(status.getString("health")).isEqualTo("ok");
