@@ -1,5 +1,7 @@
 package dev.cairn.node;
 
+import dev.cairn.linux.Libc;
+import dev.cairn.linux.ServiceCalls;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import java.io.IOException;
@@ -35,6 +37,11 @@ public final class NodeRunner {
 
     static int run(NodeConfig config, Map<String, String> environment, Node.Opener opener) {
         LogSetup.level(config.logLevel());
+        // Before the node's threads start: they inherit it. Ordinary users and most containers may not.
+        int flusher = ServiceCalls.becomeIoFlusher();
+        if (flusher < 0) LOG.debug("running without PR_SET_IO_FLUSHER: {}", Libc.reason(-flusher));
+        var service = new ServiceManager(environment);
+        service.starting(config.state());
         var state = new StateDirectory(config.state());
         long pid = ProcessHandle.current().pid();
         var nodes = RunningNodes.of(environment);
@@ -51,6 +58,7 @@ public final class NodeRunner {
             onSignals(started);
             try (var node = Node.start(config, state, new PrometheusMeterRegistry(PrometheusConfig.DEFAULT), opener)) {
                 started.complete(node);
+                service.ready(config.state());
                 logStart();
                 int code = node.end().join();
                 LOG.info("stopping");

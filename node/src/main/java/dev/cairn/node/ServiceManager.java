@@ -1,0 +1,46 @@
+package dev.cairn.node;
+
+import dev.cairn.linux.Libc;
+import dev.cairn.linux.ServiceCalls;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Map;
+import java.util.concurrent.locks.LockSupport;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// Tells systemd how far the node is, as sd_notify(3) does. Does nothing unless the node is a service of `Type=notify`.
+final class ServiceManager {
+    private static final Logger LOG = LoggerFactory.getLogger(ServiceManager.class);
+    /// systemd's queue can be full during a boot, and a lost READY would leave the unit starting for ever.
+    private static final int RETRIES = 300;
+    private static final Duration RETRY_INTERVAL = Duration.ofMillis(100);
+
+    private final String socket;
+
+    ServiceManager(Map<String, String> environment) {
+        socket = environment.getOrDefault("NOTIFY_SOCKET", "");
+    }
+
+    void starting(Path state) {
+        send("STATUS=starting; 'cairn status --state " + state + "' shows what it waits for");
+    }
+
+    void ready(Path state) {
+        send("READY=1\nSTATUS=running; 'cairn status --state " + state + "' shows its health");
+    }
+
+    private void send(String message) {
+        if (socket.isEmpty()) {
+            return;
+        }
+        int answer = ServiceCalls.sendDatagram(socket, message);
+        for (int retry = 0; answer == -Libc.EAGAIN && retry < RETRIES; retry++) {
+            LockSupport.parkNanos(RETRY_INTERVAL.toNanos());
+            answer = ServiceCalls.sendDatagram(socket, message);
+        }
+        if (answer < 0) {
+            LOG.warn("cannot notify the service manager at {} (NOTIFY_SOCKET): {}", socket, Libc.reason(-answer));
+        }
+    }
+}
