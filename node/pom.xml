@@ -8,10 +8,17 @@
   <description>The JAR: command line, configuration, wiring, metrics, admin HTTP.</description>
   <properties>
     <cairn.aot.skip>false</cairn.aot.skip>
+    <!-- The launcher sets both: it makes the JAR before the test phases, and renames it when it is complete. -->
+    <cairn.jar.phase>package</cairn.jar.phase>
+    <cairn.jar.name>cairn-node.jar</cairn.jar.name>
   </properties>
   <dependencies>
     <dependency><groupId>dev.cairn</groupId><artifactId>fuse-bridge</artifactId></dependency>
-    <dependency><groupId>dev.cairn</groupId><artifactId>quorum-actor</artifactId></dependency>
+    <dependency>
+      <groupId>dev.cairn</groupId><artifactId>quorum-actor</artifactId>
+      <!-- Twelve JARs for Pekko's durable distributed data, which Cairn does not use. -->
+      <exclusions><exclusion><groupId>org.lmdbjava</groupId><artifactId>lmdbjava</artifactId></exclusion></exclusions>
+    </dependency>
     <dependency><groupId>com.google.protobuf</groupId><artifactId>protobuf-java-util</artifactId></dependency>
     <dependency><groupId>info.picocli</groupId><artifactId>picocli</artifactId></dependency>
     <dependency>
@@ -43,11 +50,18 @@
             <configuration>
               <excludeDefaultDirectories>true</excludeDefaultDirectories>
               <filesets>
-                <fileset><directory>${project.build.directory}</directory><includes><include>cairn-node.jar</include></includes></fileset>
+                <fileset>
+                  <directory>${project.build.directory}</directory>
+                  <includes><include>cairn-node.jar</include><include>cairn-node.aot.wanted</include></includes>
+                </fileset>
               </filesets>
             </configuration>
           </execution>
         </executions>
+      </plugin>
+      <plugin>
+        <artifactId>maven-jar-plugin</artifactId>
+        <executions><execution><id>default-jar</id><phase>${cairn.jar.phase}</phase></execution></executions>
       </plugin>
       <!-- Everything in one JAR, beside the thin one that it-tests uses. Libraries bring files of the same name that have
            to be joined: configuration defaults and service lists; without the joining nothing starts. -->
@@ -55,10 +69,10 @@
         <artifactId>maven-shade-plugin</artifactId>
         <executions>
           <execution>
-            <phase>package</phase>
+            <phase>${cairn.jar.phase}</phase>
             <goals><goal>shade</goal></goals>
             <configuration>
-              <outputFile>${project.build.directory}/cairn-node.jar</outputFile>
+              <outputFile>${project.build.directory}/${cairn.jar.name}</outputFile>
               <createDependencyReducedPom>false</createDependencyReducedPom>
               <filters>
                 <filter>
@@ -84,7 +98,13 @@
                   <resource>version.conf</resource>
                 </transformer>
                 <transformer implementation="org.apache.maven.plugins.shade.resource.ServicesResourceTransformer"/>
-                <transformer implementation="org.apache.maven.plugins.shade.resource.ApacheLicenseResourceTransformer"/>
+                <!-- Licence texts must travel with every copy. META-INF/third-party has those that no library brings. -->
+                <transformer implementation="org.apache.maven.plugins.shade.resource.AppendingTransformer">
+                  <resource>META-INF/LICENSE</resource>
+                </transformer>
+                <transformer implementation="org.apache.maven.plugins.shade.resource.AppendingTransformer">
+                  <resource>META-INF/LICENSE.txt</resource>
+                </transformer>
                 <transformer implementation="org.apache.maven.plugins.shade.resource.ApacheNoticeResourceTransformer">
                   <addHeader>false</addHeader>
                 </transformer>

@@ -15,6 +15,11 @@ public final class Main {
                 case "train-commands" -> Training.run(false);
                 // `node`, for a command that waits for it: without the option parser, which takes a fifth of a node's start.
                 case "node-in-background" -> NodeRunner.run(NodeConfig.load(Path.of(args[1])), System.getenv());
+                case "up", "mount" -> {
+                    int mounted = Cairn.run(args);
+                    if (mounted == Cairn.OK) Training.startInBackgroundIfWanted();
+                    yield mounted;
+                }
                 default -> Cairn.run(args);
             };
         } catch (Throwable e) {

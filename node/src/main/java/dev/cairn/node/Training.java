@@ -9,6 +9,7 @@ import dev.cairn.quorum.journal.FileTree;
 import dev.cairn.transaction.Operation;
 import dev.cairn.transaction.Tx;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import java.io.File;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.net.InetAddress;
@@ -54,6 +55,21 @@ final class Training {
             return done ? Cairn.OK : Cairn.FAILED;
         } finally {
             FileTree.delete(dir);
+        }
+    }
+
+    /// Starts `cairn prepare` at low priority if the launcher names a marker file. Deleting the marker makes this happen once for
+    /// each build. The process inherits no descriptor, terminal or working directory, so nobody waits for it.
+    static void startInBackgroundIfWanted() {
+        var marker = System.getProperty("cairn.aot.wanted");
+        try {
+            if (marker == null || !Files.deleteIfExists(Path.of(marker))) return;
+            new ProcessBuilder("setsid", "nice", "-n", "19", System.getProperty("cairn.launcher"), "prepare")
+                    .directory(new File("/")).redirectInput(new File("/dev/null"))
+                    .redirectOutput(ProcessBuilder.Redirect.DISCARD).redirectErrorStream(true).start();
+            System.err.println("cairn: recording caches for faster starts in the background, for about a minute; the mount is usable now");
+        } catch (IOException e) {
+            System.err.println("cairn: cannot record caches for faster starts (" + e.getMessage() + "); 'cairn prepare' tries again");
         }
     }
 
