@@ -22,7 +22,7 @@ class MountHelperTest {
                 mount --make-rprivate /
                 mount -t tmpfs tmpfs overlay; mkdir overlay/upper overlay/work
                 mount -t overlay -o lowerdir=/usr/sbin,upperdir=overlay/upper,workdir=overlay/work overlay /usr/sbin
-                '%2$s/deploy/install' --prefix '%1$s/opt' --no-aot >&2
+                '%2$s/deploy/install' --prefix '%1$s/opt' --units '%1$s/units' --no-aot >&2
                 PATH='%1$s/opt/bin':$PATH
                 cairn mkfs -Q 0,127.0.0.1,%3$d meta data >&2
 
@@ -45,8 +45,8 @@ class MountHelperTest {
                 umount -l mnt
                 ! mount -t fuse.cairn data mnt 2>why && echo "refused: $(cat why)"
                 ! mount -t fuse.cairn -o metadev_path=meta,wrong data mnt 2>why && echo "refused: $(cat why)"
-                '%2$s/deploy/install' --prefix '%1$s/opt' --remove
-                echo "left: $(ls -d opt/bin/* opt/lib/cairn /sbin/*.fuse.cairn 2>&-)"
+                '%2$s/deploy/install' --prefix '%1$s/opt' --units '%1$s/units' --remove
+                echo "left: $(ls -d opt/bin/* opt/lib/cairn opt/share/doc/* units/* /sbin/*.fuse.cairn 2>&-)"
                 """.formatted(scratch.dir, TestVolume.repositoryRoot(), Scratch.freePort());
             scratch.file("meta", 256 << 20);
             scratch.file("data", 256 << 20);

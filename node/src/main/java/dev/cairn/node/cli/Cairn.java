@@ -91,6 +91,11 @@ public final class Cairn implements Callable<Integer> {
         return code;
     }
 
+    /// For the generators of man pages and completion; it cannot run a command.
+    public static CommandLine allCommands() {
+        return commandLine(null);
+    }
+
     /// Knows the subcommand that is called, or all of them where none is: finding out what all of them look like takes
     /// longer than most of them do.
     private static CommandLine commandLine(Environment environment, String... args) {

@@ -1,0 +1,113 @@
+package dev.cairn.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Map;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/// The launcher and the files of deploy/. Scripts stand in for Maven and the JVM, except under the service manager.
+@Timeout(180)
+class DeployTest {
+    private static final String SOURCE_TREE = """
+            mkdir -p "a tree/node/src/main" jdk/bin
+            cp "$REPOSITORY/cairn" "a tree/"
+            touch -d 2020-01-01 "a tree/pom.xml"
+            echo 'JAVA_VERSION="25"' >jdk/release
+            cat >jdk/bin/java <<'END'
+            #!/bin/sh
+            for argument; do
+                echo "$argument"
+                case $argument in -XX:AOTCacheOutput=*) echo cache >"${argument#*=}" ;; esac
+            done
+            END
+            cat >jdk/bin/mvn <<'END'
+            #!/bin/sh
+            echo '[INFO] Building node 1.0    [9/9]'
+            echo "jar$BROKEN" >node/target/cairn-node.jar.new
+            [ -z "$BROKEN" ] || { echo '[ERROR] disk full'; exit 1; }
+            END
+            chmod +x jdk/bin/*
+            export CAIRN_JAVA=$PWD/jdk PATH=$PWD/jdk/bin:$PATH BROKEN=
+            unset CAIRN_JAR
+            cd "a tree"
+            """;
+
+    @TempDir
+    Path dir;
+
+    private String run(String script) {
+        var environment = Map.of("REPOSITORY", TestVolume.repositoryRoot().toString());
+        return TestVolume.run(Duration.ofSeconds(60), environment, "bash", "-euc", "cd \"$0\"; exec 2>&1\n" + script, dir.toString())
+                .orFail().out();
+    }
+
+    @Test
+    void a_build_shows_progress_and_leaves_recording_for_after_the_mount() {
+        assertThat(run(SOURCE_TREE + "./cairn up mnt")).contains("compiling node [9/9]", "aot.wanted=").doesNotContain("AOTCache");
+        assertThat(run(SOURCE_TREE + "CAIRN_JAR=node/target/cairn-node.jar ./cairn up mnt")).doesNotContain("aot.wanted");
+        assertThat(run(SOURCE_TREE + "./cairn prepare; ./cairn up mnt"))
+                .containsPattern("AOTCache=.*/a tree/node/target/cairn-node.command.aot").doesNotContain("aot.wanted", "building");
+    }
+
+    @Test
+    void the_cache_of_another_jar_is_not_used_even_if_it_is_newer() {
+        assertThat(run(SOURCE_TREE + "./cairn build; ./cairn prepare; touch -d 2021-01-01 node/target/cairn-node.jar; ./cairn status"))
+                .contains("status").doesNotContain("AOTCache");
+    }
+
+    @Test
+    void a_failed_build_says_why_and_keeps_the_last_jar() {
+        assertThat(run(SOURCE_TREE + "./cairn build; touch -d tomorrow pom.xml; BROKEN=1 ./cairn up mnt || echo exit $?"))
+                .contains("[ERROR] disk full", "the build failed", "exit 1");
+        assertThat(dir.resolve("a tree/node/target/cairn-node.jar")).hasContent("jar");
+    }
+
+    @Test
+    void an_upgrade_keeps_a_runtime_for_as_long_as_it_runs() {
+        assertThat(run("""
+                cp "$REPOSITORY/deploy/pin-runtime" .
+                upgrade() { rm -rf runtime; mkdir -p runtime/bin; cp "$BASH" runtime/bin/java; echo $1 >runtime/id; ./pin-runtime; }
+                export -f upgrade
+                upgrade 1
+                runtime.1/bin/java -ec 'upgrade 2; upgrade 3; echo running: runtime.*'
+                upgrade 4; echo stopped: runtime.*
+                """)).contains("running: runtime.1 runtime.3\n", "stopped: runtime.4\n");
+    }
+
+    @Test
+    void alerts_pass_their_rule_tests() {
+        DebianTool.assumeInstalled("promtool", "prometheus");
+        assertThat(run("promtool test rules \"$REPOSITORY/deploy/prometheus/cairn.rules.test.yml\"")).contains("SUCCESS");
+    }
+
+    @Test
+    void a_service_is_ready_when_its_volume_is_mounted() throws Exception {
+        DebianTool.assumeInstalled("python3", "python3");
+        try (var scratch = new Scratch()) {
+            var meta = scratch.file("meta", 256 << 20);
+            var data = scratch.file("data", 256 << 20);
+            var mount = scratch.folder("mnt");
+            TestVolume.cairn("mkfs", "-Q", "0,127.0.0.1," + Scratch.freePort(), meta.toString(), data.toString()).orFail();
+            var manager = Files.writeString(scratch.dir.resolve("manager.py"), """
+                    import os, socket, subprocess, sys
+                    notify = socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM)
+                    notify.bind(sys.argv[0] + ".socket")
+                    notify.settimeout(60)
+                    node = subprocess.Popen(sys.argv[1:], env=dict(os.environ, NOTIFY_SOCKET=notify.getsockname()), stdout=sys.stderr)
+                    while b"READY=1" not in notify.recv(4096).splitlines():
+                        pass
+                    print("mounted", sys.argv[-1] in open("/proc/self/mountinfo").read())
+                    node.terminate()
+                    print("exit", node.wait(60))
+                    """);
+            var ran = TestVolume.run(Duration.ofSeconds(130), Map.of(), "python3", manager.toString(), TestVolume.launcher(), "mount", "-f",
+                    "-o", "quorum_slot_nr=0,metadev_path=" + meta + ",state=" + scratch.dir + "/state", data.toString(), mount.toString());
+            assertThat(ran.orFail().out().lines()).containsExactly("mounted True", "exit 0");
+        }
+    }
+}
