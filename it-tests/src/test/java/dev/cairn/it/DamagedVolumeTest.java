@@ -12,9 +12,11 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// What `cairn check` says of a metadata device that is really damaged: the device, the block, the reason.
@@ -82,7 +84,39 @@ class DamagedVolumeTest {
         });
     }
 
+    private static TestVolume.Ran up(TestVolume volume) {
+        return TestVolume.run(Duration.ofSeconds(40), Map.of(), TestVolume.launcher(), "up", "--state", volume.state.toString(),
+                volume.mount.toString());
+    }
+
+    private static void wipe(TestVolume volume) throws IOException {
+        for (long block = LABEL_BLOCKS; block < (64 << 20) / MetadataBlock.BYTES; block++)
+            exchange(volume.state.resolve("meta.img"), block, new byte[MetadataBlock.BYTES]);
+    }
+
     @Test
+    void up_warns_of_damage_or_refuses_the_volume_instead_of_waiting() throws Exception {
+        try (var volume = TestVolume.create("64M", "64M")) {
+            TestVolume.shell("cd '" + volume.mount + "'; touch file-{1..4000}").orFail();
+            volume.sync();
+            awaitNoMerge(volume);
+            volume.down();
+            volume.up();
+            wipe(volume);
+            assertThat(TestVolume.shell("ls -l '" + volume.mount + "'").err()).contains("Input/output error");
+            assertThat(up(volume).orFail().err()).contains("warning", "device-error");
+
+            volume.kill(volume.pid());
+            wipe(volume);
+            var again = up(volume);
+            // The journal may hold the root directory.
+            assertThat(again.code()).as("%s", again).isIn(0, 1);
+            if (again.code() == 1) assertThat(again.err()).contains("root directory cannot be read", "meta.img");
+        }
+    }
+
+    @Test
+    @Tag("slow")
     void check_names_the_device_the_block_and_the_reason() throws Exception {
         try (var volume = TestVolume.create("64M", "64M")) {
             TestVolume.shell("cd '" + volume.mount + "'; touch file-{1..4000}").orFail();

@@ -9,6 +9,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.OptionalLong;
+import java.util.stream.Stream;
 
 /// What a node says about itself at one moment.
 ///
@@ -34,6 +35,15 @@ public record NodeStatus(long pid, String version, Path state, String fsid, Opti
     /// Usable: every mount that the node is to serve is served, and the server has answered.
     public boolean ready() {
         return healthy() && !starting() && term.isPresent() && mounts.stream().allMatch(Mount::serving);
+    }
+
+    /// Whether the start is over and the mounts answer. Unlike [#ready] this holds with a damaged block or a failing device, which no
+    /// wait would mend.
+    public static boolean serves(NodeReport report) {
+        var passing = Stream.of(Condition.Name.STARTING, Condition.Name.SLOTS_MISSING, Condition.Name.NOT_MOUNTED, Condition.Name.MOUNT_FAILED)
+                .map(Condition.Name::text).toList();
+        return report.hasTerm() && report.getMountsCount() > 0 && report.getMountsList().stream().allMatch(MountReport::getServing)
+                && report.getConditionsList().stream().noneMatch(condition -> passing.contains(condition.getName()));
     }
 
     private boolean starting() {

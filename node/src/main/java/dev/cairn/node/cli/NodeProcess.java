@@ -1,8 +1,10 @@
 package dev.cairn.node.cli;
 
 import dev.cairn.node.Condition;
+import dev.cairn.node.NodeStatus;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.proto.ConditionReport;
+import dev.cairn.proto.NodeReport;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -63,13 +65,14 @@ final class NodeProcess {
 
     private boolean awaitUsableOnce(Process process) {
         return progress.await(USABLE_WITHIN, () -> missingSlots().map(why -> "waiting, " + why)
-                .orElse("waiting for the node to become usable (its log: " + state.log() + ")"), () -> {
+                .orElseGet(() -> "waiting for the node: " + whyNotReady()), () -> {
             // The order matters: a node may die between the two questions, and then the next round notices.
             boolean dead = process == null ? !state.nodeAlive() : !process.isAlive();
             var running = state.running();
             if (running.isPresent()) {
                 try {
-                    if (new NodePort(running.get()).ready()) return true;
+                    var port = new NodePort(running.get());
+                    if (port.ready() || servesDespiteFaults(port.status())) return true;
                 } catch (IOException notYet) {
                     // It has announced itself and does not answer: either busy or about to end. Both show soon.
                 }
@@ -77,6 +80,13 @@ final class NodeProcess {
             if (dead) throw new CommandFailure(whyItEnded(process));
             return false;
         });
+    }
+
+    private boolean servesDespiteFaults(NodeReport report) {
+        if (!NodeStatus.serves(report)) return false;
+        if (!report.getWhyNotReady().isEmpty())
+            progress.warn("mounted, but " + report.getWhyNotReady() + "; 'cairn status --state " + state.dir() + "' says what to do");
+        return true;
     }
 
     /// What keeps the volume from being served on all machines, in the node's words.

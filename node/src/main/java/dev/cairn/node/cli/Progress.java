@@ -20,6 +20,10 @@ final class Progress {
         return System.console() != null && System.console().isTerminal();
     }
 
+    void warn(String what) {
+        err.printf("%s: warning: %s%n", command, what);
+    }
+
     /// What it does at the moment, on one line of a terminal that the next call replaces; empty to end that.
     void now(String what) {
         if (personWatches()) err.printf("\r\033[K%s", what);
