@@ -102,7 +102,8 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
     }
 
     DeviceLabel withFormat(int next) {
-        return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, slots, journalBorn, dataAllocZoneBlocks, secret, exclusive, compliance, next);
+        return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, slots, journalBorn, dataAllocZoneBlocks,
+                secret.isEmpty() ? newSecret() : secret, exclusive, compliance, next);
     }
 
     static String newSecret() {
@@ -127,7 +128,7 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
                 .setJournalBorn(journalBorn).setDataAllocZoneBlocks(dataAllocZoneBlocks)
                 .setSecret(ByteString.copyFrom(HexFormat.of().parseHex(secret))).setExclusive(exclusive).setCompliance(compliance).setSlots(slots.toMessage());
         if (format > Formats.V2) message.setFormat(format);
-        return message.build().toByteArray();
+        return format == Formats.V1 ? Format1Label.toBytes(message.build()) : message.build().toByteArray();
     }
 
     private static LabelledDevice toMessage(Part part) {
@@ -142,7 +143,7 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
     /// @throws IllegalArgumentException saying which field makes no sense
     public static DeviceLabel fromBytes(byte[] bytes) {
         try {
-            var message = dev.cairn.proto.DeviceLabel.parseFrom(bytes);
+            var message = Format1Label.parse(bytes);
             if (Integer.compareUnsigned(message.getFormat(), Formats.NEWEST) > 0) throw new IllegalArgumentException(Formats.tooNew(message.getFormat()));
             var role = switch (message.getRole()) {
                 case METADATA -> Role.METADATA;

@@ -52,6 +52,12 @@ public record SlotTable(long version, List<QuorumSlot> all) {
         return new SlotTable(version + 1, next);
     }
 
+    /// The same version with the addresses that `moved` has for the same slots. A slot that moves keeps its journal and its vote.
+    public SlotTable at(List<QuorumSlot> moved) {
+        return new SlotTable(version, all.stream().map(slot ->
+                moved.stream().filter(other -> other.nr() == slot.nr() && other.since() == slot.since()).findFirst().orElse(slot)).toList());
+    }
+
     /// The next version, which has no slot of this number.
     public SlotTable without(int nr) {
         return new SlotTable(version + 1, all.stream().filter(slot -> slot.nr() != nr).toList());

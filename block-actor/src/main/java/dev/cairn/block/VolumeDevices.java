@@ -5,6 +5,7 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.LabelException.Problem;
 import dev.cairn.linux.Libc;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.function.UnaryOperator;
 
 /// The two devices of one volume, open, locked for this process, and known to belong together.
@@ -160,6 +161,11 @@ public final class VolumeDevices implements AutoCloseable {
     /// Writes to both labels that the volume has these slots from now on, unless they say so, or have a later version.
     public synchronized void follow(SlotTable slots) throws DeviceException {
         if (slots.version() > label.slots().version()) change(now -> slots.version() > now.slots().version() ? now.withSlots(slots) : now);
+    }
+
+    /// Writes new addresses of slots to both labels, see [SlotTable#at]. No node of the volume may run.
+    public synchronized void move(List<QuorumSlot> moved) throws DeviceException {
+        change(now -> now.withSlots(now.slots().at(moved)));
     }
 
     /// Writes a higher format to both labels. Programs that do not know it refuse the devices from then on.

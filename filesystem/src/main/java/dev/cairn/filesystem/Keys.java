@@ -36,6 +36,9 @@ public final class Keys {
     public static final byte ZONE_SEARCH = 8, ZONE_POSITION = 9;
     public static final byte ZONE_DELETED = 10, ZONE_LASTING = 11, ZONE_TREE = 12;
 
+    /// One empty item on a volume that had format 1: see [Format1Items].
+    static final byte ZONE_FORMAT_1 = 90;
+
     public static final byte INODE = 1, XATTR = 2, SYMLINK = 3, EXTENT = 4, ENTRY = 5, READDIR = 6, BACKREF = 7;
 
     static final byte NAME = 1, DIRECTORY = 2;

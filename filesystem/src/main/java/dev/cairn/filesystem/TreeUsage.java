@@ -18,7 +18,7 @@ import java.util.List;
 /// group, which whoever changes the inode holds anyway: counting waits for nobody.
 ///
 /// The item's value, little-endian: files, bytes, blocks online and offline, as [Total] has them, and how many of the files are
-/// directories: one at the most, the first inode of the group. So a directory's items also lead to those below it.
+/// directories. So a directory's items also lead to those below it ([GroupDirectories]).
 final class TreeUsage {
     static final int DIRECTORIES = Total.OFFLINE + 1;
     private static final int COUNTS = DIRECTORIES + 1;
@@ -97,10 +97,11 @@ final class TreeUsage {
         if (top == null || top.deleted()) throw ESTALE.failure();
         var all = counts(top, top.usage(), 1);
         var level = List.of(ino);
+        var directories = new GroupDirectories(items);
         for (int depth = 0; !level.isEmpty(); depth++) {
             if (depth == Namespace.DEPTH_MAX) throw Inode.damaged(ino, "has a directory below it that is its own ancestor");
             var below = new ArrayList<Long>();
-            for (int at = 0; at < level.size(); ) at = from(items, level, at, all, below);
+            for (int at = 0; at < level.size(); ) at = from(items, directories, level, at, all, below);
             Collections.sort(below);
             level = below;
         }
@@ -111,7 +112,7 @@ final class TreeUsage {
     ///
     /// @param dirs in their order
     /// @return where to go on
-    private static int from(Items items, List<Long> dirs, int at, long[] all, List<Long> below) {
+    private static int from(Items items, GroupDirectories directories, List<Long> dirs, int at, long[] all, List<Long> below) {
         int passed = 0;
         for (var sums = items.scan(Keys.tree(dirs.get(at), 0), Keys.tree(dirs.getLast(), -1)); sums.next(); ) {
             long dir = sums.key().first();
@@ -122,7 +123,7 @@ final class TreeUsage {
             }
             var counts = decode(dir, sums.value());
             add(all, counts);
-            if (counts[DIRECTORIES] > 0) below.add(sums.key().second() * Inodes.GROUP);
+            if (counts[DIRECTORIES] > 0) below.addAll(directories.in(dir, sums.key().second()));
         }
         return dirs.size();
     }

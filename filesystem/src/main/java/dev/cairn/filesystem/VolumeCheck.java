@@ -185,7 +185,7 @@ public final class VolumeCheck {
             }
             case Keys.ZONE_LASTING -> removedDirectories++;
             case Keys.ZONE_TREE -> sums--;
-            case Keys.ZONE_GAP -> {}
+            case Keys.ZONE_GAP, Keys.ZONE_FORMAT_1 -> {}
             default -> problem("item %s is in a zone that this version does not know", key);
         }
     }

@@ -2,8 +2,10 @@ package dev.cairn.node;
 
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.Extent;
+import dev.cairn.block.Formats;
 import dev.cairn.block.LocalDevice;
 import dev.cairn.block.VolumeDevices;
+import dev.cairn.filesystem.Format1Items;
 import dev.cairn.filesystem.VolumeCheck;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.quorum.RecordedState;
@@ -28,6 +30,7 @@ public final class CheckedVolume {
     public static CheckReport offline(Path meta, Path data, Function<String, List<Path>> journals) throws IOException {
         try (var devices = VolumeDevices.open(meta, data, LocalDevice.Mode.READ_ONLY)) {
             var label = devices.label();
+            if (label.format() == Formats.V1) throw new IOException("the volume has format 1; 'cairn upgrade' converts it, then it can be checked");
             ServerState state = null;
             for (var journal : journals.apply(label.fsidText())) {
                 var recorded = RecordedState.read(journal, label.fsid());
@@ -36,7 +39,16 @@ public final class CheckedVolume {
             if (state == null && label.journalBorn())
                 throw new IOException("no journal of this volume was found on this machine; --state names the directory that its node had");
             if (state == null) return CheckReport.getDefaultInstance();
+            if (halfConverted(state, devices)) throw new IOException("the conversion from format 1 was interrupted; mount the volume, then check it");
             return of(state, devices.metadata(), label.fsid(), true);
+        }
+    }
+
+    private static boolean halfConverted(ServerState state, VolumeDevices devices) {
+        try {
+            return Format1Items.remain(new CommittedItems(state.manifest(), devices.metadata(), devices.label().fsid(), CACHE_BYTES));
+        } catch (CommittedItems.Unreadable reportedByTheCheck) {
+            return false;
         }
     }
 

@@ -13,6 +13,7 @@ import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotLabels;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
@@ -45,6 +46,11 @@ final class LocalDevices extends NodeDevices implements DeviceSizes, SlotLabels 
             throw new IOException("the devices are closed to this node: " + e.getMessage(), e);
         }
         return new LocalDevices(VolumeDevices.open(volume.meta(), volume.data()), fence);
+    }
+
+    /// See [Format1Conversion#atStart].
+    void convert(Path journal) throws IOException {
+        Format1Conversion.atStart(files, journal);
     }
 
     @Override

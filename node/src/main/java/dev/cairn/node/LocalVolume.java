@@ -149,6 +149,7 @@ final class LocalVolume implements Volume {
                 var fence = config.fence().map(FencingCommand::new);
                 var local = LocalDevices.open(files, fence);
                 opened.push(local);
+                local.convert(state.journal());
                 devices = local;
                 if (config.slot().isPresent()) {
                     int slot = config.slot().getAsInt();

@@ -1,14 +1,18 @@
 package dev.cairn.node;
 
 import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.Format1Items;
 import dev.cairn.filesystem.Preallocation;
 import dev.cairn.filesystem.Time;
 import dev.cairn.fuse.mount.KernelListener;
+import dev.cairn.proto.Resize;
 import dev.cairn.quorum.NodeIdentity;
 import dev.cairn.quorum.ServerAccess;
+import dev.cairn.quorum.ServerQuestion;
 import dev.cairn.quorum.ServerStatus;
 import dev.cairn.transaction.Coordinator;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.MountClient;
 import dev.cairn.transaction.Operation;
 import dev.cairn.transaction.Tx;
@@ -20,6 +24,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
@@ -66,8 +71,17 @@ record VolumeClient(MountClient mount, FileSystem fileSystem, KernelListener lis
             // Finds the root directory in all volumes but a new one. Not allocating, although it is once in a volume's life: a full
             // volume must mount.
             var now = now();
-            client.run("make-root", Operation.Hold.MODIFY, tx -> client.fileSystem.format(tx, now, ThisUser.uid(), ThisUser.gid()), REGISTERED_WITHIN,
+            var old = new AtomicBoolean();
+            client.run("make-root", Operation.Hold.MODIFY, tx -> {
+                tx.lockInode(FileSystem.ROOT_INO, LockMode.WRITE);
+                old.set(Format1Items.remain(tx));
+                if (!old.get()) client.fileSystem.format(tx, now, ThisUser.uid(), ThisUser.gid());
+            }, REGISTERED_WITHIN,
                     () -> "the volume's root directory cannot be read from " + devices.metadata().name() + ", the log says which block");
+            if (old.get()) Format1Conversion.items(client, () -> {
+                if (devices instanceof LocalDevices local) new ServerQuestion(server.system(), local.label().fsid())
+                        .resize(Resize.newBuilder().setMetadataBlocks(local.capacity().getMetadataBlocks()).build(), REGISTERED_WITHIN);
+            });
             // A new volume's root shows in the index from the start; in every other there is nothing to commit.
             client.commit(REGISTERED_WITHIN, () -> "the volume cannot be written");
             return client;

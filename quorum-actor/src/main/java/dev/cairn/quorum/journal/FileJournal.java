@@ -147,6 +147,16 @@ final class FileJournal extends Journal {
         for (long other : logs(directory)) if (other != number) Files.deleteIfExists(log(directory, other));
     }
 
+    /// Replaces the files, which no process uses, with a journal that holds `state`.
+    static void replace(Path top, JournalState state) throws IOException {
+        var directory = directory(top);
+        FileTree.delete(directory);
+        Files.createDirectory(directory);
+        FileLog.create(log(directory, 1)).close();
+        SnapshotFile.write(directory, 0, 1, state.image());
+        SnapshotFile.syncDirectory(top);
+    }
+
     /// What the files hold; nothing is written.
     static JournalState read(Path top) throws IOException {
         var directory = Files.exists(leaving(top)) ? leaving(top) : directory(top);

@@ -68,7 +68,8 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
     /// @throws JournalException saying which file is damaged
     public static Recorded recorded(Path directory, long fsid, String persistenceId) throws IOException {
         var raft = RaftFiles.of(directory, fsid);
-        var state = Files.isDirectory(raft.group()) ? raft.read() : FileJournal.read(directory);
+        var state = !Files.isDirectory(raft.group()) ? FileJournal.read(directory)
+                : Format1Journal.isIn(directory) ? new Format1Journal(directory).read(fsid) : raft.read();
         var all = JournalDeleteSnapshots.newBuilder().setSequenceNrMax(Long.MAX_VALUE).setTimestampMax(Long.MAX_VALUE).build();
         var snapshot = state.latestSnapshot(persistenceId, all);
         var events = state.events(persistenceId, snapshot.map(JournalSnapshot::getSequenceNr).orElse(0L) + 1, Long.MAX_VALUE);
@@ -98,7 +99,7 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
     /// The slots that the volume has, as far as this one has heard.
     public SlotTable slots() {
         var changed = state().slots();
-        return changed.version() > labelled.version() ? changed : labelled;
+        return changed.version() > labelled.version() ? changed.at(labelled.all()) : labelled;
     }
 
     /// Those of them whose votes count at present.

@@ -71,6 +71,11 @@ final class JournalState {
     }
 
     private static Outcome claim(Stream stream, JournalClaim claim) {
+        // Format 1 wrote empty claims, and each one began an epoch.
+        if (claim.equals(JournalClaim.getDefaultInstance())) {
+            stream.epoch++;
+            return Outcome.DONE;
+        }
         if (claim.getEndedEpoch() + 1 == stream.epoch && claim.getClaimId() == stream.claimId) return Outcome.DONE;
         if (claim.getEndedEpoch() != stream.epoch) return Outcome.STALE_EPOCH;
         stream.epoch++;

@@ -34,7 +34,7 @@ record RaftFiles(Path group) {
     private static final Logger LOG = LoggerFactory.getLogger(RaftFiles.class);
     private static final Pattern SEGMENT = Pattern.compile("log_(\\d{1,18})-(\\d{1,18})");
     private static final Pattern OPEN_SEGMENT = Pattern.compile("log_inprogress_(\\d{1,18})");
-    private static final byte[] HEADER = "RaftLog1".getBytes(StandardCharsets.US_ASCII);
+    static final byte[] HEADER = "RaftLog1".getBytes(StandardCharsets.US_ASCII);
     private static final int ENTRY_BYTES_MAX = 32 << 20;
     /// How a LogEntryProto begins: with its term and its index.
     private static final byte TERM_TAG = 1 << 3, INDEX_TAG = 2 << 3;
@@ -116,6 +116,20 @@ record RaftFiles(Path group) {
         // between the log's end and what comes next.
         if (cutTorn && end < imaged) for (var segment : segments) Files.delete(segment.path);
         return state;
+    }
+
+    /// Hands over each file of the log with its entries, oldest first.
+    void eachSegment(SegmentVisitor visitor) throws IOException {
+        if (!Files.isDirectory(group.resolve("current"))) return;
+        for (var segment : segments(group.resolve("current"))) {
+            var entries = new ArrayList<LogEntryProto>();
+            scan(Files.readAllBytes(segment.path), segment.first, entries::add);
+            visitor.visit(segment.path, entries);
+        }
+    }
+
+    interface SegmentVisitor {
+        void visit(Path file, List<LogEntryProto> entries) throws IOException;
     }
 
     static JournalEntry parse(long index, ByteString data) {

@@ -102,7 +102,7 @@ final class RatisJournal extends Journal {
         return RaftPeer.newBuilder().setId(peerId(slot)).setAddress(new InetSocketAddress(slot.address(), slot.journalPort())).build();
     }
 
-    private static List<RaftPeer> peers(SlotTable slots) {
+    static List<RaftPeer> peers(SlotTable slots) {
         return slots.all().stream().map(RatisJournal::peer).toList();
     }
 

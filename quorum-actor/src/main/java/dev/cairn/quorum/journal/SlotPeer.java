@@ -69,6 +69,7 @@ final class SlotPeer implements JournalStateMachine.Listener {
         Files.createDirectories(settings.directory());
         probe();
         RaftFiles.of(settings).mend();
+        RaftAddresses.follow(RaftFiles.of(settings), RatisJournal.peers(settings.slots()));
         var parameters = new Parameters();
         GrpcConfigKeys.Server.setServicesCustomizer(parameters, (services, _) -> services.executor(listener()));
         server = RaftServer.newBuilder().setServerId(self).setParameters(parameters).setGroup(group).setOption(RaftStorage.StartupOption.RECOVER)
