@@ -5,7 +5,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>dev.cairn</groupId>
   <artifactId>cairn-parent</artifactId>
-  <version>0.1.0</version>
+  <version>0.2.0</version>
   <packaging>pom</packaging>
   <name>Cairn</name>
   <description>A clustered archival POSIX file system in Java.</description>
@@ -33,18 +33,18 @@
     <pekko.version>1.7.0</pekko.version>
     <ratis.version>3.3.0</ratis.version>
     <protobuf.version>4.36.2</protobuf.version>
-    <netty.version>4.2.18.Final</netty.version>
-    <micrometer.version>1.17.2</micrometer.version>
+    <netty.version>4.2.21.Final</netty.version>
+    <micrometer.version>1.17.3</micrometer.version>
     <!-- The one that Pekko is compiled against. 2.x needs jdk.internal.misc exported, or Artery ends at its start. -->
     <agrona.version>1.22.0</agrona.version>
-    <lz4.version>1.13.0</lz4.version>
+    <lz4.version>1.14.1</lz4.version>
     <picocli.version>4.7.7</picocli.version>
     <!-- Of protobuf-java-util, which names one that is too old for the tests' S3 server. -->
     <gson.version>2.12.1</gson.version>
     <awssdk.version>2.59.7</awssdk.version>
     <h2.version>2.3.232</h2.version>
     <slf4j.version>2.0.20</slf4j.version>
-    <logback.version>1.6.6</logback.version>
+    <logback.version>1.6.8</logback.version>
     <junit.version>5.14.4</junit.version>
     <jqwik.version>1.9.3</jqwik.version>
     <assertj.version>3.27.7</assertj.version>
@@ -53,6 +53,7 @@
     <s3proxy.version>3.1.0</s3proxy.version>
     <jclouds.version>2.7.0</jclouds.version>
     <jmh.version>1.37</jmh.version>
+    <cairn.test.timeout>10m</cairn.test.timeout>
 
     <!-- What every JVM of Cairn is started with; the manifest of the node JAR grants native access by itself. -->
     <cairn.jvm.args>--enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow --add-exports=java.base/jdk.internal.misc=ALL-UNNAMED</cairn.jvm.args>
@@ -133,7 +134,13 @@
           <configuration>
             <argLine>${cairn.jvm.args} -Xmx1g</argLine>
             <trimStackTrace>false</trimStackTrace>
+            <runOrder>alphabetical</runOrder>
+            <!-- No test may ask a cloud's metadata service for credentials. -->
+            <environmentVariables><AWS_EC2_METADATA_DISABLED>true</AWS_EC2_METADATA_DISABLED></environmentVariables>
             <systemPropertyVariables>
+              <!-- A test that hangs fails, and shows where its threads are. -->
+              <junit.jupiter.execution.timeout.default>${cairn.test.timeout}</junit.jupiter.execution.timeout.default>
+              <junit.jupiter.execution.timeout.threaddump.enabled>true</junit.jupiter.execution.timeout.threaddump.enabled>
               <jqwik.database>${project.build.directory}/jqwik-database</jqwik.database>
             </systemPropertyVariables>
           </configuration>
@@ -163,4 +170,30 @@
       </plugin>
     </plugins>
   </build>
+
+  <profiles>
+    <profile>
+      <id>long</id>
+      <activation><property><name>cairn.long</name></property></activation>
+      <properties><cairn.test.timeout>12h</cairn.test.timeout></properties>
+    </profile>
+    <profile>
+      <!-- Writes down the class paths that lint/run needs. -->
+      <id>lint</id>
+      <build>
+        <plugins>
+          <plugin>
+            <artifactId>maven-dependency-plugin</artifactId><version>3.8.1</version>
+            <executions>
+              <execution>
+                <phase>process-test-classes</phase>
+                <goals><goal>build-classpath</goal></goals>
+                <configuration><outputFile>${project.build.directory}/test.classpath</outputFile></configuration>
+              </execution>
+            </executions>
+          </plugin>
+        </plugins>
+      </build>
+    </profile>
+  </profiles>
 </project>

@@ -23,12 +23,14 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.MethodOrderer;
 import org.junit.jupiter.api.Order;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestMethodOrder;
 
 /// What an operator looks at is true: `deploy/` with a real Prometheus and the node's page in a real browser, while a volume
 /// is filled and emptied.
 @TestMethodOrder(MethodOrderer.OrderAnnotation.class)    // the second one ends with a node that is down
+@Tag("slow")
 class DashboardTest {
     private static final boolean LONG = System.getProperty("cairn.long") != null;
     private static final Duration SOON = Duration.ofSeconds(60);

@@ -3,10 +3,12 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.time.Duration;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// `write`, `fallocate`, `mknod`, `mkdir`, `symlink`, `link`, `setxattr`, O_TMPFILE and what only changes or frees, just before,
 /// at and after either edge of a volume: see `edges.py`.
+@Tag("slow")
 class EdgeTest {
     private static void at(String edge) throws Exception {
         try (var volume = TestVolume.create("64M", "64M")) {

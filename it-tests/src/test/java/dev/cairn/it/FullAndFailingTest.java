@@ -18,12 +18,14 @@ import java.util.concurrent.TimeUnit;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /// Disks under a running mount that fill up or lose their end: errors that say so, a node that lives, and everything
 /// acknowledged still there when the disk is well again.
 @Timeout(300)
+@Tag("slow")
 class FullAndFailingTest {
     private static final long META = 256L << 20, DATA = 1L << 30;
 

@@ -19,10 +19,12 @@ import java.util.TreeSet;
 import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.stream.Collectors;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// Acknowledged by fsync means that it survives kill -9. Writers work on a mounted volume while its node is killed at random
 /// moments; after each restart everything that was acknowledged is there, nothing is half there, and all counts are exact.
+@Tag("slow")
 class KillLoopTest {
     private static final int KILLS = Integer.getInteger("cairn.kills", System.getProperty("cairn.long") == null ? 5 : 50);
     private static final int WRITERS = 3;

@@ -4,10 +4,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import java.time.Duration;
 import org.awaitility.Awaitility;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// Eight processes at random on a volume that is nearly full, of data and of metadata: see `nearly_full.py` for what each
 /// of their calls may answer. What they leave is sound, and gone when it is deleted.
+@Tag("slow")
 class NearlyFullTest {
     private static final boolean LONG = System.getProperty("cairn.long") != null;
     private static final int SECONDS = LONG ? 600 : 8;

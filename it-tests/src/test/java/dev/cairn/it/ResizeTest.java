@@ -13,11 +13,13 @@ import java.util.List;
 import java.util.Map;
 import java.util.SplittableRandom;
 import java.util.concurrent.locks.LockSupport;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /// A mounted volume grows, as an operator does it: the device first, then `cairn resize`.
 @Timeout(300)
+@Tag("slow")
 class ResizeTest {
     private static final boolean LONG = System.getProperty("cairn.long") != null;
     private static final long MIB = 1 << 20;

@@ -18,11 +18,13 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /// Several nodes of one volume on this machine: with a quorum slot, with the devices only, with neither.
 @Timeout(300)
+@Tag("slow")
 class SeveralNodesTest {
     private static final Duration LIMIT = Duration.ofSeconds(100);
 

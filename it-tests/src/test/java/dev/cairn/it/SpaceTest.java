@@ -15,11 +15,13 @@ import java.util.SplittableRandom;
 import java.util.concurrent.locks.LockSupport;
 import java.util.regex.Pattern;
 import org.awaitility.Awaitility;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
 /// Section 6 of docs/architecture.md, through the kernel: "no space" comes when df says so, deleting always works and brings
 /// everything back to the block, also when the node is killed on the way, and a walk over everything agrees each time.
+@Tag("slow")
 class SpaceTest {
     private static final boolean LONG = System.getProperty("cairn.long") != null;
     private static final int ROUNDS = LONG ? 10 : 1;

@@ -118,7 +118,8 @@ public final class TestVolume implements AutoCloseable {
                 builder.redirectInput(ProcessBuilder.Redirect.from(Path.of("/dev/null").toFile()));
                 var process = builder.start();
                 boolean ended = process.waitFor(limit.toSeconds(), TimeUnit.SECONDS);
-                if (!ended) process.destroyForcibly().waitFor();
+                // A process that waits for a dead mount survives SIGKILL.
+                if (!ended) process.destroyForcibly().waitFor(10, TimeUnit.SECONDS);
                 int code = ended ? process.exitValue() : -1;
                 return new Ran(code, Files.readString(out), Files.readString(err) + (ended ? "" : " (timed out)"));
             } finally {

@@ -11,11 +11,13 @@ import java.util.Map;
 import java.util.stream.Collectors;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /// Programs that people move archives and work with, on one mount: what they read back is what they wrote, metadata included.
 @Timeout(300)
+@Tag("slow")
 class ToolsTest {
     private static TestVolume volume;
 
