@@ -95,7 +95,7 @@ final class BlockStorage {
             case Signal.FENCED_HAS_LEFT -> tellWhatFencesHold();
             case Signal.FENCES_WAIT -> {
                 for (var fence : fences)
-                    LOG.warn("mount {} is fenced, but what it has begun goes on, and nobody gets its locks and space before that has ended: {}",
+                    LOG.warn("mount {} is fenced, but its I/O is still running; its locks and space are released when that ends: {}",
                             "%016x".formatted(fence.rid), gate.calls().inside(fence.rid, fence.epoch));
             }
             case Discarded(var error) -> discarded(error);

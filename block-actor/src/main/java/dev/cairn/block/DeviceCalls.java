@@ -50,7 +50,7 @@ final class DeviceCalls {
             int slot = first + i & SLOTS - 1;
             if (slots.get(slot) == null && slots.compareAndSet(slot, null, call)) return slot;
         }
-        throw new DeviceException("%s: %d calls go on already".formatted(name, SLOTS));
+        throw new DeviceException("%s: %d calls are in progress already".formatted(name, SLOTS));
     }
 
     void leave(int slot, Caller caller) {

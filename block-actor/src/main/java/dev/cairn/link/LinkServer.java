@@ -44,7 +44,7 @@ public final class LinkServer implements AutoCloseable {
                 }).bind(address).awaitUninterruptibly();
         if (!bound.isSuccess()) {
             threads.shutdownGracefully();
-            throw new IOException("%s cannot be listened at for links: %s".formatted(Wire.text(address), Wire.reason(bound.cause())), bound.cause());
+            throw new IOException("cannot listen for links at %s: %s".formatted(Wire.text(address), Wire.reason(bound.cause())), bound.cause());
         }
         listening = bound.channel();
     }

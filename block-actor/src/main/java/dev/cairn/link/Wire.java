@@ -118,7 +118,7 @@ final class Wire {
         protected void channelRead0(ChannelHandlerContext context, Frame frame) throws InvalidProtocolBufferException, LinkException {
             Greeting.Step step;
             try {
-                if (frame.kind() != Frame.Kind.HANDSHAKE) throw new LinkException("it says something before it has shown the secret");
+                if (frame.kind() != Frame.Kind.HANDSHAKE) throw new LinkException("the peer sent data before it proved the secret");
                 step = greeting.on(frame.message(Handshake.parser()));
             } finally {
                 frame.body().release();

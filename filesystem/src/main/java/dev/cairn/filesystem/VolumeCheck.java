@@ -161,14 +161,14 @@ public final class VolumeCheck {
             case Keys.ZONE_ORPHAN -> {
                 orphanCount++;
                 var of = load(key.first());
-                if (of == null || of.deleted() || of.nlink != 0 && !of.truncating()) problem("inode %d is listed as an orphan, and is none", key.first());
+                if (of == null || of.deleted() || of.nlink != 0 && !of.truncating()) problem("inode %d is listed as an orphan but is not one", key.first());
                 if (value.length > 0) Entry.decode(key.first(), value, -1);
             }
             case Keys.ZONE_DELETED -> {
                 deletedCount++;
                 Entry.decode(key.second(), value, -1);
                 var of = load(key.second());
-                if (of == null || !of.deleted() || of.metaSeq != key.first()) problem("inode %d is listed with the deleted files, and is none", key.second());
+                if (of == null || !of.deleted() || of.metaSeq != key.first()) problem("inode %d is listed as deleted but is not deleted", key.second());
             }
             case Keys.ZONE_SEARCH -> searched--;
             case Keys.ZONE_POSITION -> positioned -= Tags.count(value);
@@ -257,7 +257,7 @@ public final class VolumeCheck {
         if (found.nlink == 0 || found.truncating()) {
             orphanInodes++;
             if (items.get(Keys.orphan(ino)) == null)
-                problem(found.nlink == 0 ? "inode %d has no name and is not listed as an orphan" : "inode %d is being cut and is not listed with the orphans", ino);
+                problem(found.nlink == 0 ? "inode %d has no name and is not listed as an orphan" : "inode %d is being truncated but is not listed as an orphan", ino);
         }
     }
 
@@ -298,7 +298,7 @@ public final class VolumeCheck {
         if (mapping.online()) online += mapping.count();
         else unwritten += mapping.count();
         if (mapping.place() < account.dataFirst() || mapping.place() + mapping.count() > account.dataBlocks()) {
-            problem("inode %d has data blocks %s, which are not of the device", ino, mapping.blocks());
+            problem("inode %d has data blocks %s, which lie outside the device", ino, mapping.blocks());
             return;
         }
         dataCount += mapping.count();

@@ -140,7 +140,7 @@ class VolumeCheckTest {
         var key = firstExtent(file).getKey();
         var mapping = Extents.decode(key, firstExtent(file).getValue());
         volume.items.put(key, Extents.encode(new Extents.Mapping(mapping.first(), mapping.count(), BLOCKS - 1, 0)));
-        if (mapping.count() > 1) reports("which are not of the device");
+        if (mapping.count() > 1) reports("which lie outside the device");
         else reports("and has another place as well");
     }
 
@@ -204,7 +204,7 @@ class VolumeCheckTest {
         volume.items.remove(Keys.index(false, inode.metaSeq, file));
         volume.items.put(Keys.index(true, inode.dataSeq + 1, file), new byte[0]);
         volume.items.put(Keys.orphan(file), new byte[0]);
-        reports("inode " + file + " is not in meta_seq", "data_seq has inode " + file, "inode " + file + " is listed as an orphan, and is none");
+        reports("inode " + file + " is not in meta_seq", "data_seq has inode " + file, "inode " + file + " is listed as an orphan but is not one");
     }
 
     @Test
@@ -212,7 +212,7 @@ class VolumeCheckTest {
         var inode = Inode.decode(deleted, volume.items.get(Keys.inode(deleted)));
         var name = volume.items.remove(Keys.deleted(inode.metaSeq, deleted));
         volume.items.put(Keys.deleted(5, file), name);
-        reports("inode " + deleted + " is deleted and not in the list", "inode " + file + " is listed with the deleted files, and is none");
+        reports("inode " + deleted + " is deleted and not in the list", "inode " + file + " is listed as deleted but is not deleted");
     }
 
     @Test

@@ -140,7 +140,7 @@ class SeveralNodesTest {
             var a = scratch.dir.resolve("a");
             mount("a", data.toString(), "quorum_slot_nr=0,metadev_path=" + meta).join().orFail();
             Files.writeString(file("a", "before"), "alone");
-            assertThat(cairn("quorum", "add", "1,127.0.0.2," + port, a).orFail().out()).contains("Start it again");
+            assertThat(cairn("quorum", "add", "1,127.0.0.2," + port, a).orFail().out()).contains("Restart it");
             cairn("umount", a).orFail();
 
             mount("a", data.toString(), "quorum_slot_nr=0,metadev_path=" + meta).join().orFail();

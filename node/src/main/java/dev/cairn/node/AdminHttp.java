@@ -174,7 +174,7 @@ final class AdminHttp implements AutoCloseable {
             };
             case "POST" -> switch (path) {
                 case "/mount", "/unmount", "/sync", "/check", "/stop", "/resize", "/fence", "/slots" -> authorized(exchange) ? order(path, query(exchange))
-                        : refusal(403, "want the token of the state directory");
+                        : refusal(403, "this request needs the token from the state directory");
                 default -> refusal(404, "there is no " + path);
             };
             default -> refusal(405, "want GET, HEAD or POST");

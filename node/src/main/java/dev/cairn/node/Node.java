@@ -195,7 +195,7 @@ final class Node implements AdminHttp.Control, AutoCloseable {
         } catch (IOException e) {
             throw new IllegalStateException(e.getMessage(), e);
         }
-        LOG.warn("by an operator's word, the machine of mount {} is off: what it held is free", "%016x".formatted(rid));
+        LOG.warn("the operator confirmed that the machine of mount {} is off; its locks and space are released", "%016x".formatted(rid));
     }
 
     @Override

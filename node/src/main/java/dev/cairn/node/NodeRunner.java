@@ -108,7 +108,7 @@ public final class NodeRunner {
                     try {
                         node.stopWhateverUsesIt();
                     } catch (RuntimeException e) {
-                        LOG.error("could not unmount and commit in good order: {}", e.getMessage());
+                        LOG.error("could not unmount and commit cleanly: {}", e.getMessage());
                         node.end().complete(1);
                     }
                 });

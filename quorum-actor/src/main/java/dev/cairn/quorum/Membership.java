@@ -50,7 +50,7 @@ final class Membership {
             boolean uncertain = journal.leadership().leader().isEmpty() || !table.all().contains(self);
             return !uncertain || labels.read().all().contains(self);
         } catch (RuntimeException e) {
-            if (!String.valueOf(e.getMessage()).equals(trouble)) LOG.warn("the slots cannot be looked after: {}", e.getMessage());
+            if (!String.valueOf(e.getMessage()).equals(trouble)) LOG.warn("cannot update the slots' membership: {}", e.getMessage());
             trouble = String.valueOf(e.getMessage());
             return true;
         }

@@ -193,7 +193,7 @@ public final class QuorumNode implements ServerAccess {
     }
 
     private void leave() {
-        LOG.warn("slot {} has been removed from the volume, or replaced: this node goes on without one. Start it without quorum_slot_nr from now on", settings.self);
+        LOG.warn("slot {} has been removed from the volume, or replaced: this node continues without a slot. Start it without quorum_slot_nr from now on", settings.self);
         // First of all another way to the server, for those who have a lease.
         removed.complete(null);
         endCluster(true);
@@ -227,7 +227,7 @@ public final class QuorumNode implements ServerAccess {
         long latestNanos = System.nanoTime() + within.toNanos();
         try {
             if (!opened.change(next).toCompletableFuture().get(within.toMillis(), TimeUnit.MILLISECONDS))
-                throw new QuorumException("somebody else has changed the slots at the same moment: 'cairn status' shows them; ask again");
+                throw new QuorumException("another command changed the slots at the same moment: check 'cairn status' and try again");
             while (settings.labels.read().version() < next.version()) {
                 if (System.nanoTime() > latestNanos) throw new TimeoutException();
                 if (settings.single()) membership.follow();
@@ -240,7 +240,7 @@ public final class QuorumNode implements ServerAccess {
         } catch (ExecutionException e) {
             throw new QuorumException("the slots cannot be changed: " + e.getCause().getMessage(), e.getCause());
         } catch (TimeoutException e) {
-            throw new QuorumException("the change is not complete after %d s: 'cairn status' shows the slots. It goes on by itself, or has to be asked for again"
+            throw new QuorumException("the change is not complete after %d s and may still finish: check 'cairn status', and repeat the command if it does not"
                     .formatted(within.toSeconds()), e);
         }
     }
@@ -261,7 +261,7 @@ public final class QuorumNode implements ServerAccess {
         synchronized (this) {
             if (stopping) return;
         }
-        LOG.warn("slot {} was taken for dead, or gave up its cluster; it joins again", settings.self);
+        LOG.warn("slot {} was declared dead or left its cluster; it joins again", settings.self);
         CompletableFuture.delayedExecutor(JOIN_AGAIN_MILLIS, TimeUnit.MILLISECONDS,
                 task -> Thread.ofPlatform().daemon().name("cairn-join").start(task)).execute(() -> {
             try {

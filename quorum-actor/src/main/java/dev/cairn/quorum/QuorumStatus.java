@@ -37,7 +37,7 @@ public record QuorumStatus(List<Slot> slots, OptionalInt leader, OptionalInt ser
     /// Slots that are there, but do not hear the journal: one that is lost now may stop the volume.
     public Optional<String> behind() {
         return slots.stream().filter(slot -> slot.up && slot.behind > BEHIND).findFirst()
-                .map(slot -> "slot %d at %s:%d has not heard of the journal's latest %d entries".formatted(slot.slot.nr(), slot.slot.address(), slot.slot.port(), slot.behind));
+                .map(slot -> "slot %d at %s:%d lacks the journal's latest %d entries".formatted(slot.slot.nr(), slot.slot.address(), slot.slot.port(), slot.behind));
     }
 
     /// As [#missing], while there are too few of them to serve the volume.

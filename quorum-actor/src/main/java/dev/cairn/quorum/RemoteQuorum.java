@@ -129,7 +129,7 @@ public final class RemoteQuorum implements ServerAccess {
 
     @Override
     public SlotsChanged change(SlotChange change, Duration within) {
-        throw new QuorumException("this node has no quorum slot: say it on one that does");
+        throw new QuorumException("this node has no quorum slot: run the command on one that has");
     }
 
     @Override

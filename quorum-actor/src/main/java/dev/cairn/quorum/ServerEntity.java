@@ -176,10 +176,10 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
         var reason = reason(cause);
         var why = reason == null ? "the server's term ended" : reason instanceof JournalException ? reason.getMessage() : reason.toString();
         boolean superseded = reason instanceof JournalException.Superseded;
-        if (superseded) LOG.warn("this slot has the server no more, another one has taken over: {}", why);
+        if (superseded) LOG.warn("the server has moved to another slot: {}", why);
         // Said once and not at every attempt: a full disk may stay full for a day.
         else if (!status.problem().equals(Optional.of(why)))
-            LOG.error("the server of volume {} does not serve and is started again and again: {}", "%016x".formatted(settings.fsid), why,
+            LOG.error("the server of volume {} keeps failing to start: {}", "%016x".formatted(settings.fsid), why,
                     reason instanceof JournalException ? null : cause);
         publish(ServerStatus.of(Phase.STARTING, superseded ? Optional.empty() : Optional.of(why), settings.slot));
         timers.startSingleTimer(Timer.RESTART, superseded ? PAUSE_SUPERSEDED : pause);

@@ -185,7 +185,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
 
     // It was away for so long that the others have gone on without it. They never talk to this incarnation again.
     private Behavior<Command> shutOut(ShutOut shutOut) {
-        LOG.warn("{} has taken slot {} for dead", shutOut.by.hostPort(), settings.self());
+        LOG.warn("{} has declared slot {} dead", shutOut.by.hostPort(), settings.self());
         getContext().getSystem().terminate();
         return this;
     }

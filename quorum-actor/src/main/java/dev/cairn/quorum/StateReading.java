@@ -27,7 +27,7 @@ final class StateReading {
         int from = (int) read.getOffset();
         if (from != 0 && read.getEventNr() != eventNr || from < 0 || from >= copy.size()) {
             step.reply(rid, nr, ServerReply.newBuilder().setRefused(Refused.newBuilder().setKind(Refused.Kind.INVALID)
-                    .setWhy("somebody else has begun to check the volume; try again")));
+                    .setWhy("another check of the volume has started; try again")));
             return;
         }
         int end = Math.min(from + PART_BYTES, copy.size());

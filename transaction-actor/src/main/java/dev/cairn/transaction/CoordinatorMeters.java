@@ -62,7 +62,7 @@ public final class CoordinatorMeters {
     }
 
     private void inHand(String kind, Supplier<Number> blocks, Supplier<Number> low) {
-        Gauge.builder("cairn.share.blocks", blocks).description("Blocks that this mount has in hand").tag("kind", kind).register(registry);
+        Gauge.builder("cairn.share.blocks", blocks).description("Free blocks allotted to this mount").tag("kind", kind).register(registry);
         Gauge.builder("cairn.share.low", low).description("1 while the server has told this mount that space is low").tag("kind", kind)
                 .register(registry);
     }

@@ -49,7 +49,7 @@ public final class TrackedDevice extends ForwardingDevice {
         try {
             startWriteBack();
         } catch (DeviceException e) {
-            log.warn("what was written could not be sent on its way to the medium; the next commit's flush will tell what became of it", e);
+            log.warn("cannot start writeback; the next commit's flush will report whether data was lost", e);
         } finally {
             sending.set(false);
         }

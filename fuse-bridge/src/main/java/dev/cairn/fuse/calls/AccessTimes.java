@@ -49,7 +49,7 @@ final class AccessTimes {
         try {
             mounted.options().ifPresent(this::take);
         } catch (IOException e) {
-            log.warn("{}: cannot see the options that it is mounted with; access times go on as they did: {}", mount, e.toString());
+            log.warn("{}: cannot read the mount options; the atime mode stays as it was: {}", mount, e.toString());
         }
         lookedAt = System.nanoTime();
     }

@@ -51,7 +51,7 @@ final class ArchiveCall extends Call {
         }
         done = 0;
         if (request.getProtocol() != AdminIoctl.PROTOCOL) return answer(AdminService.otherProtocol(request));
-        if (!AdminService.isOperator(buffer)) return answer(refused(Errno.EPERM, "this is for root, and for who runs the node"));
+        if (!AdminService.isOperator(buffer)) return answer(refused(Errno.EPERM, "only root and the node's user may do this"));
         node = AdminService.node(request, buffer);
         switch (request.getBodyCase()) {
             case LIST_WAITS, TAKE_WAITS, FAIL_WAITS, AWAIT_FULL -> {
@@ -216,7 +216,7 @@ final class ArchiveCall extends Call {
     }
 
     private AdminReply said() {
-        if (said == null) return refused(Errno.EAGAIN, "the mount begins anew; ask again");
+        if (said == null) return refused(Errno.EAGAIN, "the mount is registering again; repeat the command");
         return switch (said.getBodyCase()) {
             case WAITS_LISTED -> AdminReply.newBuilder().setWaitsListed(said.getWaitsListed()).build();
             case WAITS_TAKEN -> AdminReply.newBuilder().setWaitsTaken(said.getWaitsTaken()).build();

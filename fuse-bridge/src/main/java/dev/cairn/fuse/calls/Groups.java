@@ -24,7 +24,7 @@ final class Groups {
                     for (var number : line.substring(LINE.length()).strip().split("\\s+"))
                         if (!number.isEmpty()) groups.add(Long.parseLong(number));
         } catch (IOException | NumberFormatException e) {
-            log.debug("the groups of process {} cannot be told: {}", pid, e.toString());
+            log.debug("cannot read the groups of process {}: {}", pid, e.toString());
         }
         return groups;
     }

@@ -45,7 +45,7 @@ final class LookCall extends Call {
         looks = 0;
         if (request.getProtocol() != AdminIoctl.PROTOCOL) return answer(AdminService.otherProtocol(request));
         // Paths lead through directories that others may not be able to search.
-        if (!AdminService.isOperator(buffer) && !request.hasSumTree()) return answer(AdminService.refused(Errno.EPERM, "this is for root, and for who runs the node"));
+        if (!AdminService.isOperator(buffer) && !request.hasSumTree()) return answer(AdminService.refused(Errno.EPERM, "only root and the node's user may do this"));
         node = AdminService.node(request, buffer);
         return Next.SUBMIT;
     }
@@ -101,7 +101,7 @@ final class LookCall extends Call {
 
     private Supplier<AdminReply> sum(Tx tx) {
         if (!AdminService.isOperator(buffer) && calls.fileSystem.getattr(tx, node).uid != buffer.uid())
-            return () -> AdminService.refused(Errno.EPERM, "this is for root, and for the directory's owner");
+            return () -> AdminService.refused(Errno.EPERM, "only root and the directory's owner may do this");
         // What was done before is counted.
         tx.horizon();
         var items = tx.committed();

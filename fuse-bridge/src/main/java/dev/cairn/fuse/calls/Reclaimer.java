@@ -403,7 +403,7 @@ final class Reclaimer {
                 makingRoom = false;
             }
             if (gone == 0) return;
-            log.warn("there is little metadata left: {} files that were deleted cannot be brought back any more; what their tiers have of them is nobody's now", gone);
+            log.warn("metadata space is low: {} deleted files can no longer be undeleted, and their copies in the tier are no longer referenced", gone);
             CompletableFuture.delayedExecutor(MAKING_ROOM_AGAIN.toMillis(), TimeUnit.MILLISECONDS, background).execute(Reclaimer.this::makeRoom);
         }
     }
@@ -449,7 +449,7 @@ final class Reclaimer {
 
         @Override
         void ended() {
-            if (freed > 0) log.info("{} files that were unlinked but in use, or being cut, when a mount ended have been freed", freed);
+            if (freed > 0) log.info("freed {} files that were unlinked but open, or being truncated, when a mount ended", freed);
             leftOversReaped.complete(null);
         }
     }

@@ -117,7 +117,7 @@ final class RingThread implements Runnable {
         try {
             if (cpu >= 0) {
                 int r = RingPins.pin(cpu);
-                if (r < 0) log.debug("ring {} is served by whatever CPU: {}", queues, Libc.reason(-r));
+                if (r < 0) log.debug("ring {} cannot be pinned to its CPU: {}", queues, Libc.reason(-r));
             }
             wakeUp = RingCalls.eventfd();
             ring = new IoUring(queues.size() * depth + 1);

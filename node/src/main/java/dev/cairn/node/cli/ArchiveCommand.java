@@ -7,7 +7,7 @@ abstract class ArchiveCommand extends VolumeCommand {
     @Override
     String reason(Errno errno) {
         return switch (errno) {
-            case EPERM -> "not permitted, this is for root and for the user who runs the node";
+            case EPERM -> "not permitted: only root and the node's user may do this";
             case EINVAL -> "not possible, or the range does not consist of whole blocks of 4 KiB: see " + spec.qualifiedName() + " --help";
             case ENOSPC -> "no space left";
             case ENODATA -> "a part of it is offline";

@@ -15,7 +15,7 @@ import picocli.CommandLine.Parameters;
 @Command(name = "bench",
         description = {"Measures how fast a mount is, or any directory, side by side with others.", "",
             "One client creates, lists, renames, writes, reads and deletes files in a directory of its own, which it deletes. Each",
-            "figure is the median of the rounds; the directories take turns, so that other work on the machine meets them all."})
+            "figure is the median of the rounds; the directories take turns, so that other load affects them equally."})
 final class BenchCommand extends Cairn.Subcommand {
     @Parameters(arity = "1..*", paramLabel = "DIR", description = "Where to measure.")
     List<Path> dirs;
@@ -26,7 +26,7 @@ final class BenchCommand extends Cairn.Subcommand {
     @Option(names = {"-m", "--large"}, paramLabel = "MIB", defaultValue = "256", description = "Size of the large file in MiB. Default: ${DEFAULT-VALUE}.")
     int largeMib;
 
-    @Option(names = {"-r", "--rounds"}, paramLabel = "N", defaultValue = "3", description = "Default: ${DEFAULT-VALUE}, after one that does not count.")
+    @Option(names = {"-r", "--rounds"}, paramLabel = "N", defaultValue = "3", description = "Number of rounds, after one to warm up. Default: ${DEFAULT-VALUE}.")
     int rounds;
 
     @Option(names = "--json", description = "Print JSON.")

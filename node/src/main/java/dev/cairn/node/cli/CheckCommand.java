@@ -17,11 +17,11 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "check",
-        description = {"Walks a whole volume and says whether everything in it agrees.", "",
+        description = {"Checks the consistency of a whole volume.", "",
             "Every metadata and data block has exactly one owner, every count is right, every name leads to an inode and",
-            "back. Changes nothing. A mounted volume is checked by its node, as of the last commit, while it works on; one",
+            "back. Changes nothing. A mounted volume is checked by its node, as of the last commit, and stays in use; one",
             "whose nodes do not run is checked on its devices, with a slot's journal on this machine.",
-            "Ends with 0 when all is well and with 1 when there are problems, one line each."})
+            "Exits with 0 when all is well and with 1 when there are problems, one line each."})
 final class CheckCommand extends StateCommand {
     static final Duration WITHIN = Duration.ofHours(12);
 

@@ -9,8 +9,8 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "data-wait-err",
-        description = {"Ends calls that wait for offline contents, on any mount of the volume, with an error.", "",
-            "For contents that will not come. The file stays as it is, and who asks for them next waits anew. Needs root, or the user who runs",
+        description = {"Fails the calls that wait for offline contents, on any mount of the volume.", "",
+            "Use it when the contents will not come. The file stays as it is, and the next reader waits again. Needs root, or the user who runs",
             "the node."})
 final class DataWaitErrCommand extends VolumeCommand.AtPath {
     private static final long BLOCK = 4096;
@@ -20,7 +20,7 @@ final class DataWaitErrCommand extends VolumeCommand.AtPath {
     @Option(names = {"-I", "--inode"}, required = true, paramLabel = "INO", description = "The inode, as 'cairn data-waiting' prints it.")
     long ino;
 
-    @Option(names = {"-V", "--version"}, paramLabel = "VERSION", description = "Only who waits for this data_version.")
+    @Option(names = {"-V", "--version"}, paramLabel = "VERSION", description = "Only calls that wait for this data_version.")
     long version;
 
     @Option(names = {"-F", "--offset"}, paramLabel = "SIZE", description = "The first byte that will not come. Default: 0.")
@@ -29,7 +29,7 @@ final class DataWaitErrCommand extends VolumeCommand.AtPath {
     @Option(names = {"-C", "--count"}, paramLabel = "SIZE", description = "How many bytes. Default: all that follow.")
     String count;
 
-    @Option(names = {"-O", "--op"}, split = ",", paramLabel = "OP", description = "Only who reads, or who writes: read, write, change_size.")
+    @Option(names = {"-O", "--op"}, split = ",", paramLabel = "OP", description = "Only calls of this kind: read, write, change_size.")
     List<Use> uses = List.of();
 
     @Option(names = {"-E", "--err"}, required = true, paramLabel = "ERRNO", description = "The error by its number: 5 or -5 is EIO.")
@@ -40,7 +40,7 @@ final class DataWaitErrCommand extends VolumeCommand.AtPath {
 
     @Override
     public Integer call() {
-        if (errno == 0) throw usage("an error has a number: 0 is none");
+        if (errno == 0) throw usage("the error number must not be 0");
         long first = UpCommand.size(this, "-F", offset);
         long end = count == null ? Long.MAX_VALUE - BLOCK : first + UpCommand.size(this, "-C", count);
         var fail = FailWaits.newBuilder().setDataVersion(version).setErrno(Math.abs(errno)).setRange(BlockRange.newBuilder().setIno(ino)

@@ -12,18 +12,18 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "data-waiting",
-        description = {"Prints who waits for contents that are offline, on all mounts of the volume.", "",
+        description = {"Lists the calls that wait for offline contents, on all mounts of the volume.", "",
             "A line for each call that waits: the inode and its first missing block of 4 KiB, whether it reads or writes, how many blocks it",
             "needs and the data_version that they had, for how many seconds it has waited, its priority as nice(1) has it, and which process of",
             "which node it is. The most urgent come first. 'cairn ino-path' tells the file's name. Needs root, or the user who runs the node."})
 final class DataWaitingCommand extends VolumeCommand.AtPath {
-    @Option(names = "--follow", description = "Then go on, with a line for each call that begins to wait.")
+    @Option(names = "--follow", description = "Keep running and print each call that begins to wait.")
     boolean follow;
 
     @Option(names = {"-I", "--inode"}, paramLabel = "INO", description = "Leave out inodes with lower numbers.")
     long fromIno;
 
-    @Option(names = {"-B", "--block"}, paramLabel = "BLOCK", description = "Of the inode given by -I, leave out lower blocks.")
+    @Option(names = {"-B", "--block"}, paramLabel = "BLOCK", description = "Skip lower blocks of the inode given by -I.")
     long fromBlock;
 
     @Parameters(arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")

@@ -11,9 +11,9 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "df",
         description = {"Prints the space of a mounted volume, metadata and data separately.", "",
-            "Free is what files can still take: the reserve that deleting needs is not in it, so that 0 free and",
-            "'no space left' come together. Held is in the hands of other mounts and of merges. Total is the sum of",
-            "used, free, reserved and held; Use%% is what is not free of it."})
+            "Free is the space that files can still use. It excludes the reserve for deleting, so that 0 free and",
+            "'no space left' come together. Held is allotted to other mounts and to merges. Total is the sum of",
+            "used, free, reserved and held; Use%% is the share that is not free."})
 final class DfCommand extends VolumeCommand.AtPath {
     @Option(names = {"-h", "--human"}, description = "Print sizes with a unit instead of blocks.")
     boolean human;

@@ -12,14 +12,14 @@ import picocli.CommandLine.Option;
 
 @Command(name = "down",
         description = {"Unmounts a volume, commits everything, and stops its node.", "",
-            "Refused while somebody uses the mount. The volume stays; 'up' brings it back."})
+            "Refuses while the mount is in use. The volume stays; 'up' mounts it again."})
 final class DownCommand extends StateCommand {
     @Option(names = "--timeout", paramLabel = "SECONDS", defaultValue = "60",
             description = "How long to wait before giving up. Default: ${DEFAULT-VALUE}.")
     int timeoutSeconds;
 
     @Option(names = {"-l", "--lazy"},
-            description = "Take the mount away even while it is used: who has files open there gets errors from now on.")
+            description = "Detach the mount even while it is in use; processes with open files get errors.")
     boolean lazy;
 
     @Override
@@ -61,7 +61,7 @@ final class DownCommand extends StateCommand {
         } catch (CommandFailure refused) {
             var users = mounts.stream().flatMap(mount -> MountUsers.of(mount).stream()).distinct().limit(5).toList();
             throw users.isEmpty() ? refused : new CommandFailure(refused.getMessage() + "; in use by " + String.join(", ", users)
-                    + ": end these first, or take the mount away with --lazy", refused);
+                    + ": stop these first, or detach the mount with --lazy", refused);
         }
     }
 

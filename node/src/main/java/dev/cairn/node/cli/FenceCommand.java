@@ -7,10 +7,10 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "fence",
-        description = {"Says that the machine of a mount is off, so that others get what the mount has locked.", "",
-            "For a mount that is in the way: 'cairn status' names it, with its RID. Its machine has the devices and does not",
+        description = {"Confirms that the machine of a mount is off, which releases the mount's locks.", "",
+            "Use it when 'cairn status' names a mount that blocks others. That mount's machine has the devices and does not",
             "answer, so nobody but you can tell whether it still writes. Switch it off first, or cut it off from the devices: if it",
-            "writes on, it destroys files. Works on any machine that has the volume mounted."})
+            "keeps writing, it destroys files. Works on any machine that has the volume mounted."})
 final class FenceCommand extends Cairn.Subcommand {
     private static final Duration WITHIN = Duration.ofSeconds(60);
 
@@ -31,7 +31,7 @@ final class FenceCommand extends Cairn.Subcommand {
             var node = new NodePort(running.get());
             if (!knows(node, rid)) continue;
             node.fence(rid, WITHIN);
-            print("what mount %016x held is free", rid);
+            print("released the locks and space of mount %016x", rid);
             return Cairn.OK;
         }
         throw new CommandFailure("no volume that is mounted here has a mount %016x; 'cairn status' shows them".formatted(rid));

@@ -7,7 +7,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
-@Command(name = "get-attr-x", description = {"Prints attributes of a file that an archive keeps: those that are asked for, or all.", "", "One alone is printed without its name."})
+@Command(name = "get-attr-x", description = {"Prints the archive attributes of a file: the selected ones, or all.", "", "A single attribute is printed without its name."})
 final class GetAttrXCommand extends VolumeCommand.Printing {
     @Option(names = {"-m", "--meta-seq"}, description = "Its place in the index of changes.")
     boolean metaSeq;

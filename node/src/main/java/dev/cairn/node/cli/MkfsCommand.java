@@ -34,19 +34,19 @@ final class MkfsCommand extends Cairn.Subcommand {
     String dataSize;
 
     @Option(names = {"-z", "--data-zone"}, paramLabel = "BLOCKS", defaultValue = "0",
-            description = "Divide DATA into zones of so many 4 KiB blocks; each mount fills zones of its own while there are any. Default: no zones.")
+            description = "Divide DATA into zones of this many 4 KiB blocks; each mount fills zones of its own while there are any. Default: no zones.")
     long zoneBlocks;
 
     @Option(names = {"-A", "--allow-small"}, description = "Accept devices too small for the reserve of a few mounts: META below 256M, DATA below 64M.")
     boolean allowSmall;
 
-    @Option(names = {"-f", "--force"}, description = "Overwrite what is there. A device in use is refused all the same.")
+    @Option(names = {"-f", "--force"}, description = "Overwrite an existing file system or label. A device in use is still refused.")
     boolean force;
 
-    @Option(names = "--exclusive", description = "Only one mount at a time: its kernel remembers names and attributes for as long as it likes.")
+    @Option(names = "--exclusive", description = "Allow only one mount at a time, so that its kernel can cache names and attributes indefinitely.")
     boolean exclusive;
 
-    @Option(names = "--compliance", description = "What is retained stays until its date, whatever root says: see 'cairn retain --help'.")
+    @Option(names = "--compliance", description = "Not even root can end or shorten a retention: see 'cairn retain --help'.")
     boolean compliance;
 
     @Option(names = "--format", paramLabel = "NR", description = "2 makes a volume that Cairn 0.1 can use too. Default: the newest format.")

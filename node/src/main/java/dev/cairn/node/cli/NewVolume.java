@@ -44,8 +44,8 @@ final class NewVolume {
     void make(String metaSize, String dataSize, Path mount) throws IOException {
         if (Files.exists(state.metaImage())) {
             if (!Files.exists(state.dataImage()))
-                throw new CommandFailure(state.metaImage() + " is there but not " + state.dataImage() + ": bring it back, or move the first away to start anew");
-            environment.err().printf("cairn up: %s is there without its configuration: writing that again%n", state.metaImage());
+                throw new CommandFailure(state.metaImage() + " is there but not " + state.dataImage() + ": restore it, or move the other file away to make a new volume");
+            environment.err().printf("cairn up: %s has lost its configuration; writing a new one%n", state.metaImage());
         } else {
             format(metaSize, dataSize);
         }

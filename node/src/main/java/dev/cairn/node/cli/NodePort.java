@@ -51,7 +51,7 @@ final class NodePort {
     /// @throws CommandFailure when there is none, or when it belongs to somebody else
     static NodePort mountedAt(Environment environment, Path dir) throws IOException {
         return new NodePort(serving(environment, dir).flatMap(StateDirectory::running).orElseThrow(() -> new CommandFailure(MountTable.read().cairnAt(dir)
-                ? dir + " is served by a node of another user: say it as that user" : dir + " is not the mount point of a Cairn volume")));
+                ? dir + " is served by a node of another user: run the command as that user" : dir + " is not the mount point of a Cairn volume")));
     }
 
     private static Optional<StateDirectory> serving(Environment environment, Predicate<Path> mount) throws IOException {
@@ -71,7 +71,7 @@ final class NodePort {
             try {
                 return Json.read(body, into);
             } catch (IOException e) {
-                throw new IOException("the node gave an answer that makes no sense: " + e.getMessage(), e);
+                throw new IOException("cannot parse the node's answer: " + e.getMessage(), e);
             }
         }
     }

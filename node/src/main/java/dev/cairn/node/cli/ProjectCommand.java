@@ -10,7 +10,7 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "project",
-        description = {"Makes a directory part of a project, and whatever is made below it from now on.", "",
+        description = {"Assigns a directory to a project; new files below it inherit the project.", "",
             "A project is a number; 0 is none. 'cairn usage' counts each. Files that are moved into a project's directory count for it",
             "from then on; a directory is copied by mv(1), unless it has the same project already. 'cairn stat' and 'lsattr -p' show",
             "the project of a file. Needs root."})
@@ -21,7 +21,7 @@ final class ProjectCommand extends VolumeCommand {
     @Parameters(index = "1", paramLabel = "DIR", description = "The directory, or a file.")
     Path path;
 
-    @Option(names = {"-r", "--recursive"}, description = "Also everything that is below it already.")
+    @Option(names = {"-r", "--recursive"}, description = "Include the existing files and directories below it.")
     boolean recursive;
 
     @Override
@@ -43,6 +43,6 @@ final class ProjectCommand extends VolumeCommand {
 
     @Override
     String reason(Errno errno) {
-        return errno == Errno.EPERM ? "not permitted: this needs root, and what is retained keeps its project" : super.reason(errno);
+        return errno == Errno.EPERM ? "not permitted: this needs root, and a retained file keeps its project" : super.reason(errno);
     }
 }

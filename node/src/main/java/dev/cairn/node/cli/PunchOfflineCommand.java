@@ -7,8 +7,8 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "punch-offline",
-        description = {"Makes offline blocks of a file holes, which read as zeros.", "",
-            "For files that were restored as being offline and are sparse in the archive. What is on the volume is not touched."})
+        description = {"Turns offline blocks of a file into holes, which read as zeros.", "",
+            "Use it for files that were restored offline and are sparse in the archive. Online blocks stay as they are."})
 final class PunchOfflineCommand extends ArchiveCommand {
     @Option(names = {"-V", "--data-version"}, required = true, paramLabel = "VERSION", description = "That of the offline contents.")
     long version;

@@ -15,8 +15,8 @@ import picocli.CommandLine.Parameters;
             // Lines of 80 columns at most: picocli breaks longer ones without regard to the second column.
             "  add NR,ADDR,PORT      one more",
             "  replace NR,ADDR,PORT  another machine takes this one's place, or the same one",
-            "                        does and begins anew: its journal was lost",
-            "  remove NR             one less; a mount of its node goes on without a slot", "",
+            "                        starts empty because its journal was lost",
+            "  remove NR             removes a slot; its node's mount continues without one", "",
             "More than half of the others have to run. The new slot's machine mounts the volume next (quorum_slot_nr=NR);",
             "it catches up by itself, and votes from then on."})
 final class QuorumCommand extends Cairn.Subcommand {
@@ -54,7 +54,7 @@ final class QuorumCommand extends Cairn.Subcommand {
             return Cairn.OK;
         }
         print("quorum slots: %s", String.join("  ", changed.getSlotsList()));
-        if (changed.getStartAgain()) print("This node has had the volume for itself. Start it again, then it shares it: cairn umount %s, and mount as before.", dir);
+        if (changed.getStartAgain()) print("This node has the devices open exclusively. Restart it to share them: cairn umount %s, and mount as before.", dir);
         var started = switch (change) {
             case SlotChange.Add(var added) -> added;
             case SlotChange.Replace(var replaced) -> replaced;

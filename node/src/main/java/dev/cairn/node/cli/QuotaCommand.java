@@ -16,9 +16,9 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "quota",
-        description = {"Limits what a user, a group, a project or a directory tree may have.", "",
-            "'quota set' with one owner and new limits replaces those that it had, 'quota remove' takes them away, 'quota list' shows them, and",
-            "what there is. Beyond a hard limit files get 'Disk quota exceeded', on any machine within two seconds; a soft one is",
+        description = {"Limits the space and the number of files of a user, a group, a project or a directory tree.", "",
+            "'quota set' replaces the limits of one owner, 'quota remove' removes them, 'quota list' shows the limits and",
+            "the usage. Beyond a hard limit writers get 'Disk quota exceeded', on any machine within two seconds; a soft one is",
             "reported by 'cairn status'. Sizes are those of 'cairn usage': online and offline together. A tree is limited by a project of its",
             "own; 'cairn df', Samba, NFS and df(1) of a bind mount show the limit there. Setting needs root."})
 final class QuotaCommand extends TotalsCommand {
@@ -50,7 +50,7 @@ final class QuotaCommand extends TotalsCommand {
         if (action == Action.list) return list();
         var limits = Limits.newBuilder().setHardBlocks(blocks("--size", size)).setSoftBlocks(blocks("--soft-size", softSize)).setHardFiles(files).setSoftFiles(softFiles).build();
         boolean none = limits.equals(Limits.getDefaultInstance());
-        if (none == (action == Action.set)) throw usage(none ? "want a limit: --size, --files, --soft-size or --soft-files" : "'quota remove' takes all limits of its owner away");
+        if (none == (action == Action.set)) throw usage(none ? "give a limit: --size, --files, --soft-size or --soft-files" : "'quota remove' takes all limits of its owner away");
         if (files < 0 || softFiles < 0) throw usage("limits are positive");
         var total = owner().setLimits(limits);
         ask(tree == null ? mount(dir) : environment().absolute(tree), request -> request.setSetLimits(SetLimits.newBuilder().setTotal(total)));
@@ -67,7 +67,7 @@ final class QuotaCommand extends TotalsCommand {
         if (group != null) owners.add(TotalCounts.newBuilder().setKind(Kind.GROUP).setId(Owners.id("group", group)));
         if (project != null) owners.add(TotalCounts.newBuilder().setKind(Kind.PROJECT).setId(Owners.project(this, project)));
         if (tree != null) owners.add(TotalCounts.newBuilder().setKind(Kind.PROJECT).setId(projectOfTree()));
-        if (owners.size() != 1) throw usage("want one of --user, --group, --project and --tree");
+        if (owners.size() != 1) throw usage("give one of --user, --group, --project and --tree");
         return owners.getFirst();
     }
 

@@ -7,9 +7,9 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "recount",
-        description = {"Counts again what 'cairn usage' shows, and mends it where it is wrong.", "",
-            "Totals are counted with each change, so this is never needed; 'cairn check' says so if it is all the same. Walks the",
-            "whole volume while it works on."})
+        description = {"Recounts the totals that 'cairn usage' shows, and corrects wrong ones.", "",
+            "Every change updates the totals, so you need this only when 'cairn check' says so. It reads the",
+            "whole volume, which stays in use."})
 final class RecountCommand extends Cairn.Subcommand {
     @Parameters(paramLabel = "DIR", description = "A mount of this machine.")
     Path dirArgument;

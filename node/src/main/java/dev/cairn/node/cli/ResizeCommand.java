@@ -13,16 +13,16 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "resize",
-        description = {"Lets a mounted volume use more of its devices, which have been enlarged before.", "",
+        description = {"Grows a mounted volume after its devices have been enlarged.", "",
             "With neither -m nor -d both grow to the size that the devices have now; with one of them the other stays as it",
             "is. A volume never shrinks. Sizes take the suffixes K, M, G, T and P, all binary, and are rounded down to blocks."})
 final class ResizeCommand extends Cairn.Subcommand {
     private static final Duration WITHIN = Duration.ofSeconds(60);
 
-    @Option(names = {"-m", "--meta-size"}, paramLabel = "SIZE", description = "Use so much of the metadata device.")
+    @Option(names = {"-m", "--meta-size"}, paramLabel = "SIZE", description = "New size of the volume on the metadata device.")
     String metaSize;
 
-    @Option(names = {"-d", "--data-size"}, paramLabel = "SIZE", description = "Use so much of the data device.")
+    @Option(names = {"-d", "--data-size"}, paramLabel = "SIZE", description = "New size of the volume on the data device.")
     String dataSize;
 
     @Option(names = "--json", description = "Print JSON.")

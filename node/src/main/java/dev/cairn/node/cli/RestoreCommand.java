@@ -13,7 +13,7 @@ abstract class RestoreCommand extends ArchiveCommand {
     @Option(names = {"-s", "--size"}, paramLabel = "SIZE", description = "The size, with a data_version.")
     String size;
 
-    @Option(names = {"-o", "--offline"}, description = "All of it is in the archive. Otherwise it is a hole.")
+    @Option(names = {"-o", "--offline"}, description = "Mark the whole file offline. Without this option it is a hole.")
     boolean offline;
 
     @Option(names = {"-r", "--crtime"}, paramLabel = "TIME", description = "When it was made: SECONDS.NANOSECONDS since 1970.")

@@ -10,7 +10,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "secret",
-        description = {"Prints the volume's secret: who has it may mount the volume over the network, and read and change everything.", "",
+        description = {"Prints the volume's secret. Anybody who has it can mount the volume over the network, and read and change everything.", "",
             "Keep it in a file that only its owner can read, for 'cairn mount -o secret=FILE HOST:/ DIR'."})
 final class SecretCommand extends Cairn.Subcommand {
     @Parameters(arity = "1..2", paramLabel = "DIR | META DATA", description = "A mount of yours, or the two devices while no node uses them.")

@@ -11,7 +11,7 @@ final class SetAttrXCommand extends RestoreCommand {
     @Option(names = {"-c", "--ctime"}, paramLabel = "TIME", description = "When it was last changed: SECONDS.NANOSECONDS since 1970.")
     String ctime;
 
-    @Option(names = {"-p", "--project"}, paramLabel = "ID", description = "The project id, which what is made in a directory inherits.")
+    @Option(names = {"-p", "--project"}, paramLabel = "ID", description = "The project id. New files inherit it from their directory.")
     Long project;
 
     @Option(names = {"-t", "--retention"}, paramLabel = "0|1", description = "1 retains it until root says 0; a date can be given to 'cairn retain'.")

@@ -3,7 +3,7 @@ package dev.cairn.node.cli;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
-@Command(name = "setattr", description = {"Gives a file attributes that it had in an archive: as set-attr-x, with the options of old.", "", RestoreCommand.RULES})
+@Command(name = "setattr", description = {"Restores the archive attributes of a file: set-attr-x with scoutfs' option names.", "", RestoreCommand.RULES})
 final class SetattrCommand extends RestoreCommand {
     @Option(names = {"-V", "--data-version"}, paramLabel = "VERSION", description = "The data_version.")
     Long version;

@@ -14,7 +14,7 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "stage",
         customSynopsis = {"cairn stage [-r] PATH...", "       cairn stage -V VERSION [-o SIZE] [-l SIZE] ARCHIVE FILE"},
-        description = {"Brings contents back that are offline.", "",
+        description = {"Brings offline contents back to the volume.", "",
             "The agents of the tiers are asked for them as if somebody read the files, but with the lowest priority. It can be interrupted: what is",
             "there stays, and the next time goes on with the rest. Ends with 1 when a file could not be brought, and names it.", "",
             "With -V they come from a file, which an archive of your own has. What is not offline stays as it is, and so do the file's times and its",
@@ -26,7 +26,7 @@ final class StageCommand extends ArchiveCommand {
     boolean recursive;
 
     @Option(names = {"-V", "--data-version"}, paramLabel = "VERSION",
-            description = "That of the contents, which 'cairn fiemap --json' and 'cairn data-waiting' show.")
+            description = "The data_version of the contents, as 'cairn fiemap --json' and 'cairn data-waiting' show it.")
     Long version;
 
     @Option(names = {"-o", "--offset"}, paramLabel = "SIZE", description = "Where in FILE to begin; whole blocks of 4K. Default: 0.")
@@ -41,7 +41,7 @@ final class StageCommand extends ArchiveCommand {
     @Override
     public Integer call() throws IOException {
         if (version == null) return fromTiers();
-        if (paths.size() != 2) throw usage("with -V there are an ARCHIVE and a FILE");
+        if (paths.size() != 2) throw usage("-V needs two arguments: ARCHIVE and FILE");
         fromFile(environment().absolute(paths.get(0)), environment().absolute(paths.get(1)));
         return Cairn.OK;
     }

@@ -15,8 +15,8 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
 @Command(name = "status",
-        description = {"Says how the nodes on this machine are: process, slot, term, mounts, space, what is wrong and what to do about it.", "",
-            "Ends with 0 when all is well, 1 when something is wrong, 3 when no node runs."})
+        description = {"Shows the nodes on this machine: process, slot, term, mounts, space, problems and what to do about them.", "",
+            "Exits with 0 when all is well, 1 when something is wrong, 3 when no node runs."})
 final class StatusCommand extends StateCommand {
     @Option(names = "--json", description = "Print JSON.")
     boolean json;

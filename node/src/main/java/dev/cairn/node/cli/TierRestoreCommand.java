@@ -23,10 +23,10 @@ import picocli.CommandLine.Option;
             "Everything is there at once with its names and attributes. Contents stay in the bucket until somebody reads them. Begin it again when",
             "it was interrupted: it goes on."})
 final class TierRestoreCommand extends TierCommand.OfOneTier {
-    @Option(names = "--volume", paramLabel = "FSID", description = "Which one, where the bucket has more than one.")
+    @Option(names = "--volume", paramLabel = "FSID", description = "The volume to restore, if the bucket holds several.")
     String volume;
 
-    @Option(names = "--scratch", paramLabel = "DIR", description = "Has room for the catalogue while this runs, some hundred bytes for each file. Default: ${DEFAULT-VALUE}.")
+    @Option(names = "--scratch", paramLabel = "DIR", description = "A directory for the catalogue while this runs; it needs a few hundred bytes per file. Default: ${DEFAULT-VALUE}.")
     Path scratch = Path.of(System.getProperty("java.io.tmpdir"));
 
     @Override
@@ -44,7 +44,7 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
                 var done = writer.summary();
                 print("restored   %d files and directories with %s%s", done.made(), Bytes.human(done.bytes()), done.alreadyThere() == 0 ? "" : "; " + done.alreadyThere() + " were there");
                 if (done.withoutCopy() > 0) {
-                    print("lost       the contents of %d files, which had not been copied yet. Reading them fails, and writing them anew mends them:", done.withoutCopy());
+                    print("lost       the contents of %d files, which had not been copied yet. Reading them fails until they are overwritten:", done.withoutCopy());
                     writer.eachLost(path -> print("           %s", path));
                 }
             }

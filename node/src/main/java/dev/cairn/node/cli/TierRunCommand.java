@@ -10,9 +10,9 @@ import picocli.CommandLine.Option;
 
 @Command(name = "run",
         description = {"Runs an agent of a tier until it is stopped.", "",
-            "By Ctrl-C, kill or kill -9, it makes no difference: the next one does what it was doing. Any number of agents share the work, on any machines that mount the volume."})
+            "Ctrl-C, kill and kill -9 are all safe: the next agent continues the work. Any number of agents share it, on any machines that mount the volume."})
 final class TierRunCommand extends TierCommand.OfOneTier {
-    @Option(names = "--once", description = "End when all is copied and released that the policy wants by now.")
+    @Option(names = "--once", description = "Exit when everything that is due has been copied and released.")
     boolean once;
 
     @Override

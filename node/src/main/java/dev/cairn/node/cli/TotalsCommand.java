@@ -20,7 +20,7 @@ abstract class TotalsCommand extends VolumeCommand.AtPath {
     @Option(names = "--group", paramLabel = "GROUP", description = "This group alone.")
     String group;
 
-    @Option(names = "--project", paramLabel = "ID", description = "This project alone. 0 is everything that has none.")
+    @Option(names = "--project", paramLabel = "ID", description = "Only this project. 0 stands for files without a project.")
     String project;
 
     @Option(names = {"-h", "--human"}, description = "Print sizes with a unit instead of bytes.")

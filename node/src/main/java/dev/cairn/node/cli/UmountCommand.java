@@ -14,13 +14,13 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "umount",
         description = {"Unmounts a directory and waits until everything is committed.", "",
-            "A node that 'cairn mount' started ends; one of 'cairn up' or 'cairn node' goes on without the mount."})
+            "A node that 'cairn mount' started exits; one that 'cairn up' or 'cairn node' started keeps running."})
 final class UmountCommand extends Cairn.Subcommand {
     @Option(names = "--timeout", paramLabel = "SECONDS", defaultValue = "60", description = "How long to wait. Default: ${DEFAULT-VALUE}.")
     int timeoutSeconds;
 
     @Option(names = {"-l", "--lazy"},
-            description = "Take the mount away even while it is used: who has files open there gets errors from now on.")
+            description = "Detach the mount even while it is in use; processes with open files get errors.")
     boolean lazy;
 
     @Parameters(paramLabel = "DIR", description = "The mount point.")
@@ -49,7 +49,7 @@ final class UmountCommand extends Cairn.Subcommand {
         } catch (CommandFailure refused) {
             var users = MountUsers.of(dir).stream().limit(5).toList();
             throw users.isEmpty() ? refused : new CommandFailure(refused.getMessage() + "; in use by " + String.join(", ", users)
-                    + ": end these first, or take the mount away with --lazy", refused);
+                    + ": stop these first, or detach the mount with --lazy", refused);
         }
         boolean ends = NodeConfig.load(node.get().config()).stopWhenUnmounted();
         if (ends && !progress().await(within, () -> "waiting for the node to end", () -> !node.get().nodeAlive()))

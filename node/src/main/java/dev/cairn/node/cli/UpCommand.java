@@ -19,7 +19,7 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "up",
         description = {"Makes a volume on this machine if there is none, starts its node, mounts it at DIR and waits until it is usable.", "",
-            "The volume lives in two sparse files under STATE. Repeated, it does what is still missing. Several volumes",
+            "The volume lives in two sparse files under STATE. Repeating the command is safe. Several volumes",
             "run side by side with a --state of their own."})
 final class UpCommand extends StateCommand {
     @Option(names = "--meta-size", paramLabel = "SIZE",

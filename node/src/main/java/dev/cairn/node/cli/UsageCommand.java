@@ -11,12 +11,12 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "usage",
-        description = {"Prints at once what is in a directory and below it, as du(1) would.", "",
-            "Without a directory it prints what each user, group and project has on the whole volume.", "",
+        description = {"Prints the usage of a directory tree, as du(1) would, but at once.", "",
+            "Without a directory it prints the usage of each user, group and project.", "",
             "Files are inodes of any kind. Size is the sum of the sizes of regular files; Online is what they take on the",
             "volume's devices, Offline what is in the archive alone: together what du(1) says, and what fallocate(2) has",
             "reserved. Everything done before on any machine is counted. A file with several names counts once, in the directory of the first;",
-            "what was deleted and is still open counts for root alone. Others than root see their own directories, themselves, their groups, and projects."})
+            "deleted files that are still open count for root only. Other users see their own directories, themselves, their groups, and projects."})
 final class UsageCommand extends TotalsCommand {
     @Parameters(arity = "0..*", paramLabel = "DIR", description = "Directories; with --user, --group or --project the mount.")
     List<Path> dirs = List.of();

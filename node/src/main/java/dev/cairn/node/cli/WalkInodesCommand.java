@@ -23,10 +23,10 @@ final class WalkInodesCommand extends VolumeCommand.AtPath {
     Index index;
 
     @Parameters(index = "1", paramLabel = "FIRST",
-            description = "First position: major[.minor[.ino]], where -1 is the greatest number. What is left out is 0.")
+            description = "First position: major[.minor[.ino]], where -1 is the greatest number. Omitted parts are 0.")
     String first;
 
-    @Parameters(index = "2", paramLabel = "LAST", description = "Last position, included. What is left out is the greatest number.")
+    @Parameters(index = "2", paramLabel = "LAST", description = "Last position, included. Omitted parts are the greatest number.")
     String last;
 
     @Parameters(index = "3", arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")

@@ -10,10 +10,10 @@ import picocli.CommandLine.Parameters;
         description = {"Prints inodes in the order of their extended attributes with the tag 'indx.', as major.minor = ino.", "",
             "Two numbers end the attribute's name. Positions are major[.minor[.ino]], both ends included. Needs root."})
 final class XattrIndexCommand extends VolumeCommand.AtPath {
-    @Parameters(index = "0", paramLabel = "FIRST", description = "First position. What is left out is 0.")
+    @Parameters(index = "0", paramLabel = "FIRST", description = "First position. Omitted parts are 0.")
     String first;
 
-    @Parameters(index = "1", paramLabel = "LAST", description = "Last position. What is left out, and -1, is the greatest number.")
+    @Parameters(index = "1", paramLabel = "LAST", description = "Last position. Omitted parts and -1 are the greatest number.")
     String last;
 
     private XattrPosition position(String text, long otherwise) {

@@ -7,7 +7,7 @@ import picocli.CommandLine.Command;
 
 @Command(name = "read-xattr-totals",
         description = {"Prints the sums of extended attributes with the tag 'totl.', as A.B.C = total, count.", "",
-            "The three numbers end the attribute's name, its value is what it adds. Needs root."})
+            "The attribute's name ends with the three numbers, and its value is added to the total. Needs root."})
 final class XattrTotalsCommand extends VolumeCommand.AtPath {
     @Override
     public Integer call() {

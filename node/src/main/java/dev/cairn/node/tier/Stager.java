@@ -188,7 +188,7 @@ final class Stager {
             try {
                 bringBehind(source.copy, staging, buffer);
             } catch (IOException e) {
-                LOG.info("files that nobody waits for do not come ahead, for now: {}", e.getMessage());
+                LOG.info("reading ahead is paused: {}", e.getMessage());
             }
             synchronized (plan) {
                 plan.brought(part);
@@ -395,7 +395,7 @@ final class Stager {
         // It has been copied anew meanwhile, and the old object was deleted.
         boolean changed = known != null && !known.copy.equals(copy);
         if (copy != null && e.kind() == StoreException.Kind.COLD) {
-            if (store.thaw(copy.object()) == ObjectStore.Thaw.COMING) figures.fails(Task.THAWING, copy.object() + " thaws in " + store + ", which takes hours; who needs it waits");
+            if (store.thaw(copy.object()) == ObjectStore.Thaw.COMING) figures.fails(Task.THAWING, copy.object() + " thaws in " + store + ", which takes hours; readers wait");
             else figures.works(Task.THAWING);
             again(part, THAWED_AFTER);
             return;

@@ -127,7 +127,7 @@ public record TierDirectory(Path path) {
         }).toList();
         // Programs of the volume's owner that use the index begin with small numbers.
         int index = IntStream.iterate(INDEX_MAX, free -> free > 0, free -> free - 1).filter(free -> !used.contains(free)).findFirst()
-                .orElseThrow(() -> new IOException("the volume has as many tiers as it can have"));
+                .orElseThrow(() -> new IOException("the volume has the maximum number of tiers"));
         for (var dir : List.of(path.getParent().getParent(), path.getParent(), path)) if (!Files.isDirectory(dir, LinkOption.NOFOLLOW_LINKS)) Files.createDirectory(dir, FOR_ROOT);
         var fresh = path.resolve("policy.conf.new");
         Files.writeString(fresh, Policy.text(index, bucket));

@@ -67,7 +67,7 @@ public final class TreeWriter implements AutoCloseable {
         while (!directories.isEmpty()) {
             var directory = directories.removeLast();
             int fd = volume.open(directory.now, TreeCalls.O_PATH | Libc.O_CLOEXEC);
-            if (fd < 0) throw new IOException("a directory is gone that has just been made: somebody else is at work here");
+            if (fd < 0) throw new IOException("a directory disappeared during the restore: stop other writers and run it again");
             try {
                 tree.list(directory.old, (name, inode) -> {
                     if (inode != null) write(fd, name, inode);
@@ -94,7 +94,7 @@ public final class TreeWriter implements AutoCloseable {
         if (answer != -TreeCalls.EEXIST) check(answer, "make", name);
         var stat = TreeCalls.stat(path);
         check(-stat.errno(), "look at", name);
-        if ((stat.stat().mode() & TYPE) != type) throw new IOException("'" + name + "' is there, and is something else than it was: rebuild on an empty volume");
+        if ((stat.stat().mode() & TYPE) != type) throw new IOException("'" + name + "' exists with another type: rebuild on an empty volume");
         long now = stat.stat().inode();
         if (inode.getNamesCount() > 1) linked.put(inode.getIno(), now);
         if (type == DIRECTORY) {
@@ -113,7 +113,7 @@ public final class TreeWriter implements AutoCloseable {
 
     private void link(long ino, byte[] path, String name, CatalogueInode inode) throws IOException {
         int fd = volume.open(ino, TreeCalls.O_PATH | Libc.O_CLOEXEC);
-        if (fd < 0) throw new IOException("a file is gone that has just been made: somebody else is at work here");
+        if (fd < 0) throw new IOException("a file disappeared during the restore: stop other writers and run it again");
         try {
             int answer = TreeCalls.link(fd, path);
             if (answer == -TreeCalls.EEXIST) return;

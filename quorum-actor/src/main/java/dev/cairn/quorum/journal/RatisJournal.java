@@ -268,7 +268,7 @@ final class RatisJournal extends Journal {
             if (!reply.isSuccess()) throw reply.getException();
             LOG.info("these slots vote now: {}", voters());
         } catch (IOException | ExecutionException | TimeoutException e) {
-            LOG.warn("{} cannot become those who vote yet: {}", next, reason(e));
+            LOG.warn("the voters cannot be changed to {} yet: {}", next, reason(e));
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }

@@ -143,7 +143,7 @@ final class SlotPeer implements JournalStateMachine.Listener {
                 if (times % CLOSED_EVERY == CLOSED_AT) server.getServerRpc().handleException(peer.getId(), new IOException("silent"), true);
             }
         } catch (IOException e) {
-            LOG.debug("no look at the other slots", e);
+            LOG.debug("cannot query the other slots", e);
         }
     }
 

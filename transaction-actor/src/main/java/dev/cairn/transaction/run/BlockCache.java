@@ -222,7 +222,7 @@ public final class BlockCache {
         try {
             whenDone.accept(new LoadResult(loaded, stale, damaged));
         } catch (RuntimeException e) {
-            log.error("{}: what waited for blocks failed to go on", meta.name(), e);
+            log.error("{}: an operation that waited for blocks failed to resume", meta.name(), e);
         }
     }
 

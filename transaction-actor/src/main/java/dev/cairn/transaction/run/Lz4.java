@@ -29,7 +29,7 @@ final class Lz4 {
             for (var file : files) Files.deleteIfExists(file);
         } catch (IOException | RuntimeException e) {
             // It stays until the JVM ends, as it would without this.
-            log.debug("what LZ4 has unpacked could not be removed", e);
+            log.debug("cannot remove the temporary file of LZ4's native library", e);
         }
     }
 }
