@@ -61,7 +61,14 @@
       </plugin>
       <plugin>
         <artifactId>maven-jar-plugin</artifactId>
-        <executions><execution><id>default-jar</id><phase>${cairn.jar.phase}</phase></execution></executions>
+        <executions>
+          <execution><id>default-jar</id><phase>${cairn.jar.phase}</phase></execution>
+          <!-- The launcher's jar:jar is for the other modules. This one has its JAR by then, and the plugin refuses to replace it. -->
+          <execution>
+            <id>default-cli</id>
+            <configuration><classesDirectory>${project.build.directory}/none</classesDirectory><skipIfEmpty>true</skipIfEmpty></configuration>
+          </execution>
+        </executions>
       </plugin>
       <!-- Everything in one JAR, beside the thin one that it-tests uses. Libraries bring files of the same name that have
            to be joined: configuration defaults and service lists; without the joining nothing starts. -->
