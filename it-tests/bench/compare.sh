@@ -5,7 +5,7 @@
 #
 # WORK is an empty directory on the disk to measure (default: a new one under /tmp). TRANSPORT is auto (default), dev-fuse
 # or io-uring; with two, a volume for each. For io-uring the machine's switch is turned on while mounting, and put back.
-# Needs root, a C++ compiler, and the sources of the yardstick in $FSBENCH (default: shared/bench beside the checkout).
+# Needs root and a C++ compiler.
 # Leaves nothing behind. Not for real-time priorities: a ring's thread stays on its CPU, and would wait there for the JVM's
 # own threads for slices of 100 ms.
 set -euo pipefail
@@ -20,7 +20,7 @@ done
 shift $((OPTIND - 1))
 
 root=$(git -C "$(dirname "$(readlink -f "$0")")" rev-parse --show-toplevel)
-sources=${FSBENCH:-$root/../shared/bench}
+sources=${FSBENCH:-$root/it-tests/bench}
 work=${1:-$(mktemp -d /tmp/cairn-bench.XXXXXX)}
 switch=/sys/module/fuse/parameters/enable_uring
 mkdir -p "$work"/{ceiling,plain,results}
