@@ -57,6 +57,11 @@ public final class DeviceGate {
         return opened.computeIfAbsent(caller, _ -> new MountDevice(devices.apply(caller), caller, calls));
     }
 
+    /// The same, for calls that can also be fenced apart from the mount's others: [#fence] takes `session` in place of a rid.
+    public BlockDevice open(Caller caller, long session) {
+        return new MountDevice(open(caller), new Caller(session, 0), calls);
+    }
+
     /// Refuses the mount's I/O of this and earlier epochs from now on, its discards included. Done when all that had begun
     /// before has ended, however long it takes; meanwhile the log names what it waits for.
     public CompletionStage<Void> fence(long rid, long epoch) {

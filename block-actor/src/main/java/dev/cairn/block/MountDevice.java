@@ -24,7 +24,8 @@ final class MountDevice extends ForwardingDevice {
         try {
             return work.run();
         } catch (DeviceException e) {
-            calls.failed(e);
+            // The inner one has counted it.
+            if (!(device instanceof MountDevice)) calls.failed(e);
             throw e;
         } finally {
             calls.leave(slot, caller);

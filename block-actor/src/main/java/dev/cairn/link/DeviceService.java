@@ -12,10 +12,13 @@ import dev.cairn.proto.DeviceFailure;
 import dev.cairn.proto.DeviceLabel;
 import dev.cairn.proto.DeviceReply;
 import dev.cairn.proto.DeviceRequest;
+import dev.cairn.proto.DeviceSession;
+import dev.cairn.proto.FindMount;
 import io.netty.buffer.ByteBuf;
 import java.lang.foreign.MemorySegment;
 import java.security.SecureRandom;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentHashMap;
@@ -28,22 +31,27 @@ public final class DeviceService implements LinkService {
     public static final int NUMBER = 1;
 
     /// Says whether the server knows the mount. A gate forgets its fences when its node starts anew; this is what keeps a mount out
-    /// that was fenced before.
+    /// that was fenced before. The answer waits until an unsettled session at another node is fenced.
     @FunctionalInterface
     public interface Admission {
-        CompletionStage<Boolean> admits(Caller caller);
+        CompletionStage<Boolean> admits(FindMount mount);
     }
 
     private final Map<DeviceLabel.Role, DeviceGate> devices;
     private final Admission admission;
     private final Executor io;
     private final long incarnation;
+    private final Optional<DeviceSession> shared;
+    private final LinkBudget budget;
     private final Map<Long, Session> sessions = new ConcurrentHashMap<>();      // by opener
 
-    /// @param shared all quorum slots have these devices, past their page caches: what a device has taken does not go with a node
+    /// @param shared names this node, if all slots have these devices. They bypass their page caches, so no write is lost with a node
     /// @param io     threads that may block on the devices: they bound how much goes on at once
-    public DeviceService(DeviceGate metadata, DeviceGate data, boolean shared, Admission admission, Executor io) {
-        incarnation = shared ? 0 : new SecureRandom().nextLong();
+    public DeviceService(DeviceGate metadata, DeviceGate data, Optional<DeviceSession> shared, Admission admission, Executor io,
+            LinkBudget budget) {
+        incarnation = shared.isPresent() ? 0 : new SecureRandom().nextLong();
+        this.shared = shared;
+        this.budget = budget;
         devices = Map.of(DeviceLabel.Role.METADATA, metadata, DeviceLabel.Role.DATA, data);
         this.admission = admission;
         this.io = io;
@@ -68,7 +76,11 @@ public final class DeviceService implements LinkService {
             return !over;
         }
 
-        /// Looked at again before anything is changed: the mount may have gone on over another node, where nobody waits for this one.
+        synchronized boolean hasOneCall() {
+            return calls == 1;
+        }
+
+        /// Looked at again before anything is changed: a mount of an older version goes on over another node without fencing this one.
         synchronized boolean current() {
             return !over && link.certain();
         }
@@ -105,19 +117,27 @@ public final class DeviceService implements LinkService {
             request.reply(failed(DeviceFailure.Kind.NOT_OPEN, "the device is not open on this link"));
             return;
         }
+        long bytes = request.frame().bulkBytes() + (long) Math.clamp(asked.getRead().getBytes(), 0, Frame.BULK_MAX);
+        if (!budget.take(bytes, session.hasOneCall())) {
+            session.leave();
+            // A mount of an older version opens the device again, which waits for its other calls.
+            var busy = failed(DeviceFailure.Kind.NOT_OPEN, "the node is busy").toBuilder();
+            busy.getFailureBuilder().setBusy(true);
+            request.reply(busy.build());
+            return;
+        }
         var body = request.frame().body().retain();
         try {
-            io.execute(() -> {
-                ByteBuf reply;
+            io.execute(() -> request.link().send(() -> {
                 try {
-                    reply = carryOut(session, asked, request);
+                    return carryOut(session, asked, request);
                 } finally {
                     body.release();
                     session.leave();
                 }
-                request.link().send(reply);
-            });
+            }, () -> budget.give(bytes)));
         } catch (RuntimeException rejected) {        // the node ends
+            budget.give(bytes);
             body.release();
             session.leave();
             throw rejected;
@@ -134,14 +154,24 @@ public final class DeviceService implements LinkService {
             return;
         }
         var caller = new Caller(open.getRid(), open.getEpoch());
-        var session = new Session(request.link(), gate.open(caller));
+        // The same for each open over one link: the mount may miss the answer to a second one.
+        long id = request.link().id() ^ asked.getOpener();
+        var session = new Session(request.link(), shared.isPresent() ? gate.open(caller, id) : gate.open(caller));
+        var opened = reply(session.device);
+        var mount = FindMount.newBuilder().setRid(caller.rid());
+        shared.ifPresent(self -> {
+            opened.setSession(self.toBuilder().setId(id));
+            if (open.hasUnsettled() && open.getUnsettled().getNodeIncarnation() != self.getNodeIncarnation()) {
+                mount.setUnsettled(open.getUnsettled());
+            }
+        });
         var before = sessions.put(asked.getOpener(), session);
         request.link().ended().thenCompose(_ -> session.end()).thenRun(() -> sessions.remove(asked.getOpener(), session));
-        (before == null ? CompletableFuture.<Void>completedFuture(null) : before.end()).thenCompose(_ -> admission.admits(caller))
+        (before == null ? CompletableFuture.<Void>completedFuture(null) : before.end()).thenCompose(_ -> admission.admits(mount.build()))
                 .whenComplete((admitted, error) -> {
                     session.leave();
-                    if (error != null) request.fail("nobody can say whether the mount is let in: " + error.getMessage());
-                    else if (admitted) request.reply(reply(session.device).build());
+                    if (error != null) request.reply(failed(DeviceFailure.Kind.NOT_OPEN, "the mount is not let in yet: " + error.getMessage()));
+                    else if (admitted) request.reply(opened.build());
                     else request.reply(failed(DeviceFailure.Kind.FENCED, "%s: the server does not know mount %016x (epoch %d)"
                                 .formatted(gate.name(), caller.rid(), caller.epoch())));
                 });

@@ -7,16 +7,20 @@ import com.google.protobuf.StringValue;
 import io.netty.buffer.ByteBuf;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelHandlerContext;
+import io.netty.channel.ChannelOption;
 import io.netty.channel.SimpleChannelInboundHandler;
+import io.netty.channel.socket.nio.NioChannelOption;
 import io.netty.handler.timeout.IdleState;
 import io.netty.handler.timeout.IdleStateEvent;
+import java.security.SecureRandom;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.regex.Pattern;
+import java.util.function.Supplier;
+import jdk.net.ExtendedSocketOptions;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -28,16 +32,18 @@ public final class Link {
     /// Bulk data that may be asked for and sent at once: so much memory a link takes on each side.
     private static final int BULK_BYTES = 16 << 20;
 
-    private static final Pattern RESET = Pattern.compile("Connection reset|Broken pipe");
+    /// Smaller messages need no budget: a lease is renewed whatever else goes on.
+    private static final int SMALL_BYTES = 64 << 10;
 
     private final Channel channel;
     private final LinkSettings settings;
     private final String peer;
+    private final long id = new SecureRandom().nextLong();
     private final AtomicLong requests = new AtomicLong();
     private final Map<Long, CompletableFuture<Frame>> asked = new ConcurrentHashMap<>();
     private final CompletableFuture<String> ended = new CompletableFuture<>();
     private final Secret.Side side;
-    private volatile boolean closedByPeer, closing;
+    private volatile boolean closedByPeer, closing, quiet;
     private volatile long heardAt = System.nanoTime();
     private final Semaphore bulk = new Semaphore(BULK_BYTES);
 
@@ -48,12 +54,18 @@ public final class Link {
         this.peer = Wire.text(channel.remoteAddress());
     }
 
+    /// Random; the other side has another one.
+    long id() {
+        return id;
+    }
+
     /// Address and port of the other side.
     public String peer() {
         return peer;
     }
 
     /// Whether the link has ended because the other side's connection was closed: its process has ended, or has closed it.
+    /// A reset does not count: firewalls send them, too.
     public boolean closedByPeer() {
         return closedByPeer;
     }
@@ -82,6 +94,24 @@ public final class Link {
         send(frame(Frame.Kind.REQUEST, service, 0, message, 0));
     }
 
+    /// As [#tell], but drops a large message when the budget has no room for it.
+    public void offer(int service, MessageLite message, LinkBudget budget) {
+        int bytes = message.getSerializedSize();
+        if (bytes <= SMALL_BYTES) tell(service, message);
+        else if (budget.take(bytes, true)) send(() -> frame(Frame.Kind.REQUEST, service, 0, message, 0), () -> budget.give(bytes));
+    }
+
+    /// Replaces heartbeats by TCP's keepalive; both sides have to. A kernel resets the connection of a process that ends with unread
+    /// bytes. Without heartbeats there are none, so the other side sees an orderly close, which proves the end.
+    public void quiet() {
+        quiet = true;
+        var config = channel.config();
+        config.setOption(NioChannelOption.of(ExtendedSocketOptions.TCP_KEEPIDLE), 1);
+        config.setOption(NioChannelOption.of(ExtendedSocketOptions.TCP_KEEPINTERVAL), 1);
+        config.setOption(NioChannelOption.of(ExtendedSocketOptions.TCP_KEEPCOUNT), Math.clamp(settings.silence().toSeconds(), 1, 100));
+        config.setOption(ChannelOption.SO_KEEPALIVE, true);
+    }
+
     public void close() {
         closing = true;
         end("closed by this node");
@@ -100,6 +130,7 @@ public final class Link {
 
     /// The reply's body belongs to who asked.
     CompletableFuture<Frame> ask(int service, MessageLite message, int bulkBytes, Bulk bulk) {
+        if (ended.isDone()) return CompletableFuture.failedFuture(lost());
         long request = requests.incrementAndGet();
         var reply = new CompletableFuture<Frame>();
         asked.put(request, reply);
@@ -113,6 +144,19 @@ public final class Link {
 
     ByteBuf frame(Frame.Kind kind, int service, long request, MessageLite message, int bulkBytes) {
         return Frame.make(channel.alloc(), kind, service, request, message, bulkBytes);
+    }
+
+    /// @param freed runs when the frame has left this process, or never will
+    void send(Supplier<ByteBuf> frame, Runnable freed) {
+        var sent = channel.newPromise().addListener(done -> {
+            freed.run();
+            if (!done.isSuccess()) end(Wire.reason(done.cause()));
+        });
+        try {
+            channel.writeAndFlush(frame.get(), sent);
+        } catch (RuntimeException | OutOfMemoryError e) {
+            sent.tryFailure(e);
+        }
     }
 
     void send(ByteBuf frame) {
@@ -147,7 +191,7 @@ public final class Link {
     }
 
     private void received(Frame frame) {
-        if (side == Secret.Side.SERVER && !certain()) end("nothing has come for too long");
+        if (side == Secret.Side.SERVER && !quiet && !certain()) end("nothing has come for too long");
         heardAt = System.nanoTime();
         if (ended.isDone()) return;
         switch (frame.kind()) {
@@ -204,7 +248,7 @@ public final class Link {
 
         @Override
         public void userEventTriggered(ChannelHandlerContext context, Object event) {
-            if (!(event instanceof IdleStateEvent idle) || ended.isDone()) return;
+            if (!(event instanceof IdleStateEvent idle) || quiet || ended.isDone()) return;
             if (idle.state() == IdleState.WRITER_IDLE) send(frame(Frame.Kind.HEARTBEAT, 0, 0, null, 0));
             else end("nothing has come for %d ms".formatted(settings.silence().toMillis()));
         }
@@ -217,8 +261,6 @@ public final class Link {
 
         @Override
         public void exceptionCaught(ChannelHandlerContext context, Throwable cause) {
-            // What a kernel says instead when the process has left something unread.
-            closedByPeer |= !ended.isDone() && RESET.matcher(String.valueOf(cause.getMessage())).find();
             end(Wire.reason(cause));
         }
     }

@@ -19,22 +19,45 @@ import dev.cairn.proto.WriteBytes;
 import java.lang.foreign.MemorySegment;
 import java.security.SecureRandom;
 import java.time.Duration;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ThreadLocalRandom;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
 
 /// A device of another node, for one mount. When the link is lost, a call goes on over the next one: everything may be done
 /// twice. It waits for a link only so long, and for the device without end, as at a local one.
 public final class RemoteDevice implements BlockDevice {
+    private static final long BUSY_NANOS_MIN = 2_000_000, BUSY_NANOS_MAX = 200_000_000;
+
+    /// The device as it is open over one link.
+    private static final class Session {
+        final Link link;
+        final DeviceReply opened;
+        /// Writes and discards that the node may still carry out.
+        final AtomicInteger unanswered;
+        volatile boolean closed;
+
+        Session(Link link, DeviceReply opened, AtomicInteger unanswered) {
+            this.unanswered = unanswered;
+            this.link = link;
+            this.opened = opened;
+        }
+
+        boolean isOpenOn(Link other) {
+            return link == other && !closed;
+        }
+    }
+
     private final LinkClient client;
     private final Role role;
     private final Caller caller;
     private final Duration patience;
     private final long opener = new SecureRandom().nextLong();
     private final UnflushedWrites unflushed = new UnflushedWrites();
-    private volatile Link openOn;
+    private volatile Session session;
     private volatile long blocks;
 
     /// Opens nothing yet.
@@ -115,14 +138,27 @@ public final class RemoteDevice implements BlockDevice {
     private DeviceReply call(DeviceRequest.Builder request, MemorySegment from, MemorySegment into) throws DeviceException {
         var asked = request.setOpener(opener).build();
         // Counts from the first loss: until then it is the device that takes its time.
-        long lostNanos = 0;
+        long lostNanos = 0, busyNanos = BUSY_NANOS_MIN;
+        int changes = asked.hasWrite() || asked.hasDiscard() ? 1 : 0;
         while (true) {
             var link = link(lostNanos == 0 ? patience.toNanos() : patience.toNanos() - (System.nanoTime() - lostNanos));
             try {
-                if (openOn != link) open(link);
-                var reply = exchange(link, asked, from, into);
-                if (reply.getFailure().getKind() != DeviceFailure.Kind.NOT_OPEN) return checked(reply);
-                openOn = null;
+                var open = session;
+                if (open == null || !open.isOpenOn(link)) open = open(link);
+                var reply = open.opened;
+                if (!reply.hasFailure()) {
+                    open.unanswered.addAndGet(changes);
+                    reply = exchange(link, asked, from, into);
+                    open.unanswered.addAndGet(-changes);
+                }
+                if (reply.getFailure().getBusy()) {
+                    LockSupport.parkNanos(ThreadLocalRandom.current().nextLong(busyNanos / 2, busyNanos));
+                    busyNanos = Math.min(2 * busyNanos, BUSY_NANOS_MAX);
+                    continue;
+                }
+                boolean overdue = lostNanos != 0 && System.nanoTime() - lostNanos > patience.toNanos();
+                if (reply.getFailure().getKind() != DeviceFailure.Kind.NOT_OPEN || overdue) return checked(reply);
+                open.closed = true;
             } catch (LinkException e) {
                 if (!link.ended().toCompletableFuture().isDone()) throw new DeviceException(name() + ": " + e.getMessage(), e);
             }
@@ -143,12 +179,19 @@ public final class RemoteDevice implements BlockDevice {
         }
     }
 
-    private synchronized void open(Link link) throws LinkException, DeviceException {
-        if (openOn == link) return;
+    /// @return with a failure in its reply when the node has not opened the device
+    private synchronized Session open(Link link) throws LinkException {
+        var before = session;
+        if (before != null && before.isOpenOn(link)) return before;
         var open = OpenDevice.newBuilder().setRid(caller.rid()).setEpoch(caller.epoch())
                 .setDevice(role == Role.METADATA ? DeviceLabel.Role.METADATA : DeviceLabel.Role.DATA);
-        checked(exchange(link, DeviceRequest.newBuilder().setOpener(opener).setOpen(open).build(), MemorySegment.NULL, MemorySegment.NULL));
-        openOn = link;
+        if (before != null && before.unanswered.get() > 0 && before.opened.hasSession()) open.setUnsettled(before.opened.getSession());
+        var request = DeviceRequest.newBuilder().setOpener(opener).setOpen(open).build();
+        // On one link, a call that began before this may be carried out after it.
+        var unanswered = before != null && before.link == link ? before.unanswered : new AtomicInteger();
+        var next = new Session(link, exchange(link, request, MemorySegment.NULL, MemorySegment.NULL), unanswered);
+        if (!next.opened.hasFailure()) session = next;
+        return next;
     }
 
     /// Not to be interrupted: the caller would use its memory and its blocks for something else while the request is on its way.

@@ -1,5 +1,9 @@
 package dev.cairn.link;
 
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.Caller;
 import dev.cairn.block.DeviceException;
@@ -10,6 +14,8 @@ import dev.cairn.block.FencedException;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.ShutOutException;
 import dev.cairn.block.simulated.SimulatedDevice;
+import dev.cairn.proto.DeviceSession;
+import dev.cairn.proto.FindMount;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -21,13 +27,17 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.SplittableRandom;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -37,14 +47,10 @@ import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static org.awaitility.Awaitility.await;
-
 class RemoteDeviceTest {
     private static final ActorTestKit KIT = ActorTestKit.create();
     private static final Caller MOUNT = new Caller(1, 1);
-    private static final int BLOCK = 4096;
+    private static final int BLOCK = 4096, BUDGET_MIB = 8;
 
     private final SimulatedDevice medium = SimulatedDevice.create("disk", BLOCK, 4096);
     private volatile CountDownLatch stall;         // what the next write waits for
@@ -60,6 +66,8 @@ class RemoteDeviceTest {
     private final ExecutorService io = Executors.newFixedThreadPool(8);
     private final Arena arena = Arena.ofShared();
     private volatile boolean known = true;         // whether the server knows the mount
+    private int starts;
+    private volatile boolean settling;
     private LinkServer server;
     private CuttingProxy proxy;
     private LinkClient client;
@@ -82,10 +90,18 @@ class RemoteDeviceTest {
     }
 
     private void serve(DeviceGate gate, boolean shared, Executor io) throws IOException {
-        var service = new DeviceService(gate, gate, shared, _ -> CompletableFuture.completedFuture(known), io);
+        var node = DeviceSession.newBuilder().setNodeIncarnation(++starts).build();
+        var service = new DeviceService(gate, gate, Optional.of(node).filter(_ -> shared), this::admits, io, new LinkBudget(BUDGET_MIB << 20));
         server = LinkServer.start(settings(Map.of(DeviceService.NUMBER, service)), new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
         if (proxy == null) proxy = new CuttingProxy(server.port());
         else proxy.aim(server.port());
+    }
+
+    /// As the server does it.
+    private CompletionStage<Boolean> admits(FindMount mount) {
+        if (!mount.hasUnsettled()) return CompletableFuture.completedFuture(known);
+        settling = true;
+        return gate.fence(mount.getUnsettled().getId(), Long.MAX_VALUE).thenApply(_ -> known);
     }
 
     @BeforeEach
@@ -327,5 +343,56 @@ class RemoteDeviceTest {
         proxy.close();
         assertThatThrownBy(() -> device.write(0, filled(1, 1))).isInstanceOf(DeviceException.class)
                 .hasMessageContaining("data device of localhost").hasMessageContaining("cannot be reached for 1 s");
+    }
+
+    @Test
+    void a_node_that_is_paused_just_before_a_write_is_fenced_before_another_node_writes() throws Exception {
+        server.close();
+        serve(gate, true, io);
+        var device = open();
+        var paused = new CountDownLatch(1);
+        stall = paused;
+        try (var _ = server) {
+            var both = io.submit(() -> {
+                device.write(0, filled(1, 1));
+                device.write(0, filled(1, 2));
+                return null;
+            });
+            await().atMost(Duration.ofSeconds(30)).until(() -> stall == null);
+            serve(DeviceGate.start(KIT.system(), medium), true, io);
+            proxy.cut();
+            await().atMost(Duration.ofSeconds(30)).until(() -> settling || both.isDone());
+            assertThat(medium.history()).isEmpty();
+            paused.countDown();
+            both.get(30, TimeUnit.SECONDS);
+        } finally {
+            paused.countDown();
+        }
+        assertThat(medium.history().stream().map(event -> ((SimulatedDevice.Write) event).bytes()[0])).endsWith((byte) 1, (byte) 2);
+    }
+
+    @Test
+    void writers_at_a_slow_device_stay_within_the_budget_and_all_get_through() throws Exception {
+        server.close();
+        var held = new LinkedBlockingQueue<Runnable>();
+        serve(gate, false, held::add);
+        var writes = new ArrayList<FutureTask<Void>>();
+        for (int n = 0; n < 14; n++) {
+            long at = (long) n << 20;
+            writes.add(new FutureTask<>(() -> {
+                open().write(at, filled(256, 7));
+                return null;
+            }));
+            Thread.ofPlatform().daemon().start(writes.getLast());
+        }
+        await().during(Duration.ofMillis(500)).atMost(Duration.ofSeconds(60)).until(() -> held.size() == BUDGET_MIB);
+        await().atMost(Duration.ofSeconds(60)).until(() -> {
+            for (var call = held.poll(); call != null; call = held.poll()) call.run();
+            return writes.stream().allMatch(FutureTask::isDone);
+        });
+        for (var write : writes) write.get();
+        var back = filled(14 * 256, 0);
+        medium.read(0, back);
+        assertThat(back.mismatch(filled(14 * 256, 7))).isEqualTo(-1);
     }
 }

@@ -14,6 +14,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.regex.Pattern;
@@ -192,12 +193,15 @@ class SeveralNodesTest {
             Files.createDirectory(file("e", "held"));
             cairn("sync", scratch.dir.resolve("e")).orFail();
             node("e").forEach(process -> TestVolume.run(LIMIT, Map.of(), "kill", "-STOP", Long.toString(process.pid())).orFail());
+            // It is in the way only when somebody needs what it holds.
+            var touched = CompletableFuture.supplyAsync(() -> TestVolume.run(LIMIT, Map.of(), "touch", file("d", "held/next").toString()),
+                    task -> Thread.ofPlatform().daemon().start(task));
             var order = Pattern.compile("cairn fence ([0-9a-f]{16})");
             Scratch.await(LIMIT, "what to do about it", () -> order.matcher(cairn("status", "--state", state("a")).out()).find());
             var said = order.matcher(cairn("status", "--state", state("a")).out());
             assertThat(said.find()).isTrue();
             cairn("fence", said.group(1)).orFail();
-            TestVolume.run(Duration.ofSeconds(10), Map.of(), "touch", file("d", "held/next").toString()).orFail();
+            touched.get(LIMIT.toSeconds(), TimeUnit.SECONDS).orFail();
             kill("e");
 
             cairn("umount", scratch.dir.resolve("d")).orFail();

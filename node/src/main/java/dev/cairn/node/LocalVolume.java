@@ -175,7 +175,7 @@ final class LocalVolume implements Volume {
             var service = new NodeService(() -> new NodeService.Description(devices.label(), server.waitsFor()), neighbours, devices::fence);
             var door = Optional.<SlotDoor>empty();
             if (config.slot().isPresent()) {
-                door = Optional.of(SlotDoor.open(label, config.slot().getAsInt(), server, devices.metadata(), devices.data(), service, neighbours));
+                door = Optional.of(SlotDoor.open(label, config.slot().getAsInt(), server, devices.metadata(), devices.data(), service, neighbours, identity));
                 opened.push(door.get());
             }
             var volume = new LocalVolume(config, devices, identity, server, door, presence(config, identity, label, service), meters, unmounted);

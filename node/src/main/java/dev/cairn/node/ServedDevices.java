@@ -4,13 +4,14 @@ import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.RemoteDevice;
+import dev.cairn.quorum.ServerSettings;
 import java.time.Duration;
 import org.apache.pekko.actor.typed.ActorSystem;
 
 /// The volume's devices through a node with a quorum slot, which has them.
 final class ServedDevices extends NodeDevices {
-    /// For a link to be made anew. Another slot answers within seconds; a network may take longer.
-    private static final Duration PATIENCE = Duration.ofSeconds(60);
+    /// A call waits for a link for as long as the server keeps a silent mount.
+    private static final Duration PATIENCE = ServerSettings.SILENCE_MAX;
 
     private final DeviceLabel label;
     private final LinkClient client;

@@ -65,6 +65,7 @@ record VolumeClient(MountClient mount, FileSystem fileSystem, KernelListener lis
             }
             boolean refuses = !registered.isDone() && server.status().phase() == ServerStatus.Phase.REFUSED;
             if (refuses) throw new IOException(server.status().problem().orElse("the server of the volume refuses to start"));
+            if (registered.isCompletedExceptionally()) throw new IOException(registered.exceptionNow().getMessage());
             await(registered, Duration.ZERO, () -> "the server of the volume does not answer within " + REGISTERED_WITHIN.toSeconds() + " s"
                     + server.status().problem().map(problem -> ": " + problem).orElse(""));
             var client = new VolumeClient(mount, new FileSystem(preallocation), listener);

@@ -10,7 +10,12 @@ public interface Fencing {
     /// @param nodeId       of the mount's node
     /// @param served       its node has no devices: the quorum slots write for it
     /// @param processEnded the process is known to have ended, so that it begins no I/O any more
-    record Mount(long rid, String nodeId, long nodeIncarnation, boolean served, boolean processEnded) {}
+    /// @param askOnly      the fence command is not run yet, and a failure is no trouble
+    record Mount(long rid, String nodeId, long nodeIncarnation, boolean served, boolean processEnded, boolean askOnly) {
+        public Mount(long rid, String nodeId, long nodeIncarnation, boolean served, boolean processEnded) {
+            this(rid, nodeId, nodeIncarnation, served, processEnded, false);
+        }
+    }
 
     /// @return fails with the reason when the mount could still write; it is tried again
     CompletionStage<Void> refuse(Mount mount);

@@ -35,7 +35,10 @@ public record FencingCommand(String text) {
             var process = new ProcessBuilder(command).redirectErrorStream(true).redirectInput(ProcessBuilder.Redirect.from(new File("/dev/null")))
                     .redirectOutput(ProcessBuilder.Redirect.INHERIT).start();
             if (!process.waitFor(ENDS_WITHIN.toSeconds(), TimeUnit.SECONDS)) {
+                // A child that lives on could shut the node out after it has come back.
+                var children = process.descendants().toList();
                 process.destroyForcibly();
+                children.forEach(ProcessHandle::destroyForcibly);
                 throw new QuorumException("the fence command has not ended within %d s".formatted(ENDS_WITHIN.toSeconds()));
             }
             if (process.exitValue() != 0)

@@ -7,7 +7,9 @@ import dev.cairn.proto.LockFile;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.transaction.FileLocks;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 
 /// Locks that programs take on files, with fcntl(2) and flock(2), between the mounts of a volume. Soft state: mounts bring theirs to a
 /// new server, and who waits asks again.
@@ -17,6 +19,24 @@ final class FileLockDesk {
     private final FileLocks held = new FileLocks();
     /// In the order in which they came.
     private final List<Waiter> waiters = new ArrayList<>();
+
+    /// Mounts whose locks have made another mount's attempt fail since they were last heard.
+    private final Set<Long> contested = new HashSet<>();
+
+    void heard(long rid) {
+        contested.remove(rid);
+    }
+
+    /// Mounts whose programs hold a lock that a program on another mount wants.
+    Set<Long> awaited() {
+        var rids = new HashSet<>(contested);
+        for (var waiter : waiters) rids.addAll(others(held.inTheWay(waiter.wanted), waiter.rid));
+        return rids;
+    }
+
+    private static List<Long> others(List<FileLock> locks, long rid) {
+        return locks.stream().map(FileLock::getRid).filter(holder -> holder != rid).toList();
+    }
 
     /// A mount has said what its programs hold.
     void known(List<FileLock> locks) {
@@ -41,6 +61,7 @@ final class FileLockDesk {
                     // What it had there before may have been stronger.
                     serve(step);
                 } else if (request.getKind() != LockFile.Kind.WAIT) {
+                    contested.addAll(others(inTheWay, rid));
                     step.reply(rid, requestNr, ServerReply.newBuilder().setFileLock(
                             FileLockAnswer.newBuilder().setOutcome(Outcome.HELD).setHolder(inTheWay.getFirst())));
                 } else if (!wanted.getFlock() && waitsFor(inTheWay, wanted, new ArrayList<>())) answer(step, rid, requestNr, Outcome.DEADLOCK);
@@ -62,6 +83,7 @@ final class FileLockDesk {
     /// The mount is gone, and its programs with it.
     void drop(Step step, long rid) {
         held.drop(rid);
+        contested.remove(rid);
         waiters.removeIf(waiter -> waiter.rid == rid);
         serve(step);
     }

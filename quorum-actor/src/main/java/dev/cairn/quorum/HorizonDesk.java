@@ -57,12 +57,18 @@ final class HorizonDesk {
 
     /// Tells those who hold a question back, again when the message may have been lost.
     void push(Step step) {
-        long through = questions.stream().mapToLong(Question::through).max().orElse(0);
-        for (long rid : state.mounts().keySet()) {
-            var own = seqs.get(rid);
-            if (own != null && !own.isEmpty() && own.first() <= through)
-                step.send(rid, ServerMessage.newBuilder().setPassSeqs(PassSeqs.newBuilder().setThrough(through)));
-        }
+        var pass = PassSeqs.newBuilder().setThrough(through());
+        for (long rid : awaited()) step.send(rid, ServerMessage.newBuilder().setPassSeqs(pass));
+    }
+
+    private long through() {
+        return questions.stream().mapToLong(Question::through).max().orElse(0);
+    }
+
+    /// Mounts that hold a question back.
+    List<Long> awaited() {
+        long through = through();
+        return state.mounts().keySet().stream().filter(rid -> seqs.containsKey(rid) && seqs.get(rid).floor(through) != null).toList();
     }
 
     /// @param next     the next seq that will be given out

@@ -250,6 +250,15 @@ final class LockTable {
 
     // ---- questions
 
+    /// Mounts that keep others from a lock.
+    ///
+    /// @param othersWait something else waits until all mounts have said what they hold
+    Set<Long> awaited(boolean othersWait) {
+        var rids = new HashSet<Long>(othersWait || waitsForUnknown() ? unknown : Set.of());
+        for (var lock : locks.values()) rids.addAll(lock.revoked.keySet());
+        return rids;
+    }
+
     int size() {
         return locks.size();
     }

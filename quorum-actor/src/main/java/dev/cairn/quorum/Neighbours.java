@@ -5,7 +5,6 @@ import dev.cairn.link.Link;
 import dev.cairn.proto.Introduce;
 import dev.cairn.proto.ProcessEnded;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
@@ -14,7 +13,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
 
 /// The nodes that a slot knows. Each keeps a link to each slot ([Presence]), which its kernel closes when its process ends, and
-/// nobody else closes. A link that only falls silent says nothing: its node may be cut off, or paused.
+/// nobody else closes. A link that falls silent or is reset says nothing: its node may be paused, or behind a firewall.
 public final class Neighbours {
     /// Far more than die between two servers.
     private static final int ENDED_MAX = 1_000;
@@ -22,7 +21,7 @@ public final class Neighbours {
     /// @param link may have ended in silence
     record Neighbour(Introduce who, Link link) {}
 
-    private final Map<Long, Neighbour> met = new HashMap<>();                     // by incarnation, like the next one
+    private final Map<Long, Neighbour> met = new LinkedHashMap<>();               // by incarnation, like the next one
     private final LinkedHashMap<Long, Introduce> ended = new LinkedHashMap<>();   // the latest last
     private final List<Consumer<Introduce>> onEnd = new CopyOnWriteArrayList<>();
 
@@ -34,12 +33,13 @@ public final class Neighbours {
     void introduced(Link link, Introduce who) {
         Optional<Introduce> earlier;
         synchronized (this) {
-            // A reset on the way looks like an end.
+            // A proxy that closes its connections looks like an end.
             ended.remove(who.getNodeIncarnation());
             met.put(who.getNodeIncarnation(), new Neighbour(who, link));
-            // Each node has a lock on its state directory: one that starts anew has ended before.
+            // Each node has a lock on its state directory: one that starts again at the same place has ended before.
             earlier = met.values().stream().map(Neighbour::who)
-                    .filter(other -> other.getNodeId().equals(who.getNodeId()) && other.getNodeIncarnation() != who.getNodeIncarnation()).findFirst();
+                    .filter(other -> other.getNodeId().equals(who.getNodeId())
+                            && Incarnations.replaces(who.getNodeIncarnation(), other.getNodeIncarnation())).findFirst();
         }
         earlier.ifPresent(this::hasEnded);
         link.ended().thenRun(() -> {
@@ -68,6 +68,12 @@ public final class Neighbours {
         return ended.containsKey(incarnation);
     }
 
+    /// The incarnations with this node id that have a link now.
+    synchronized List<Long> running(String nodeId) {
+        return met.values().stream().filter(one -> one.who.getNodeId().equals(nodeId) && !one.link.ended().toCompletableFuture().isDone())
+                .map(one -> one.who.getNodeIncarnation()).toList();
+    }
+
     synchronized Optional<Link> link(long incarnation) {
         return Optional.ofNullable(met.get(incarnation)).map(Neighbour::link);
     }
@@ -79,7 +85,7 @@ public final class Neighbours {
 
     /// The latest node that took this slot.
     synchronized Optional<Introduce> ofSlot(QuorumSlot slot) {
-        return met.values().stream().map(Neighbour::who).filter(who -> takes(who, slot)).findFirst()
+        return met.values().stream().map(Neighbour::who).filter(who -> takes(who, slot)).reduce((_, later) -> later)
                 .or(() -> ended.sequencedValues().reversed().stream().filter(who -> takes(who, slot)).findFirst());
     }
 

@@ -73,7 +73,14 @@ public final class NodeFencing implements Fencing {
         if (mount.served()) return CompletableFuture.allOf(slots.get().stream().filter(slot -> slot.nr() != self)
                 .map(slot -> servedBy(slot, mount.rid()).toCompletableFuture()).toArray(CompletableFuture[]::new));
         if (mount.processEnded() || neighbours.hasEnded(mount.nodeIncarnation())) return CompletableFuture.completedFuture(null);
+        if (running(mount.nodeId()).stream().anyMatch(other -> Incarnations.replaces(other, mount.nodeIncarnation())))
+            return CompletableFuture.completedFuture(null);
+        if (mount.askOnly()) return CompletableFuture.failedFuture(new QuorumException("its node does not answer"));
         return commanded(mount.nodeIncarnation(), mount.nodeId(), neighbours.who(mount.nodeIncarnation()).map(Introduce::getHost).orElse(""), mount.rid());
+    }
+
+    private List<Long> running(String nodeId) {
+        return nodeId.equals(identity.nodeId()) ? List.of(identity.incarnation()) : neighbours.running(nodeId);
     }
 
     private CompletionStage<Void> servedBy(QuorumSlot slot, long rid) {
@@ -87,6 +94,10 @@ public final class NodeFencing implements Fencing {
 
     private CompletionStage<Void> commanded(long incarnation, String nodeId, String host, long rid) {
         var where = host.isEmpty() ? "its node" : "its node on " + host;
+        // The command finds a machine by its node id. It could switch off the copy and report success.
+        if (running(nodeId).stream().anyMatch(other -> Incarnations.areCopies(other, incarnation)))
+            return CompletableFuture.failedFuture(new QuorumException(where + " does not answer, and another node runs with the same id. "
+                    + "If that one is a copy, delete node_id in its state directory and restart it"));
         if (command.isEmpty()) return CompletableFuture.failedFuture(new QuorumException(
                 where + " does not answer, and no fence command is configured. Start that node again, or set cairn.fence"));
         return CompletableFuture.runAsync(() -> {

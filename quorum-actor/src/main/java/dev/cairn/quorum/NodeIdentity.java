@@ -13,18 +13,18 @@ import java.nio.file.StandardOpenOption;
 import java.security.SecureRandom;
 
 /// Who this node is: a name that stays with its state directory, and a number that is new at each start. Holding it proves
-/// that no other process uses the directory, and so that every mount of an earlier incarnation is dead.
+/// that no other process uses the directory, and so that every earlier incarnation at this place is dead ([Incarnations]).
 public final class NodeIdentity implements AutoCloseable {
     private final FileChannel file;
     private final FileLock lock;
     private final String nodeId;
     private final long incarnation;
 
-    private NodeIdentity(FileChannel file, FileLock lock, String nodeId) {
+    private NodeIdentity(FileChannel file, FileLock lock, String nodeId, long placeHash) {
         this.file = file;
         this.lock = lock;
         this.nodeId = nodeId;
-        this.incarnation = new SecureRandom().nextLong();
+        this.incarnation = Incarnations.of(placeHash, new SecureRandom().nextLong());
     }
 
     /// Locks the directory (made when it is missing) until [#close] or the end of the process.
@@ -41,7 +41,8 @@ public final class NodeIdentity implements AutoCloseable {
                         .formatted(state, holder(file)) + "another state directory");
                 file.truncate(0);
                 file.write(ByteBuffer.wrap((ProcessHandle.current().pid() + "\n").getBytes(StandardCharsets.US_ASCII)), 0);
-                return new NodeIdentity(file, lock, nodeId(state));
+                var nodeId = nodeId(state);
+                return new NodeIdentity(file, lock, nodeId, Place.hash(Path.of("/"), path, nodeId));
             } catch (IOException | RuntimeException e) {
                 file.close();
                 throw e;
@@ -95,7 +96,7 @@ public final class NodeIdentity implements AutoCloseable {
         return nodeId;
     }
 
-    /// Random, of this start.
+    /// Of this start; see [Incarnations].
     public long incarnation() {
         return incarnation;
     }

@@ -7,6 +7,7 @@ import dev.cairn.link.Link;
 import dev.cairn.link.LinkRequest;
 import dev.cairn.link.LinkService;
 import dev.cairn.proto.DescribeVolume;
+import dev.cairn.proto.Introduced;
 import dev.cairn.proto.MountRefused;
 import dev.cairn.proto.NodeRequest;
 import dev.cairn.proto.RefuseMount;
@@ -57,7 +58,13 @@ public final class NodeService implements LinkService {
                 var said = description.get();
                 request.reply(VolumeDescribed.newBuilder().setLabel(ByteString.copyFrom(said.label.toBytes())).setWaitsFor(said.waitsFor.orElse("")).build());
             }
-            case INTRODUCE -> neighbours.introduced(request.link(), asked.getIntroduce());
+            case INTRODUCE -> {
+                neighbours.introduced(request.link(), asked.getIntroduce());
+                if (asked.getIntroduce().getQuiet()) {
+                    request.link().quiet();
+                    request.reply(Introduced.getDefaultInstance());
+                }
+            }
             case REFUSE_MOUNT -> gates.apply(asked.getRefuseMount().getRid()).whenComplete((_, failure) -> {
                 if (failure == null) request.reply(MountRefused.getDefaultInstance());
                 else request.fail(String.valueOf(failure.getMessage()));

@@ -4,6 +4,7 @@ import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.link.Secret;
 import dev.cairn.proto.Introduce;
+import dev.cairn.proto.Introduced;
 import dev.cairn.proto.NodeRequest;
 import java.net.InetSocketAddress;
 import java.util.HashMap;
@@ -20,14 +21,14 @@ public final class Presence implements AutoCloseable {
     /// @param node answers the slots
     public Presence(long fsid, Secret secret, Introduce self, NodeService node) {
         settings = new LinkSettings(fsid, secret, Map.of(NodeService.NUMBER, node));
-        hello = NodeRequest.newBuilder().setIntroduce(self).build();
+        hello = NodeRequest.newBuilder().setIntroduce(self.toBuilder().setQuiet(true)).build();
     }
 
     /// @param slots link ports of the others, as they are from now on
     public synchronized void keep(List<InetSocketAddress> slots) {
         slots.forEach(slot -> links.computeIfAbsent(slot, _ -> {
             var client = LinkClient.start(settings, List.of(slot));
-            client.eachLink(link -> link.tell(NodeService.NUMBER, hello));
+            client.eachLink(link -> link.ask(NodeService.NUMBER, hello, Introduced.parser()).thenRun(link::quiet));
             return client;
         }));
         links.entrySet().removeIf(link -> {

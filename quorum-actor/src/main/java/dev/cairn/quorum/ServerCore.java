@@ -4,6 +4,7 @@ import dev.cairn.allocator.HolderId;
 import dev.cairn.proto.AcquireLock;
 import dev.cairn.proto.CommitLog;
 import dev.cairn.proto.FarewellTaken;
+import dev.cairn.proto.FindMount;
 import dev.cairn.proto.InUseTaken;
 import dev.cairn.proto.LeaseRenewed;
 import dev.cairn.proto.LimitsSet;
@@ -75,6 +76,9 @@ public final class ServerCore {
     private final LeaseDesk leases;
     private final SizeDesk size;
     private final FormatDesk formats;
+    private final HandoverDesk handovers = new HandoverDesk();
+    /// A program has asked for a file lock before all mounts had said what they hold.
+    private boolean fileLockAsked;
     private long lastPushes;
 
     /// For a volume that does not grow.
@@ -152,7 +156,7 @@ public final class ServerCore {
             var wrong = size.resize(step, rid, nr, request.getResize());
             if (wrong != null) invalid(step, request, wrong);
         } else if (request.hasReadState()) reading.read(step, rid, nr, request.getReadState());
-        else if (request.hasFenceMount()) fencedByHand(request, request.getFenceMount().getRid());
+        else if (request.hasFenceMount()) fencedByHand(request, request.getFenceMount().getRid(), nowNanos);
         else if (request.hasGetTotals()) {
             var asked = request.getGetTotals();
             Total first = Total.of(asked.getFirst()), last = Total.of(asked.getLast());
@@ -161,7 +165,7 @@ public final class ServerCore {
         } else if (request.hasMendTotals()) mend(step, request, request.getMendTotals());
         else if (request.hasGetMounts()) step.reply(rid, nr, ServerReply.newBuilder().setMountsSeen(mountsSeen(nowNanos)));
         else if (request.hasFindMount())
-            step.reply(rid, nr, ServerReply.newBuilder().setMountFound(MountFound.newBuilder().setKnown(leases.lives(request.getFindMount().getRid()))));
+            step.reply(rid, nr, ServerReply.newBuilder().setMountFound(find(request.getFindMount(), nowNanos)));
         else if (request.hasProcessEnded()) processEnded(request.getProcessEnded().getNodesList());
         else if (request.hasRaiseFormat()) formats.raise(step, request).ifPresent(why -> invalid(step, request, why));
         else if (request.hasRegisterMount() && !formats.admits(rid, request.getRegisterMount()))
@@ -181,13 +185,14 @@ public final class ServerCore {
     /// Every [ServerSettings#tick]: ends leases, repeats revokes, offers merge jobs.
     public Decision tick(long nowNanos) {
         step = new Step(state, seqs);
-        leases.tick(step, nowNanos);
+        leases.tick(step, nowNanos, () -> needed(nowNanos));
         if (nowNanos - lastPushes > PUSH_AGAIN_NANOS) {
             lastPushes = nowNanos;
             carryOut(step, locks.unanswered());
             horizon.push(step);
             openFiles.push(step);
-            leases.fenceAll(step);
+            leases.fenceAll(step, nowNanos);
+            handovers.fenceAll(step, nowNanos);
         }
         archive.tick(step, nowNanos);
         freeing.tick(step, nowNanos);
@@ -196,6 +201,24 @@ public final class ServerCore {
         merges.offer(step, 0, nowNanos);
         manifest.tellAll(step);
         return step.decision();
+    }
+
+    /// The mounts that others wait for. Freeing deleted files waits for every mount, but that matters only when space is low.
+    private Set<Long> needed(long nowNanos) {
+        var rids = state.mounts().keySet();
+        if (state.pools().metadataLow(state.mountCount())
+                || rids.stream().anyMatch(rid -> !leases.isSilent(rid, nowNanos) && state.pools().dataLow(HolderId.mount(rid)))) return rids;
+        var needed = locks.awaited(fileLockAsked || horizon.waiting() > 0);
+        needed.addAll(horizon.awaited());
+        needed.addAll(fileLocks.awaited());
+        if (merges.slowDownPercent() > 0) state.tasks().values().forEach(task -> needed.add(task.getRid()));
+        return needed;
+    }
+
+    private MountFound.Builder find(FindMount find, long nowNanos) {
+        boolean known = leases.lives(find.getRid());
+        return MountFound.newBuilder().setKnown(known)
+                .setAskAgain(known && find.hasUnsettled() && !handovers.isFenced(step, find.getRid(), find.getUnsettled(), nowNanos));
     }
 
     /// The processes of these nodes have ended; their own kernels say so. Their FUSE mounts have ended with them, so nobody can read
@@ -214,7 +237,7 @@ public final class ServerCore {
             var waits = archive.waits(rid -> rid == mount.rid, nowNanos);
             seen.addMountsBuilder().setRid(mount.rid).setNode(mount.nodeId).setLocks(held.getOrDefault(mount.rid, 0)).setWaits(waited.getOrDefault(mount.rid, 0))
                     .setSilentMillis(leases.silentNanos(mount.rid, nowNanos) / 1_000_000).setGivenUp(!leases.lives(mount.rid))
-                    .setInTheWay(leases.inTheWay(mount.rid))
+                    .setInTheWay(handovers.trouble(mount.rid).orElse(leases.inTheWay(mount.rid)))
                     .setContentsWaits(waits.count()).setContentsWaitsMillis(waits.longest().toMillis());
         }
         seen.getMountsBuilderList().forEach(formats::describe);
@@ -245,6 +268,7 @@ public final class ServerCore {
         leases.heard(rid, nowNanos);
         var mount = state.mounts().get(rid);
         var kept = mount.kept(nr);
+        fileLocks.heard(rid);
         if (locks.isUnknown(rid) && (request.hasAcquireLock() || request.hasReleaseLocks())) {
             // What it holds comes first: it would replace what is granted now. The mount asks again when it has registered.
             began(rid);
@@ -275,6 +299,7 @@ public final class ServerCore {
             // Until every mount has said what its programs hold, nobody is answered; they ask again.
             case LOCK_FILE -> {
                 if (locks.allKnown()) fileLocks.ask(step, rid, nr, request.getLockFile());
+                else fileLockAsked = true;
             }
             case STOP_WAITING -> {
                 archive.stopWaiting(step, rid, request.getStopWaiting().getWaiter(), nowNanos);
@@ -353,9 +378,21 @@ public final class ServerCore {
         var refused = state.mounts().get(register.getRefusedRid());
         if (refused != null && refused.nodeId.equals(register.getNodeId()) && refused.nodeIncarnation == register.getNodeIncarnation())
             gone(step, refused.rid, ServerEvent.MountGone.Cause.LEASE_ENDED);
-        for (var mount : List.copyOf(state.mounts().values()))
-            if (mount.nodeId.equals(register.getNodeId()) && mount.nodeIncarnation != register.getNodeIncarnation())
+        for (var mount : List.copyOf(state.mounts().values())) {
+            boolean sameId = mount.nodeId.equals(register.getNodeId());
+            boolean copy = sameId && Incarnations.areCopies(register.getNodeIncarnation(), mount.nodeIncarnation);
+            if (sameId && Incarnations.replaces(register.getNodeIncarnation(), mount.nodeIncarnation))
                 leases.giveUp(step, mount.rid, ServerEvent.MountGone.Cause.NODE_RESTARTED);
+            else if ((copy || state.geometry().getExclusive()) && leases.isSilent(mount.rid, nowNanos))
+                leases.giveUp(step, mount.rid, ServerEvent.MountGone.Cause.LEASE_ENDED);
+            else if (copy && leases.lives(mount.rid)) {
+                // The request is repeated until that mount has spoken or is silent: a state directory may also have been moved.
+                if (leases.runsBeside(mount.rid, register.getNodeIncarnation()))
+                    refuse(step, request, Refused.Kind.IN_USE, ("another running node has the id %s, so one state directory is a copy. "
+                            + "Delete the file node_id in this node's state directory").formatted(mount.nodeId));
+                return;
+            }
+        }
         if (state.geometry().getExclusive() && state.mounts().keySet().stream().anyMatch(leases::lives)) {
             refuse(step, request, Refused.Kind.IN_USE, "the volume was made for one mount at a time and is mounted elsewhere");
             return;
@@ -469,17 +506,18 @@ public final class ServerCore {
 
     /// See [LeaseDesk#notFenced].
     Optional<String> notFenced(long rid, String why) {
-        return leases.notFenced(rid, why);
+        return leases.notFenced(rid, why).or(() -> handovers.notFenced(rid, why));
     }
 
     /// The first mount that is given up and may still write.
     Optional<String> inTheWay() {
-        return leases.inTheWay();
+        return leases.inTheWay().or(() -> state.mounts().keySet().stream().flatMap(rid -> handovers.trouble(rid).stream()).findFirst());
     }
 
     /// The storage refuses the mount's I/O.
     public Decision fenced(long rid) {
         step = new Step(state, seqs);
+        handovers.fenced(rid);
         var cause = leases.givenUpFor(rid);
         if (cause != null) gone(step, rid, cause);
         horizon.answer(step, seqs.next(), locks.allKnown());
@@ -490,18 +528,20 @@ public final class ServerCore {
     public Decision shutOut(Set<Long> nodes) {
         step = new Step(state, seqs);
         state.mounts().forEach((rid, mount) -> {
-            if (nodes.contains(mount.nodeIncarnation) && !mount.served) leases.giveUp(step, rid, ServerEvent.MountGone.Cause.LEASE_ENDED);
+            if (nodes.contains(mount.nodeIncarnation) && !mount.served) leases.shutOut(rid);
         });
         return step.decision();
     }
 
-    private void fencedByHand(ServerRequest request, long rid) {
-        var wrong = leases.notByHand(rid);
+    private void fencedByHand(ServerRequest request, long rid, long nowNanos) {
+        var serving = handovers.nodeInTheWay(rid);
+        var wrong = serving.isPresent() ? null : leases.notByHand(rid, nowNanos);
         if (wrong != null) {
             invalid(step, request, wrong);
             return;
         }
-        gone(step, rid, leases.givenUpFor(rid));
+        handovers.nodeIsOff(serving.orElseGet(() -> state.mounts().get(rid).nodeIncarnation));
+        if (serving.isEmpty()) gone(step, rid, leases.givenUpFor(rid));
         step.reply(request.getRid(), request.getRequestNr(), ServerReply.newBuilder().setMountFenced(MountFenced.getDefaultInstance()));
     }
 
@@ -515,9 +555,10 @@ public final class ServerCore {
         freeing.drop(rid);
         carryOut(step, locks.drop(rid));
         // What it had open without a name is nobody's now.
-        if (state.mounts().isEmpty()) return;
-        manifest.tell(step, state.mounts().firstKey());
-        step.send(state.mounts().firstKey(), ServerMessage.newBuilder().setReapOrphans(ReapOrphans.getDefaultInstance()));
+        leases.heardLast().ifPresent(reaper -> {
+            manifest.tell(step, reaper);
+            step.send(reaper, ServerMessage.newBuilder().setReapOrphans(ReapOrphans.getDefaultInstance()));
+        });
     }
 
     // ---- locks

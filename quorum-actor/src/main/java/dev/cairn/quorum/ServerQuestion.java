@@ -7,6 +7,7 @@ import dev.cairn.proto.FindMount;
 import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.GetMounts;
 import dev.cairn.proto.MendTotals;
+import dev.cairn.proto.MountFound;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.RaiseFormat;
 import dev.cairn.proto.ReadState;
@@ -75,9 +76,8 @@ public final class ServerQuestion {
     }
 
     /// Whether the server knows the mount and has not given it up.
-    CompletionStage<Boolean> knows(long rid, Duration within) {
-        return ask(ServerRequest.newBuilder().setFindMount(FindMount.newBuilder().setRid(rid)), within)
-                .thenApply(reply -> reply.getMountFound().getKnown());
+    CompletionStage<MountFound> find(FindMount mount, Duration within) {
+        return ask(ServerRequest.newBuilder().setFindMount(mount), within).thenApply(ServerReply::getMountFound);
     }
 
     /// All mounts of the volume and its agents, as the server knows them. Fails when none answers in time.

@@ -21,8 +21,9 @@ final class ServerRelay {
             return Behaviors.receive(FromMount.class).onMessage(FromMount.class, message -> {
                 var replyTo = addresses.computeIfAbsent(message.replyTo(), mount -> {
                     context.watch(mount);
+                    var parts = new MessageParts();
                     return context.spawnAnonymous(Behaviors.<ToMount>receiveMessage(answer -> {
-                        mount.tell(answer);
+                        parts.join(answer.message()).ifPresent(whole -> mount.tell(new ToMount(whole)));
                         return Behaviors.same();
                     }));
                 });

@@ -2,6 +2,7 @@ package dev.cairn.quorum;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.link.Link;
+import dev.cairn.link.LinkBudget;
 import dev.cairn.link.LinkRequest;
 import dev.cairn.link.LinkService;
 import dev.cairn.proto.ProcessEnded;
@@ -39,6 +40,8 @@ public final class ServerService implements LinkService {
 
     private final long fsid;
     private final Neighbours neighbours;
+    /// After a change of servers all mounts want the manifest at once. One that does not get it asks again.
+    private final LinkBudget budget = LinkBudget.ofDirectMemory();
     private final ActorRef<Command> router;
 
     /// @param system where the server is listed
@@ -81,7 +84,7 @@ public final class ServerService implements LinkService {
             var replies = callers.get(link);
             if (replies == null) {
                 replies = context.spawnAnonymous(Behaviors.receiveMessage(answer -> {
-                    link.tell(NUMBER, answer.message());
+                    link.offer(NUMBER, answer.message(), budget);
                     return Behaviors.same();
                 }));
                 callers.put(link, replies);

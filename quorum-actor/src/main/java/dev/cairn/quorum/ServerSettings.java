@@ -7,6 +7,9 @@ import java.time.Duration;
 /// @param tick       how often [ServerCore#tick] is called
 /// @param locks      that all mounts together may keep without using them: what they take of the server's memory is in docs/configuration.md
 public record ServerSettings(Duration lease, Duration leaseGrace, Duration tick, int locks) {
+    /// How long a silent mount keeps what nobody else needs. Longer than a switch takes to reboot.
+    public static final Duration SILENCE_MAX = Duration.ofMinutes(15);
+
     public static final ServerSettings DEFAULT =
             new ServerSettings(Duration.ofSeconds(5), Duration.ofSeconds(1), Duration.ofMillis(500), 1 << 18);
 

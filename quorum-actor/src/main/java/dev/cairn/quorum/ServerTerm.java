@@ -211,7 +211,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         beingFenced.remove(rid);
         if (fenced.failure != null) {
             var cause = fenced.failure instanceof CompletionException wrapped && wrapped.getCause() != null ? wrapped.getCause() : fenced.failure;
-            core.notFenced(rid, cause.getMessage()).ifPresent(LOG::error);
+            if (!fenced.mount.askOnly()) core.notFenced(rid, cause.getMessage()).ifPresent(LOG::error);
             return Effect().none();
         }
         var decision = core.shutOut(settings.fencing().shutOut()).then(core.fenced(rid));
@@ -247,7 +247,9 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         for (var message : messages) {
             var mount = mounts.get(message.getRid());
             // Known from before this term, and silent since: it will ask.
-            if (mount != null) mount.tell(new ToMount(message));
+            if (mount == null) continue;
+            if (mount.path().address().hasLocalScope()) mount.tell(new ToMount(message));
+            else MessageParts.split(message).forEach(part -> mount.tell(new ToMount(part)));
         }
     }
 

@@ -210,8 +210,8 @@ class ServerCoreTest {
     void a_silent_mount_is_given_up_but_not_for_the_servers_own_pauses() {
         register(1, "a", 1);
         for (int i = 0; i < 5; i++) assertThat(tick(SECOND / 2).fences()).isEmpty();
-        assertThat(tick(60 * SECOND).fences()).isEmpty();
-        for (int i = 0; i < 5; i++) assertThat(tick(SECOND / 2).fences()).isEmpty();
+        assertThat(tick(3600 * SECOND).fences()).isEmpty();
+        for (int i = 0; i < 2 * ServerSettings.SILENCE_MAX.toSeconds() - 7; i++) assertThat(tick(SECOND / 2).fences()).isEmpty();
         int ticks = 0;
         Decision decision;
         do decision = tick(SECOND / 2);
@@ -293,7 +293,8 @@ class ServerCoreTest {
         register(1, "a", 1);
         register(2, "b", 2);
         assertThat(core.shutOut(Set.of()).fences()).isEmpty();
-        assertThat(core.shutOut(Set.of(2L)).fences()).extracting(Fencing.Mount::rid).containsExactly(2L);
+        core.shutOut(Set.of(2L));
+        assertThat(knows(2)).isFalse();
         core.fenced(2);
         assertThat(state.mounts()).containsOnlyKeys(1L);
     }

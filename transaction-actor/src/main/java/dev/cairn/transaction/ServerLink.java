@@ -252,7 +252,7 @@ final class ServerLink {
             case ASK_IN_USE -> inUse(message.getAskInUse());
             case REAP_ORPHANS -> settings.listener().reapOrphans();
             case SERVER_BEGAN -> {}     // it has been told above
-            case BODY_NOT_SET -> log.warn("the server sent a message that this version does not know");
+            case PART, BODY_NOT_SET -> log.warn("the server sent a message that this version does not know");
         }
     }
 

@@ -54,7 +54,8 @@ final class ServerSession {
         for (var one : asked.values()) {
             if (nowNanos - one.sentAtNanos < since.toNanos() * Math.min(one.sent, SENT_COUNTS_MAX)) continue;
             one.sentAtNanos = nowNanos;
-            one.sent++;
+            // Everything else waits for these two.
+            if (!one.request.hasRenewLease() && !one.request.hasRegisterMount()) one.sent++;
             due.add(one.request);
         }
         return due;
