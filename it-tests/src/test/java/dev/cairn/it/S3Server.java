@@ -34,7 +34,7 @@ final class S3Server implements AutoCloseable {
     /// Begins to answer again, where it did before.
     void start() throws Exception {
         server = S3Proxy.builder().blobStore(blobs()).endpoint(URI.create("http://127.0.0.1:" + port))
-                .awsAuthentication(AuthenticationType.AWS_V4, ACCESS_KEY, SECRET_KEY).ignoreUnknownHeaders(true).build();
+                .awsAuthentication(AuthenticationType.AWS_V4, ACCESS_KEY, SECRET_KEY).build();
         server.start();
         port = server.getPort();
     }

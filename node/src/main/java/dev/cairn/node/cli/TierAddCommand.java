@@ -13,8 +13,9 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "add",
         description = {"Makes a tier.", "",
-            "Looks whether the bucket can be used, and writes a policy that explains itself. Credentials are those of Amazon's tools: the environment (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY), ~/.aws/credentials, or the",
-            "machine's role."})
+            "Writes, reads, overwrites and deletes a small object, says what does not work and what costs money, and writes a policy.",
+            "Credentials come from where Amazon's tools look: the environment (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY), ~/.aws, or the",
+            "machine's role. See docs/stores.md."})
 final class TierAddCommand extends VolumeCommand.Mounted {
     @Parameters(index = "0", paramLabel = "NAME", description = "Of the tier: small letters, digits and dashes.")
     String name;
@@ -53,7 +54,9 @@ final class TierAddCommand extends VolumeCommand.Mounted {
             throw usage(e.getMessage());
         }
         try (var store = new S3Store(bucket)) {
-            store.size("cairn");
+            var found = store.probe();
+            print("works      %s", String.join(", ", found.works()));
+            found.warnings().forEach(warning -> print("warning    %s", warning));
         }
         tier.make(bucket);
         print("policy     %s", tier.policyFile());

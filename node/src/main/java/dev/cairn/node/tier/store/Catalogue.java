@@ -85,6 +85,16 @@ public final class Catalogue {
         return inode;
     }
 
+    /// Asks for all cold objects at once.
+    ///
+    /// @throws StoreException when some cannot be read yet
+    void thaw(List<StoredObject> objects) throws StoreException {
+        int coming = 0;
+        for (var object : objects) if (store.thaw(object.key()) == ObjectStore.Thaw.COMING) coming++;
+        if (coming > 0) throw new StoreException(StoreException.Kind.COLD, coming + " objects of the catalogue in " + store
+                + " are thawing from a cold storage class: run this command again in some hours, and within three days", null);
+    }
+
     List<StoredObject> objects() throws StoreException {
         var objects = new ArrayList<StoredObject>();
         store.list(prefix, objects::add);
@@ -110,8 +120,9 @@ public final class Catalogue {
         try {
             compact(scratch);
         } catch (StoreException e) {
-            // Another agent has just done it, and deleted what this one was about to read.
-            if (e.kind() != StoreException.Kind.GONE) throw e;
+            // Another agent has just done it, and deleted what this one was about to read. Or a lifecycle rule has made
+            // objects cold: a thaw costs more than compacting saves.
+            if (e.kind() != StoreException.Kind.GONE && e.kind() != StoreException.Kind.COLD) throw e;
         }
     }
 

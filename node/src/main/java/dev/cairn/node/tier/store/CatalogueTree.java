@@ -17,7 +17,6 @@ public final class CatalogueTree implements AutoCloseable {
     public static final long ROOT = 1;
     private static final int CACHE_MIB = 64;
 
-    private final Path file;
     private final MVStore tree;
     /// The last line of each inode.
     private final MVMap<Long, byte[]> inodes;
@@ -25,8 +24,10 @@ public final class CatalogueTree implements AutoCloseable {
     private final MVMap<String, Long> names;
 
     CatalogueTree(Path scratch) throws IOException {
-        file = Files.createTempFile(scratch, "catalogue", ".tree");
+        var file = Files.createTempFile(scratch, "catalogue", ".tree");
         tree = new MVStore.Builder().fileName(file.toString()).cacheSize(CACHE_MIB).open();
+        // It stays open. Without a name it does not outlive a killed process.
+        Files.delete(file);
         tree.setVersionsToKeep(0);
         inodes = tree.openMap("inodes");
         names = tree.openMap("names");
@@ -41,7 +42,13 @@ public final class CatalogueTree implements AutoCloseable {
             int read = 0;
             for (StoredObject object : objects) {
                 progress.accept(read++, objects.size());
-                catalogue.read(object, tree::add);
+                try {
+                    catalogue.read(object, tree::add);
+                } catch (StoreException e) {
+                    if (e.kind() != StoreException.Kind.COLD) throw e;
+                    catalogue.thaw(objects);
+                    catalogue.read(object, tree::add);
+                }
             }
             tree.nameAll();
             return tree;
@@ -122,6 +129,5 @@ public final class CatalogueTree implements AutoCloseable {
     @Override
     public void close() throws IOException {
         tree.closeImmediately();
-        Files.deleteIfExists(file);
     }
 }

@@ -7,10 +7,8 @@ import java.io.InputStream;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
-import java.net.URI;
-import java.net.UnknownHostException;
+import java.net.HttpURLConnection;
 import java.nio.ByteBuffer;
-import java.nio.file.Path;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import java.time.Duration;
@@ -18,97 +16,80 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.Semaphore;
-import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.BiFunction;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
-import java.util.zip.CRC32C;
+import java.util.regex.Pattern;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
-import software.amazon.awssdk.auth.credentials.AwsCredentialsProvider;
-import software.amazon.awssdk.auth.credentials.DefaultCredentialsProvider;
-import software.amazon.awssdk.auth.credentials.ProfileCredentialsProvider;
 import software.amazon.awssdk.awscore.AwsRequestOverrideConfiguration;
 import software.amazon.awssdk.core.exception.RetryableException;
-import software.amazon.awssdk.core.exception.SdkClientException;
-import software.amazon.awssdk.core.exception.SdkException;
-import software.amazon.awssdk.core.retry.RetryMode;
 import software.amazon.awssdk.core.sync.RequestBody;
-import software.amazon.awssdk.http.urlconnection.UrlConnectionHttpClient;
-import software.amazon.awssdk.profiles.ProfileFile;
-import software.amazon.awssdk.profiles.ProfileFileSupplier;
-import software.amazon.awssdk.regions.Region;
-import software.amazon.awssdk.services.s3.LegacyMd5Plugin;
 import software.amazon.awssdk.services.s3.S3Client;
-import software.amazon.awssdk.services.s3.model.ChecksumAlgorithm;
 import software.amazon.awssdk.services.s3.model.CompletedPart;
 import software.amazon.awssdk.services.s3.model.GetObjectResponse;
+import software.amazon.awssdk.services.s3.model.HeadObjectResponse;
 import software.amazon.awssdk.services.s3.model.MultipartUpload;
 import software.amazon.awssdk.services.s3.model.ObjectIdentifier;
 import software.amazon.awssdk.services.s3.model.Part;
-import software.amazon.awssdk.services.s3.model.S3Exception;
-import software.amazon.awssdk.services.s3.model.StorageClass;
+import software.amazon.awssdk.services.s3.model.S3Error;
 import software.amazon.awssdk.services.s3.model.Tier;
 
 /// A bucket of Amazon S3, or of any server that speaks its protocol.
 ///
-/// Each request has a deadline that grows with its bytes, and is made three times at most. The server checks the sum of whatever it is sent:
-/// a CRC32C, or an MD5 where it does not answer with the former.
+/// Each request has a deadline that grows with its bytes, and is made three times at most. The server checks the sum of whatever it is sent.
+/// That is a Content-MD5, the only checksum that all servers accept.
 public final class S3Store implements ObjectStore {
     private static final Logger LOG = LoggerFactory.getLogger(S3Store.class);
 
     /// What S3 allows. The parts of large objects are larger.
     private static final int PARTS_MAX = 10_000, KEYS_AT_ONCE = 1000;
     private static final int PARTS_AT_ONCE = 8, MIB = 1 << 20, MEMORY_MIB = 256;
-    private static final Duration TO_CONNECT = Duration.ofSeconds(10), SILENCE = Duration.ofSeconds(30), ANSWER = Duration.ofMinutes(1);
+    /// A part is one ByteBuffer, so it stays below 2 GiB.
+    private static final long OBJECT_BYTES_MAX = (long) PARTS_MAX * (Integer.MAX_VALUE / PART_BYTES * PART_BYTES);
+    /// Some servers say nothing while they join the parts of an upload.
+    private static final Duration SILENCE = Duration.ofSeconds(30), SILENCE_WHILE_JOINING = Duration.ofMinutes(30);
+    private static final int DELETE_TRIES = 3;
+    private static final Set<String> TRANSIENT_CODES = Set.of("InternalError", "SlowDown", "ServiceUnavailable", "OperationAborted");
+    /// Only file contents get the tier's storage class. Checksums and the catalogue must be readable at once.
+    private static final Pattern CONTENTS_KEY = Pattern.compile("(packs|files/[0-9]+)/[0-9]+\\.[0-9]+");
+    private static final Pattern OWN_KEY = Pattern.compile(CONTENTS_KEY + "(\\.[a-z]+)?|catalogue/[0-9a-f]+/[0-9a-f]{16}-[0-9a-f-]{36}");
     private static final int SLOWEST_BYTES_PER_SECOND = 128 << 10;
     /// Of a copy that has thawed. Whoever asked for it is waiting.
     private static final int THAWED_DAYS = 3;
     private static final Duration LEFT_BEHIND_AFTER = Duration.ofDays(1);
 
     private final Bucket bucket;
-    private final S3Client client;
+    private final S3Client client, joiningClient;
+    private final S3Failures failures;
     /// For what is being sent. One part may be larger than all of it: then it is sent alone.
     private final Semaphore memory = new Semaphore(MEMORY_MIB, true);
-    private final AtomicBoolean knowsOnlyMd5 = new AtomicBoolean();
+    private volatile boolean deletesOneByOne;
     private volatile Instant lookedForLeftBehind = Instant.EPOCH;
 
     /// Connects to nothing yet.
     public S3Store(Bucket bucket) {
         this.bucket = bucket;
-        var builder = S3Client.builder()
-                .httpClientBuilder(UrlConnectionHttpClient.builder().connectionTimeout(TO_CONNECT).socketTimeout(SILENCE))
-                .region(Region.of(bucket.region()))
-                .credentialsProvider(credentials(bucket.credentials()))
-                // Most other servers than Amazon's have no host name for each bucket.
-                .forcePathStyle(!bucket.endpoint().isEmpty())
-                // Many servers do not know the chunks and trailing sums that the library would send.
-                .serviceConfiguration(s3 -> s3.chunkedEncodingEnabled(false))
-                .addPlugin(LegacyMd5Plugin.create())
-                .overrideConfiguration(all -> all.retryStrategy(RetryMode.STANDARD).apiCallAttemptTimeout(ANSWER));
-        if (!bucket.endpoint().isEmpty()) builder.endpointOverride(URI.create(bucket.endpoint()));
-        client = builder.build();
+        var credentials = S3Clients.credentials(bucket.credentials(), System.getenv());
+        client = S3Clients.create(bucket, credentials, SILENCE);
+        joiningClient = S3Clients.create(bucket, credentials, SILENCE_WHILE_JOINING);
+        failures = new S3Failures(bucket);
     }
 
-    private static final class NoCredentials extends RuntimeException {
-        NoCredentials(SdkClientException cause) {
-            super(cause.getMessage(), cause);
-        }
+    /// Tries what a tier needs of the bucket: see [BucketProbe].
+    public BucketProbe.Findings probe() throws IOException {
+        return new BucketProbe(bucket, this, client, failures).run();
     }
 
-    private static AwsCredentialsProvider credentials(String file) {
-        var found = file.isEmpty() ? DefaultCredentialsProvider.builder().build()
-                : ProfileCredentialsProvider.builder().profileFile(ProfileFileSupplier.reloadWhenModified(Path.of(file), ProfileFile.Type.CREDENTIALS)).build();
-        return () -> {
-            try {
-                return found.resolveCredentials();
-            } catch (SdkClientException e) {
-                throw new NoCredentials(e);
-            }
-        };
+    /// Null: the bucket's default.
+    private String storageClass(String key) {
+        return bucket.storageClass().isEmpty() || !CONTENTS_KEY.matcher(key).matches() ? null : bucket.storageClass();
     }
 
     private String full(String key) {
@@ -116,57 +97,35 @@ public final class S3Store implements ObjectStore {
     }
 
     private static Consumer<AwsRequestOverrideConfiguration.Builder> patience(long bytes) {
-        return request -> request.apiCallAttemptTimeout(ANSWER.plusSeconds(bytes / SLOWEST_BYTES_PER_SECOND));
+        return request -> request.apiCallAttemptTimeout(S3Clients.ANSWER.plusSeconds(bytes / SLOWEST_BYTES_PER_SECOND));
     }
 
     // ---- storing
 
     @Override
     public void put(String key, Contents contents) throws IOException {
+        if (contents.size() > OBJECT_BYTES_MAX)
+            throw failures.of(Kind.TOO_LARGE, "", "takes no file above 19.3 TiB: split the file, or exclude it with copy.size-max", null);
         if (contents.size() > PART_BYTES) {
             putParts(key, contents);
             return;
         }
-        send(key, contents, 0, contents.size(), (body, crc32c, md5) -> client.putObject(put -> {
-            put.bucket(bucket.name()).key(full(key)).checksumCRC32C(crc32c).contentMD5(md5).overrideConfiguration(patience(contents.size()));
-            // Who rebuilds a volume cannot wait for a thaw first.
-            if (!bucket.storageClass().isEmpty() && !key.startsWith(Catalogue.PREFIX)) put.storageClass(bucket.storageClass());
-        }, body).checksumCRC32C());
+        send(key, contents, 0, contents.size(), (body, md5) -> client.putObject(put -> put.bucket(bucket.name()).key(full(key))
+                .contentMD5(md5).storageClass(storageClass(key)).overrideConfiguration(patience(contents.size())), body));
     }
 
-    private interface Request {
-        /// One of the sums is null.
-        ///
-        /// @return the CRC32C that the server has confirmed; null if it knows none
-        String send(RequestBody body, String crc32c, String md5);
-    }
-
-    /// @return the CRC32C, if the server knows such sums
-    private String send(String key, Contents contents, long offset, long length, Request request) throws IOException {
+    /// @param request gets the body and its MD5
+    private <T> T send(String key, Contents contents, long offset, long length, BiFunction<RequestBody, String, T> request) throws IOException {
         int mib = (int) Math.min(MEMORY_MIB, Math.ceilDiv(length, MIB));
         memory.acquireUninterruptibly(mib);
         try (var arena = Arena.ofConfined()) {
             var bytes = arena.allocate(Math.max(1, length)).asSlice(0, length);
             contents.read(offset, bytes);
             var body = RequestBody.fromContentProvider(() -> UnsafeByteOperations.unsafeWrap(bytes.asByteBuffer()).newInput(), length, "application/octet-stream");
-            return call(key, () -> {
-                if (!knowsOnlyMd5.get()) {
-                    var sum = crc32c(bytes.asByteBuffer());
-                    if (request.send(body, sum, null) != null) return sum;
-                    knowsOnlyMd5.set(true);
-                }
-                request.send(body, null, md5(bytes.asByteBuffer()));
-                return null;
-            });
+            return call(key, () -> request.apply(body, md5(bytes.asByteBuffer())));
         } finally {
             memory.release(mib);
         }
-    }
-
-    private static String crc32c(ByteBuffer bytes) {
-        var sum = new CRC32C();
-        sum.update(bytes);
-        return Base64.getEncoder().encodeToString(ByteBuffer.allocate(Integer.BYTES).putInt((int) sum.getValue()).array());
     }
 
     private static String md5(ByteBuffer bytes) {
@@ -183,15 +142,10 @@ public final class S3Store implements ObjectStore {
 
     private void putParts(String key, Contents contents) throws IOException {
         long size = contents.size(), partBytes = Math.ceilDiv(Math.ceilDiv(size, PARTS_MAX), (long) PART_BYTES) * PART_BYTES;
-        var upload = call(key, () -> client.createMultipartUpload(create -> {
-            create.bucket(bucket.name()).key(full(key));
-            if (!knowsOnlyMd5.get()) create.checksumAlgorithm(ChecksumAlgorithm.CRC32_C);
-            if (!bucket.storageClass().isEmpty()) create.storageClass(bucket.storageClass());
-        })).uploadId();
+        var upload = call(key, () -> client.createMultipartUpload(create -> create.bucket(bucket.name()).key(full(key))
+                .storageClass(storageClass(key)))).uploadId();
         try {
-            var completed = sendParts(key, upload, contents, partBytes);
-            call(key, () -> client.completeMultipartUpload(complete -> complete.bucket(bucket.name()).key(full(key)).uploadId(upload)
-                    .multipartUpload(all -> all.parts(completed)).overrideConfiguration(patience(size / PARTS_AT_ONCE))));
+            complete(key, upload, sendParts(key, upload, contents, partBytes), size);
         } catch (ExecutionException | InterruptedException | IOException e) {
             abort(key, upload, e);
             switch (e) {
@@ -201,6 +155,17 @@ public final class S3Store implements ObjectStore {
             }
         }
         abortLeftBehind();
+    }
+
+    private void complete(String key, String upload, List<CompletedPart> parts, long size) throws StoreException {
+        try {
+            call(key, () -> joiningClient.completeMultipartUpload(complete -> complete.bucket(bucket.name()).key(full(key)).uploadId(upload)
+                    .multipartUpload(all -> all.parts(parts)).overrideConfiguration(patience(size / PARTS_AT_ONCE))));
+        } catch (StoreException e) {
+            // The answer may have been lost. Tiers never use a key twice, so an object of the right size is this upload.
+            boolean mayBeDone = e.kind() == Kind.UNREACHABLE || S3Failures.code(e).equals("NoSuchUpload");
+            if (!mayBeDone || size(key) != size) throw e;
+        }
     }
 
     /// Nobody reads `contents` any more when it returns: then they may be closed.
@@ -225,14 +190,9 @@ public final class S3Store implements ObjectStore {
     }
 
     private CompletedPart sendPart(String key, String upload, int number, Contents contents, long offset, long length) throws IOException {
-        var tag = new String[1];
-        var sum = send(key, contents, offset, length, (body, crc32c, md5) -> {
-            var answer = client.uploadPart(part -> part.bucket(bucket.name()).key(full(key)).uploadId(upload).partNumber(number)
-                    .checksumCRC32C(crc32c).contentMD5(md5).overrideConfiguration(patience(length)), body);
-            tag[0] = answer.eTag();
-            return answer.checksumCRC32C();
-        });
-        return CompletedPart.builder().partNumber(number).eTag(tag[0]).checksumCRC32C(sum).build();
+        var answer = send(key, contents, offset, length, (body, md5) -> client.uploadPart(part -> part.bucket(bucket.name()).key(full(key))
+                .uploadId(upload).partNumber(number).contentMD5(md5).overrideConfiguration(patience(length)), body));
+        return CompletedPart.builder().partNumber(number).eTag(answer.eTag()).build();
     }
 
     private void abort(String key, String upload, Exception why) {
@@ -251,8 +211,8 @@ public final class S3Store implements ObjectStore {
         try {
             call("", () -> {
                 for (var upload : client.listMultipartUploadsPaginator(list -> list.bucket(bucket.name()).prefix(bucket.prefix())).uploads())
-                    if (upload.initiated().isBefore(before) && lastPart(upload).isBefore(before)) {
-                        LOG.info("{}: what has come of {} goes, nobody has sent more for a day", this, upload.key());
+                    if (isOwn(upload.key()) && upload.initiated().isBefore(before) && lastPart(upload).isBefore(before)) {
+                        LOG.info("{}: deleting the unfinished upload {}: nothing arrived for a day", this, upload.key());
                         client.abortMultipartUpload(abort -> abort.bucket(bucket.name()).key(upload.key()).uploadId(upload.uploadId()));
                     }
                 return null;
@@ -260,6 +220,11 @@ public final class S3Store implements ObjectStore {
         } catch (StoreException e) {
             LOG.warn("cannot look for uploads that were left behind: {}", e.getMessage());
         }
+    }
+
+    /// Other programs may use the same bucket.
+    private boolean isOwn(String fullKey) {
+        return fullKey.startsWith(bucket.prefix()) && OWN_KEY.matcher(fullKey.substring(bucket.prefix().length())).matches();
     }
 
     private Instant lastPart(MultipartUpload upload) {
@@ -274,8 +239,14 @@ public final class S3Store implements ObjectStore {
         long length = into.byteSize();
         if (length == 0) return;
         long came = call(key, () -> client.getObject(get -> get.bucket(bucket.name()).key(full(key)).range("bytes=" + offset + "-" + (offset + length - 1))
-                .overrideConfiguration(patience(length)), (answer, bytes) -> fill(into, answer, bytes)));
-        if (came != length) throw failure(Kind.DAMAGED, key, "has %d bytes from %d on, and %d are missing: it is not what was stored".formatted(came, offset, length - came), null);
+                .overrideConfiguration(patience(length)), (answer, bytes) -> startsAt(answer, offset) ? fill(into, answer, bytes) : -1L));
+        if (came < 0) throw failures.of(Kind.OTHER, "", "ignores the Range header, which Cairn needs: check the server and any proxy before it", null);
+        if (came != length) throw failures.of(Kind.DAMAGED, key, "has %d bytes from %d on, and %d are missing: it is not what was stored".formatted(came, offset, length - came), null);
+    }
+
+    private static boolean startsAt(GetObjectResponse answer, long offset) {
+        if (answer.contentRange() != null) return answer.contentRange().startsWith("bytes " + offset + "-");
+        return offset == 0 || answer.sdkHttpResponse().statusCode() == HttpURLConnection.HTTP_PARTIAL;
     }
 
     private static long fill(MemorySegment into, GetObjectResponse answer, InputStream bytes) {
@@ -287,33 +258,55 @@ public final class S3Store implements ObjectStore {
         } catch (IOException e) {
             throw RetryableException.create("the answer ended after " + came + " bytes", e);
         }
-        if (came < answer.contentLength() && came < into.byteSize()) throw RetryableException.create("the answer ended after " + came + " bytes");
+        if (came < into.byteSize() && (answer.contentLength() == null || came < answer.contentLength()))
+            throw RetryableException.create("the answer ended after " + came + " bytes");
         return came;
     }
 
     @Override
     public long size(String key) throws StoreException {
         try {
-            return call(key, () -> client.headObject(head -> head.bucket(bucket.name()).key(full(key)))).contentLength();
+            return head(key).contentLength();
         } catch (StoreException e) {
             if (e.kind() != Kind.GONE) throw e;
-            // Such an answer does not say whether it is the object or the bucket that is not there.
-            call("", () -> client.headBucket(head -> head.bucket(bucket.name())));
             return -1;
         }
     }
 
+    private HeadObjectResponse head(String key) throws StoreException {
+        try {
+            return call(key, () -> client.headObject(head -> head.bucket(bucket.name()).key(full(key))));
+        } catch (StoreException e) {
+            // An answer to HEAD has no body. A listing says whether the bucket, the region or the credentials are the cause.
+            if (e.kind() != Kind.UNREACHABLE) hasAny(key);
+            throw e;
+        }
+    }
+
+    boolean hasAny(String prefix) throws StoreException {
+        return !call("", () -> client.listObjectsV2(list -> list.bucket(bucket.name()).prefix(full(prefix)).maxKeys(1))).contents().isEmpty();
+    }
+
     @Override
     public Thaw thaw(String key) throws StoreException {
-        var object = call(key, () -> client.headObject(head -> head.bucket(bucket.name()).key(full(key))));
-        boolean cold = object.archiveStatus() != null || object.storageClass() == StorageClass.GLACIER || object.storageClass() == StorageClass.DEEP_ARCHIVE;
-        if (!cold || object.restore() != null && object.restore().contains("ongoing-request=\"false\"")) return Thaw.READY;
-        if (object.restore() == null)
+        var object = head(key);
+        if (object.restore() != null && object.restore().contains("ongoing-request=\"true\"")) return Thaw.COMING;
+        // Each provider has its own names for cold classes. Only a read tells for all of them.
+        try {
+            read(key, 0, MemorySegment.ofArray(new byte[object.contentLength() == 0 ? 0 : 1]));
+            return Thaw.READY;
+        } catch (StoreException e) {
+            if (e.kind() != Kind.COLD) throw e;
+        }
+        try {
             call(key, () -> client.restoreObject(restore -> restore.bucket(bucket.name()).key(full(key)).restoreRequest(how -> {
                 how.glacierJobParameters(job -> job.tier(Tier.STANDARD));
                 // Intelligent tiering puts it back by itself.
                 if (object.archiveStatus() == null) how.days(THAWED_DAYS);
             })));
+        } catch (StoreException e) {
+            if (!S3Failures.code(e).equals("RestoreAlreadyInProgress")) throw e;
+        }
         return Thaw.COMING;
     }
 
@@ -321,9 +314,10 @@ public final class S3Store implements ObjectStore {
 
     @Override
     public void list(String prefix, Consumer<StoredObject> each) throws StoreException {
-        call(prefix, () -> {
+        call("", () -> {
             for (var object : client.listObjectsV2Paginator(list -> list.bucket(bucket.name()).prefix(full(prefix))).contents())
-                each.accept(new StoredObject(object.key().substring(bucket.prefix().length()), object.size(), object.lastModified()));
+                // Gateways on a file system list its directories, too.
+                if (!object.key().endsWith("/")) each.accept(new StoredObject(object.key().substring(bucket.prefix().length()), object.size(), object.lastModified()));
             return null;
         });
     }
@@ -332,67 +326,47 @@ public final class S3Store implements ObjectStore {
     public void delete(List<String> keys) throws StoreException {
         for (int from = 0; from < keys.size(); from += KEYS_AT_ONCE) {
             var some = keys.subList(from, Math.min(keys.size(), from + KEYS_AT_ONCE));
-            var objects = some.stream().map(key -> ObjectIdentifier.builder().key(full(key)).build()).toList();
-            var answer = call(some.getFirst(), () -> client.deleteObjects(delete -> delete.bucket(bucket.name()).delete(which -> which.objects(objects).quiet(true))));
-            for (var error : answer.errors())
-                if (!error.code().equals("NoSuchKey"))
-                    throw failure(error.code().equals("AccessDenied") ? Kind.DENIED : Kind.OTHER, error.key().substring(bucket.prefix().length()),
-                            "could not be deleted (" + error.code() + ": " + error.message() + "): look at what the credentials allow, and at locks of the bucket", null);
+            if (!deletesOneByOne && deleteTogether(some)) continue;
+            for (var key : some) deleteOne(key);
+            deletesOneByOne = true;
         }
     }
 
-    // ---- failures
+    /// @return false when the server does not take DeleteObjects
+    private boolean deleteTogether(List<String> keys) throws StoreException {
+        var left = keys.stream().map(this::full).toList();
+        for (int tries = 1; !left.isEmpty(); tries++) {
+            var objects = left.stream().map(key -> ObjectIdentifier.builder().key(key).build()).toList();
+            List<S3Error> errors;
+            try {
+                errors = call("", () -> client.deleteObjects(delete -> delete.bucket(bucket.name()).delete(which -> which.objects(objects).quiet(true))))
+                        .errors().stream().filter(error -> !"NoSuchKey".equals(error.code())).toList();
+            } catch (StoreException e) {
+                if (S3Failures.isUnsupported(e)) return false;
+                throw e;
+            }
+            for (var error : errors) {
+                var what = "could not delete " + error.key() + " (" + error.code() + ": " + error.message() + "): ";
+                if (error.code() == null || !TRANSIENT_CODES.contains(error.code()))
+                    throw failures.of("AccessDenied".equals(error.code()) ? Kind.DENIED : Kind.OTHER, "", what + "check the permissions and object locks", null);
+                if (tries == DELETE_TRIES) throw failures.of(Kind.UNREACHABLE, "", what + "the store is overloaded or failing; agents try again", null);
+            }
+            left = errors.stream().map(S3Error::key).toList();
+            if (!left.isEmpty()) LockSupport.parkNanos(Duration.ofMillis(200L * tries).toNanos());
+        }
+        return true;
+    }
+
+    private void deleteOne(String key) throws StoreException {
+        try {
+            call(key, () -> client.deleteObject(delete -> delete.bucket(bucket.name()).key(full(key))));
+        } catch (StoreException e) {
+            if (e.kind() != Kind.GONE) throw e;
+        }
+    }
 
     private <T> T call(String key, Supplier<T> request) throws StoreException {
-        try {
-            return request.get();
-        } catch (NoCredentials e) {
-            throw failure(Kind.DENIED, "", "cannot be used without credentials: " + (bucket.credentials().isEmpty()
-                    ? "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or write them into ~/.aws/credentials"
-                    : "write them into " + bucket.credentials() + ", as ~/.aws/credentials has them"), e);
-        } catch (S3Exception e) {
-            throw refused(key, e);
-        } catch (SdkException e) {
-            Throwable cause = e;
-            while (cause.getCause() != null) cause = cause.getCause();
-            var reason = cause instanceof UnknownHostException ? "there is no host " + cause.getMessage() : cause.getMessage();
-            throw failure(Kind.UNREACHABLE, "", "does not answer (" + reason + "): look at the network, the endpoint and the server", e);
-        }
-    }
-
-    /// Answers to HEAD have a status and no code.
-    private StoreException refused(String key, S3Exception e) {
-        var details = e.awsErrorDetails();
-        var code = details == null || details.errorCode() == null ? "" : details.errorCode();
-        var said = "(" + e.statusCode() + (code.isEmpty() ? "" : " " + code) + (details == null || details.errorMessage() == null ? "" : ": " + details.errorMessage()) + ")";
-        return switch (code) {
-            case "NoSuchBucket" -> noBucket(e);
-            case "NoSuchKey" -> gone(key, e);
-            case "InvalidObjectState" -> failure(Kind.COLD, key, "is in a cold storage class: it has to thaw before it can be read", e);
-            case "InvalidRange" -> failure(Kind.DAMAGED, key, "is shorter than what was stored: somebody has changed it", e);
-            case "BadDigest", "InvalidDigest", "XAmzContentChecksumMismatch" -> failure(Kind.DAMAGED, key, "did not arrive as it was sent " + said + ": it is sent again; if this stays, look at the network", e);
-            case "RequestTimeTooSkewed" -> failure(Kind.DENIED, "", "refuses the time of this machine " + said + ": set its clock", e);
-            case "PermanentRedirect", "AuthorizationHeaderMalformed", "IllegalLocationConstraintException" ->
-                    failure(Kind.OTHER, "", "is not in region " + bucket.region() + " " + said + ": set the region", e);
-            default -> switch (e.statusCode()) {
-                case 401, 403 -> failure(Kind.DENIED, "", "refuses the credentials " + said + ": look at them and at what they allow", e);
-                case 404 -> key.isEmpty() ? noBucket(e) : gone(key, e);
-                case 429, 500, 502, 503, 504 -> failure(Kind.UNREACHABLE, "", "is in trouble " + said + ": look at the server; what was to be done is tried again", e);
-                default -> failure(Kind.OTHER, key, "was refused " + said, e);
-            };
-        };
-    }
-
-    private StoreException noBucket(S3Exception e) {
-        return failure(Kind.NO_BUCKET, "", "cannot be used, there is no bucket " + bucket.name() + ": make it, or look at the URL and the endpoint", e);
-    }
-
-    private StoreException gone(String key, S3Exception e) {
-        return failure(Kind.GONE, key, "is not there: somebody has deleted it; if the bucket keeps versions, bring it back", e);
-    }
-
-    private StoreException failure(Kind kind, String key, String what, Exception cause) {
-        return new StoreException(kind, bucket.url() + (key.isEmpty() ? "" : "/" + key) + " " + what, cause);
+        return failures.call(key, request);
     }
 
     @Override
@@ -403,5 +377,6 @@ public final class S3Store implements ObjectStore {
     @Override
     public void close() {
         client.close();
+        joiningClient.close();
     }
 }

@@ -16,6 +16,8 @@ public final class StoreException extends IOException {
         DAMAGED,
         /// In a cold storage class: see [ObjectStore#thaw].
         COLD,
+        /// The store takes no object of this size. Other objects are not affected.
+        TOO_LARGE,
         OTHER
     }
 
@@ -34,7 +36,7 @@ public final class StoreException extends IOException {
     public boolean mayWorkLater() {
         return switch (kind) {
             case UNREACHABLE, DENIED, NO_BUCKET, OTHER -> true;
-            case GONE, DAMAGED, COLD -> false;
+            case GONE, DAMAGED, COLD, TOO_LARGE -> false;
         };
     }
 }
