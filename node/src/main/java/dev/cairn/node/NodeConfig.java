@@ -2,15 +2,15 @@ package dev.cairn.node;
 
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigException;
-import com.typesafe.config.ConfigFactory;
 import com.typesafe.config.ConfigObject;
 import com.typesafe.config.ConfigUtil;
 import com.typesafe.config.ConfigValue;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.filesystem.Preallocation;
-import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.mount.MountFlag;
+import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.Transport;
+import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -179,7 +179,9 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         if (!Files.isRegularFile(file)) throw new Invalid(file + ": no such configuration file");
         if (!Files.isReadable(file)) throw new Invalid(file + ": not readable");
         try {
-            return from(ConfigFactory.parseFile(file.toFile()).resolve());
+            return from(ConfigText.load(file).resolve());
+        } catch (IOException e) {
+            throw new Invalid(file + ": " + Reason.of(e));
         } catch (ConfigException e) {
             throw new Invalid(file + ": " + oneLine(e.getMessage()));
         } catch (Invalid e) {

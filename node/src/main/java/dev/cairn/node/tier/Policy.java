@@ -4,7 +4,7 @@ import com.typesafe.config.Config;
 import com.typesafe.config.ConfigException;
 import com.typesafe.config.ConfigFactory;
 import com.typesafe.config.ConfigUtil;
-import dev.cairn.node.Bytes;
+import dev.cairn.node.ConfigText;
 import dev.cairn.node.tier.store.Bucket;
 import java.nio.file.FileSystems;
 import java.nio.file.Path;
@@ -19,7 +19,11 @@ import java.util.regex.Pattern;
 /// itself: whoever holds one may use it.
 ///
 /// @param index see [Tier]
-public record Policy(int index, Bucket bucket, Copying copy, Releasing release, Duration keepDeleted) {
+/// @param warnings about doubtful values that an older version accepted, and how they are read now
+public record Policy(int index, Bucket bucket, Copying copy, Releasing release, Duration keepDeleted, List<String> warnings) {
+    /// Longer than any archive lives, and short enough to calculate with.
+    public static final Duration FOREVER = Duration.ofDays(365_000);
+
     /// @param after  for how long nothing has changed a file by then
     /// @param only   empty: everything
     /// @param projects empty: all
@@ -54,8 +58,10 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
         private final String glob;
         private final PathMatcher matcher;
 
-        PathPattern(String glob) {
-            this.glob = glob;
+        PathPattern(String text) {
+            // Shells complete a directory's name with a slash, and find(1) begins its paths with a dot.
+            var rooted = text.startsWith("./") ? text.substring(1) : text;
+            glob = rooted.matches("/+") ? "*" : rooted.endsWith("/") ? "/" + rooted.replaceAll("^/+|/+$", "") : rooted;
             matcher = FileSystems.getDefault().getPathMatcher("glob:" + (glob.startsWith("/") ? glob.substring(1) : glob));
         }
 
@@ -79,32 +85,31 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
         }
     }
 
-    private static final Pattern PERCENT = Pattern.compile("([0-9]{1,2})%");
+    private static final Pattern PERCENT = Pattern.compile("([0-9]{1,2})\\h*%");
 
     public static Policy parse(String text) {
+        return parse(text, true);
+    }
+
+    /// @param strict false for a tier that an older version made: doubtful values get their safest meaning and a warning
+    static Policy parse(String text, boolean strict) {
         try {
             var defaults = ConfigFactory.parseString(DEFAULTS);
-            var config = ConfigFactory.parseString(text).withFallback(defaults).resolve();
+            var config = ConfigText.parse(text).withFallback(defaults).resolve();
             for (var setting : config.entrySet()) if (!defaults.hasPath(setting.getKey())) throw new Invalid("there is no setting " + setting.getKey(), null);
             var bucket = Bucket.of(config.getString("bucket.url"), config.getString("bucket.endpoint"), config.getString("bucket.region"),
                     config.getString("bucket.storage-class"), config.getString("bucket.credentials"));
-            var copy = new Copying(config.getDuration("copy.after"), patterns(config, "copy.only"), patterns(config, "copy.except"),
-                    size(config, "copy.size-min"), config.getString("copy.size-max").isEmpty() ? Long.MAX_VALUE : size(config, "copy.size-max"),
-                    Set.copyOf(config.getLongList("copy.projects")));
-            return new Policy(config.getInt("index"), bucket, copy,
-                    new Releasing(config.getString("release.after").equals("never") ? null : config.getDuration("release.after"), percent(config, "release.keep-free")),
-                    config.getDuration("deleted.keep"));
-        } catch (ConfigException | IllegalArgumentException e) {
+            var values = new PolicyValues(config, strict);
+            var copy = new Copying(values.delay("copy.after"), values.patterns("copy.only"), values.patterns("copy.except"),
+                    values.size("copy.size-min", 0), values.size("copy.size-max", Long.MAX_VALUE), Set.copyOf(config.getLongList("copy.projects")));
+            var releaseAfter = values.lifetime("release.after", "never");
+            var release = new Releasing(releaseAfter.equals(FOREVER) ? null : releaseAfter, percent(config, "release.keep-free"));
+            return new Policy(config.getInt("index"), bucket, copy, release, values.lifetime("deleted.keep", "forever"), values.warnings());
+        } catch (ConfigException e) {
+            throw new Invalid(ConfigText.reason(e), e);
+        } catch (IllegalArgumentException e) {
             throw new Invalid(e.getMessage(), e);
         }
-    }
-
-    private static List<PathPattern> patterns(Config config, String name) {
-        return config.getStringList(name).stream().map(PathPattern::new).toList();
-    }
-
-    private static long size(Config config, String name) {
-        return Bytes.parse(config.getString(name));
     }
 
     private static int percent(Config config, String name) {
@@ -125,6 +130,7 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
     public static String text(int index, Bucket bucket) {
         return """
                 # What this tier copies and when, and what it frees. Agents follow a change within a minute.
+                # Times need a unit: seconds, minutes, hours, days, weeks, months or years.
 
                 bucket {
                   url = %s
@@ -144,7 +150,7 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
                   # name ("*.tif"). Empty: everything.
                   only = []
                   except = []
-                  # With K, M, G or T. Empty: any.
+                  # With B, K, M, G or T. Empty: any.
                   size-min = 0
                   size-max = ""
                   # Numbers, as "cairn project" has them. Empty: all.
@@ -158,7 +164,7 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
                   keep-free = 10%%
                 }
 
-                # "cairn undelete" brings a file back for so long. Then its copy goes, too.
+                # "cairn undelete" brings a file back for this long (or forever). Then its copy goes, too.
                 deleted.keep = 30 days
 
                 # The tier's number on this volume. It stays as it is.
