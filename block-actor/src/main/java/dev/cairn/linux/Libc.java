@@ -72,10 +72,11 @@ public final class Libc {
 
     private Libc() {}
 
+    /// @param path of any length, as [FileNames] writes it
     public static int open(String path, int flags) {
         var scratch = SCRATCH.get();
-        try (var arena = Arena.ofConfined()) {
-            var name = arena.allocateFrom(path);
+        try (var arena = Arena.ofConfined(); var near = new ShortPath(path)) {
+            var name = near.cString(arena);
             while (true) {
                 int fd = (int) OPEN.invokeExact(scratch.errno, name, flags, 0);     // a new file is nobody else's
                 if (fd >= 0) return fd;
@@ -491,8 +492,8 @@ public final class Libc {
     public record StatAnswer(int errno, Stat stat) {}
 
     public static StatAnswer stat(String path) {
-        try (var arena = Arena.ofConfined()) {
-            return statx(AT_FDCWD, arena.allocateFrom(path), 0);
+        try (var arena = Arena.ofConfined(); var near = new ShortPath(path)) {
+            return statx(AT_FDCWD, near.cString(arena), 0);
         }
     }
 

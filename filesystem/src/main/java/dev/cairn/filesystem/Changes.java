@@ -127,12 +127,7 @@ final class Changes {
     private boolean add(Row.Builder row) {
         var built = row.build();
         int bytes = built.getSerializedSize() + ROW_EXTRA_BYTES;
-        if (bytes > bytesLeft) {
-            if (reply.getRowsCount() > 0) return false;
-            // Longer than any answer. The inode numbers say where it is.
-            built = row.clearPath().clearOldPath().build();
-            bytes = bytesLeft;
-        }
+        if (bytes > bytesLeft && reply.getRowsCount() > 0) return false;
         reply.addRows(built);
         bytesLeft -= bytes;
         return true;

@@ -2,6 +2,7 @@ package dev.cairn.filesystem;
 
 import dev.cairn.proto.FindTest;
 import dev.cairn.transaction.Errno;
+import java.nio.charset.Charset;
 import java.nio.charset.StandardCharsets;
 import java.util.function.Predicate;
 import java.util.regex.Pattern;
@@ -18,9 +19,12 @@ final class FindTests {
             case ANY -> test.getAny().getTestsList().stream().map(FindTests::of).reduce(_ -> false, Predicate::or);
             case NOT -> of(test.getNot()).negate();
             case NAME -> {
-                var pattern = pattern(test.getName().getGlob(), test.getName().getAnyCase());
+                var raw = test.getName().getRawGlob();
+                // A pattern that is not UTF-8 is compared byte by byte.
+                var charset = raw.isEmpty() ? StandardCharsets.UTF_8 : StandardCharsets.ISO_8859_1;
+                var pattern = pattern(raw.isEmpty() ? test.getName().getGlob() : raw.toString(charset), test.getName().getAnyCase());
                 boolean path = test.getName().getWholePath();
-                yield found -> matches(pattern, path ? found.path() : found.name);
+                yield found -> matches(pattern, charset, path ? found.path() : found.name);
             }
             case TYPES -> found -> test.getTypes().indexOf(letter(found.inode.mode)) >= 0;
             case SIZE -> found -> isIn(test.getSize(), Math.ceilDiv(found.inode.size, test.getSize().getUnit()));
@@ -50,8 +54,8 @@ final class FindTests {
         return sec > time.getSec() || sec == time.getSec() && nsec > time.getNsec();
     }
 
-    private static boolean matches(Pattern pattern, byte[] name) {
-        return name != null && pattern.matcher(new String(name, StandardCharsets.UTF_8)).matches();
+    private static boolean matches(Pattern pattern, Charset charset, byte[] name) {
+        return name != null && pattern.matcher(new String(name, charset)).matches();
     }
 
     /// As fnmatch(3) has it, where neither a slash nor a dot at the beginning is special.

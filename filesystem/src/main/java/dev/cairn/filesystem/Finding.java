@@ -1,6 +1,5 @@
 package dev.cairn.filesystem;
 
-import static dev.cairn.transaction.Errno.ENAMETOOLONG;
 import static dev.cairn.transaction.Errno.ESTALE;
 
 import com.google.protobuf.ByteString;
@@ -167,10 +166,7 @@ final class Finding {
         if (path == null) return true;
         var row = FindReply.Row.newBuilder().setPath(ByteString.copyFrom(path)).setIno(inode.ino).setType(String.valueOf(FindTests.letter(inode.mode))).setSize(inode.size).build();
         int bytes = row.getSerializedSize() + ROW_EXTRA_BYTES;
-        if (bytes > bytesLeft) {
-            if (reply.getRowsCount() == 0) throw ENAMETOOLONG.failure();
-            return false;
-        }
+        if (bytes > bytesLeft && reply.getRowsCount() > 0) return false;
         reply.addRows(row);
         bytesLeft -= bytes;
         return true;

@@ -1,10 +1,13 @@
 package dev.cairn.fuse.calls;
 
+import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.GetReplyPart;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -35,7 +38,7 @@ public final class AdminIoctl {
     ///
     /// @throws IOException when `path` cannot be opened, or is not on a Cairn mount
     public static AdminReply call(Path path, AdminRequest request) throws IOException {
-        int fd = Libc.open(path.toString(), Libc.O_RDONLY | Libc.O_CLOEXEC);
+        int fd = Libc.open(FileNames.text(path), Libc.O_RDONLY | Libc.O_CLOEXEC);
         if (fd < 0) throw new IOException("cannot open " + path + ": " + Libc.reason(-fd));
         try {
             return call(fd, path, request);
@@ -46,6 +49,18 @@ public final class AdminIoctl {
 
     /// The same by a descriptor of `path`.
     public static AdminReply call(int fd, Path path, AdminRequest request) throws IOException {
+        var whole = ByteString.EMPTY;
+        var reply = exchange(fd, path, request);
+        while (reply.hasPart()) {
+            whole = whole.concat(reply.getPart().getData());
+            if (!reply.getPart().getMore()) return AdminReply.parseFrom(whole);
+            var next = GetReplyPart.newBuilder().setTicket(reply.getPart().getTicket()).setOffset(whole.size());
+            reply = exchange(fd, path, AdminRequest.newBuilder().setGetReplyPart(next).build());
+        }
+        return reply;
+    }
+
+    private static AdminReply exchange(int fd, Path path, AdminRequest request) throws IOException {
         try (var arena = Arena.ofConfined()) {
             var buffer = arena.allocate(BUFFER_BYTES);
             var asked = request.toBuilder().setProtocol(PROTOCOL).build();

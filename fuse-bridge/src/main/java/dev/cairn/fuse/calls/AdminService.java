@@ -52,6 +52,8 @@ final class AdminService {
     /// What agents note is much shorter, and one long value is not to hide all others.
     private static final int NOTE_BYTES_MAX = 1024;
 
+    private static final LongReplies LONG_REPLIES = new LongReplies();
+
     private AdminService() {}
 
     static void ioctl(RequestBuffer r, Calls calls, Tx tx) {
@@ -78,8 +80,8 @@ final class AdminService {
 
     static void answer(RequestBuffer r, AdminReply reply) {
         r.body().asSlice(0, IOCTL_OUT_BYTES).fill((byte) 0);
-        int bytes = AdminIoctl.write(reply.toByteArray(), r.body(), IOCTL_OUT_BYTES);
-        if (bytes < 0) throw Errno.EOVERFLOW.failure();
+        var fitting = reply.getSerializedSize() > AdminIoctl.MESSAGE_BYTES_MAX ? LONG_REPLIES.firstPart(reply) : reply;
+        int bytes = AdminIoctl.write(fitting.toByteArray(), r.body(), IOCTL_OUT_BYTES);
         r.bodyIs(IOCTL_OUT_BYTES + bytes);
     }
 
@@ -88,6 +90,7 @@ final class AdminService {
         try {
             return switch (request.getBodyCase()) {
                 case WALK_INODES -> walk(request.getWalkInodes(), calls, tx);
+                case GET_REPLY_PART -> LONG_REPLIES.part(request.getGetReplyPart().getTicket(), request.getGetReplyPart().getOffset());
                 case INO_PATH -> path(request.getInoPath(), r, calls, tx);
                 case STAT_MORE -> {
                     var notes = request.getStatMore().getNotes();
@@ -158,8 +161,6 @@ final class AdminService {
         if (path != null && asked.getOnlyName()) {
             reply.setFound(true).setPath(ByteString.copyFrom(lastName(path.bytes()))).setDir(path.dir()).setPos(path.pos());
         } else if (path != null) {
-            if (path.bytes().length > AdminIoctl.MESSAGE_BYTES_MAX - 64)
-                return refused(Errno.ENAMETOOLONG, "the path is " + path.bytes().length + " bytes long");
             reply.setFound(true).setPath(ByteString.copyFrom(path.bytes())).setDir(path.dir()).setPos(path.pos());
         }
         return AdminReply.newBuilder().setInoPath(reply).build();

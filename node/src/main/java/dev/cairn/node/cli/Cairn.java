@@ -1,5 +1,6 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.linux.FileNames;
 import dev.cairn.node.Reason;
 import java.io.BufferedOutputStream;
 import java.io.FileDescriptor;
@@ -58,14 +59,15 @@ public final class Cairn implements Callable<Integer> {
     public static int run(String... args) {
         // Buffered: a walk may print a billion lines.
         var out = new PrintStream(new BufferedOutputStream(new FileOutputStream(FileDescriptor.out), 1 << 16), false);
-        return run(new Environment(out, System.err, System.getenv(), Path.of("").toAbsolutePath(),
-                dev.cairn.fuse.calls.AdminIoctl::call), args);
+        return run(new Environment(out, System.err, System.getenv(), RawArguments.workingDirectory(),
+                dev.cairn.fuse.calls.AdminIoctl::call), RawArguments.of(args));
     }
 
     public static int run(Environment environment, String... args) {
         var out = new java.io.PrintWriter(environment.out(), true);
         var err = new java.io.PrintWriter(environment.err(), true);
         int code = commandLine(environment, args)
+                .registerConverter(Path.class, FileNames::path)
                 .setOut(out)
                 .setErr(err)
                 .setUsageHelpAutoWidth(false)
@@ -179,7 +181,8 @@ public final class Cairn implements Callable<Integer> {
         }
 
         void print(String format, Object... args) {
-            environment().out().printf(java.util.Locale.ROOT, format + "\n", args);
+            var texts = Arrays.stream(args).map(arg -> arg instanceof Path path ? FileNames.text(path) : arg).toArray();
+            environment().out().writeBytes(FileNames.bytes(String.format(java.util.Locale.ROOT, format + "\n", texts)));
         }
 
         /// The first column is text, the others are numbers.

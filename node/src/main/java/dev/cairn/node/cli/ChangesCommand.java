@@ -108,6 +108,8 @@ final class ChangesCommand extends VolumeCommand.AtPath {
         var line = Change.newBuilder().setSeq(next.toString()).setWhat(held.getWhat().name().toLowerCase(Locale.ROOT)).setIno(held.getIno());
         if (held.getDir() != 0 || held.getOldDir() == 0) line.setDir(held.getDir()).setPath(held.getPath().toStringUtf8());
         if (held.getOldDir() != 0) line.setOldDir(held.getOldDir()).setOldPath(held.getOldPath().toStringUtf8());
+        if (!held.getPath().isValidUtf8()) line.setPathBase64(held.getPath());
+        if (!held.getOldPath().isValidUtf8()) line.setOldPathBase64(held.getOldPath());
         environment().out().println(Json.line(line));
         held = null;
     }

@@ -1,18 +1,20 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.linux.FileNames;
+import dev.cairn.linux.Libc;
+import dev.cairn.linux.ShortPath;
+import dev.cairn.linux.TreeCalls;
+import dev.cairn.transaction.Errno;
 import java.io.IOException;
-import java.nio.file.FileVisitResult;
 import java.nio.file.Files;
-import java.nio.file.LinkOption;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.nio.file.SimpleFileVisitor;
-import java.nio.file.attribute.BasicFileAttributes;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
 
 /// Changes all that is below a directory, as far as it is on the same volume, many files at a time.
-final class FilesBelow extends SimpleFileVisitor<Path> {
+final class FilesBelow {
     /// Their inodes are locked together.
     private static final int FILES_AT_ONCE = 100;
 
@@ -23,54 +25,46 @@ final class FilesBelow extends SimpleFileVisitor<Path> {
 
     private final Path top;
     private final Change change;
-    private final Object volume;
+    private final long device;
+    private final ArrayDeque<Path> directories = new ArrayDeque<>();
     private final List<Long> files = new ArrayList<>();
 
     /// The top first.
     static void change(Path top, Change change) throws IOException {
-        Files.walkFileTree(top, new FilesBelow(top, change));
+        var walk = new FilesBelow(top, change);
+        try (var near = new ShortPath(top)) {
+            if (Files.isSymbolicLink(near.path())) throw new CommandFailure(top + " is a symbolic link: name its target");
+            walk.visit(top, near.path());
+        }
+        while (!walk.directories.isEmpty()) walk.list(walk.directories.pop());
+        walk.flush();
     }
 
-    private FilesBelow(Path top, Change change) throws IOException {
+    private FilesBelow(Path top, Change change) {
         this.top = top;
         this.change = change;
-        volume = attribute(top, "unix:dev");
+        device = VolumeCommand.stat(top).device();
     }
 
-    private static Object attribute(Path file, String name) throws IOException {
-        return Files.getAttribute(file, name, LinkOption.NOFOLLOW_LINKS);
-    }
-
-    // Before its entries are read: what is made in it from now on inherits the change.
-    @Override
-    public FileVisitResult preVisitDirectory(Path dir, BasicFileAttributes attributes) throws IOException {
-        if (!attribute(dir, "unix:dev").equals(volume)) return FileVisitResult.SKIP_SUBTREE;
-        change.make(dir, List.of());
-        return FileVisitResult.CONTINUE;
-    }
-
-    @Override
-    public FileVisitResult visitFile(Path file, BasicFileAttributes attributes) throws IOException {
-        try {
-            files.add((Long) attribute(file, "unix:ino"));
-        } catch (NoSuchFileException deletedMeanwhile) {
-            return FileVisitResult.CONTINUE;
-        }
+    /// @param near the same file by a path that the kernel takes
+    private void visit(Path file, Path near) throws IOException {
+        var found = TreeCalls.stat(FileNames.bytes(near));
+        if (found.errno() == Errno.ENOENT.number()) return;
+        if (found.errno() != 0) throw new IOException(file + ": " + Libc.reason(found.errno()));
+        if (found.stat().device() != device) return;
+        if (found.stat().isDirectory()) directories.push(file);
+        else files.add(found.stat().inode());
         if (files.size() == FILES_AT_ONCE) flush();
-        return FileVisitResult.CONTINUE;
     }
 
-    @Override
-    public FileVisitResult visitFileFailed(Path file, IOException failure) throws IOException {
-        if (failure instanceof NoSuchFileException) return FileVisitResult.CONTINUE;
-        throw failure;
-    }
-
-    @Override
-    public FileVisitResult postVisitDirectory(Path dir, IOException failure) throws IOException {
-        if (failure != null) throw failure;
-        flush();
-        return FileVisitResult.CONTINUE;
+    private void list(Path dir) throws IOException {
+        try (var near = new ShortPath(dir); var entries = Files.newDirectoryStream(near.path())) {
+            // Before its entries are read: what is made in it from now on inherits the change.
+            change.make(dir, List.of());
+            for (var entry : entries) visit(dir.resolve(entry.getFileName()), entry);
+        } catch (NoSuchFileException deletedMeanwhile) {
+            // Nothing is left to change.
+        }
     }
 
     private void flush() {

@@ -1,12 +1,12 @@
 package dev.cairn.node.cli;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.linux.FileNames;
 import dev.cairn.node.Json;
 import dev.cairn.proto.Find;
 import dev.cairn.proto.FindReply;
 import dev.cairn.proto.FoundFile;
 import java.io.IOException;
-import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import picocli.CommandLine.Command;
@@ -25,6 +25,9 @@ import picocli.CommandLine.Parameters;
             "  -changed-since SEQ           as 'cairn changes' has it: looks only at these", "",
             "The order is another one than find's. It finds what was there when it began. Needs root."})
 final class FindCommand extends VolumeCommand.Printing {
+    /// A request has room for this much of DIR.
+    private static final int START_BYTES_MAX = 4096;
+
     @Parameters(paramLabel = "[DIR] TEST", arity = "0..*", description = "Where to look, by default in the current directory, and for what.")
     List<String> words = new ArrayList<>();
 
@@ -39,22 +42,26 @@ final class FindCommand extends VolumeCommand.Printing {
         } catch (IllegalArgumentException e) {
             throw usage(e.getMessage());
         }
-        var question = Find.newBuilder().setStart(ByteString.copyFromUtf8(start)).setTest(expression.test());
+        var whole = ByteString.copyFrom(FileNames.bytes(start));
+        var unsent = whole.substring(0, Math.max(0, whole.size() - START_BYTES_MAX));
+        if (!unsent.isEmpty() && words.contains("-path")) throw usage("DIR is too long for -path: start at a directory further up");
+        var question = Find.newBuilder().setStart(whole.substring(unsent.size())).setTest(expression.test());
         expression.depthMax().ifPresent(question::setDepthMax);
         while (true) {
-            var reply = ask(environment().absolute(Path.of(start)), request -> request.setFind(question)).getFind();
-            for (var row : reply.getRowsList()) print(row, expression.endsWithZero());
+            var reply = ask(environment().absolute(FileNames.path(start)), request -> request.setFind(question)).getFind();
+            for (var row : reply.getRowsList()) print(row.toBuilder().setPath(unsent.concat(row.getPath())).build(), expression.endsWithZero());
             if (environment().out().checkError()) return Cairn.FAILED;
             if (reply.getPlaceCount() == 0) return Cairn.OK;
             question.clearPlace().addAllPlace(reply.getPlaceList());
         }
     }
 
-    // Names are bytes: what is not UTF-8 is printed as it is, except in JSON, which has no way to say it.
+    // Names are bytes: what is not UTF-8 is printed as it is, and in JSON as base64.
     private void print(FindReply.Row row, boolean endsWithZero) throws IOException {
         if (json) {
-            environment().out().println(Json.line(FoundFile.newBuilder().setPath(row.getPath().toStringUtf8()).setIno(row.getIno())
-                    .setType(row.getType()).setSize(row.getSize())));
+            var file = FoundFile.newBuilder().setPath(row.getPath().toStringUtf8()).setIno(row.getIno()).setType(row.getType()).setSize(row.getSize());
+            if (!row.getPath().isValidUtf8()) file.setPathBase64(row.getPath());
+            environment().out().println(Json.line(file));
             return;
         }
         row.getPath().writeTo(environment().out());

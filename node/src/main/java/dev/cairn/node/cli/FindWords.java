@@ -1,5 +1,8 @@
 package dev.cairn.node.cli;
 
+import com.google.protobuf.ByteString;
+import dev.cairn.linux.FileNames;
+import dev.cairn.linux.ShortPath;
 import dev.cairn.proto.FindTest;
 import dev.cairn.proto.FindTest.After;
 import dev.cairn.proto.FindTest.Count;
@@ -76,9 +79,9 @@ final class FindWords {
                 found.mergeFrom(any());
                 if (!next(")")) throw new IllegalArgumentException("'(' is not closed");
             }
-            case "-name" -> found.setName(Pattern.newBuilder().setGlob(argument(word)));
-            case "-iname" -> found.setName(Pattern.newBuilder().setGlob(argument(word)).setAnyCase(true));
-            case "-path" -> found.setName(Pattern.newBuilder().setGlob(argument(word)).setWholePath(true));
+            case "-name" -> found.setName(glob(argument(word)));
+            case "-iname" -> found.setName(glob(argument(word)).setAnyCase(true));
+            case "-path" -> found.setName(glob(argument(word)).setWholePath(true));
             case "-type" -> found.setTypes(types(argument(word)));
             case "-size" -> found.setSize(size(argument(word)));
             case "-links" -> found.setLinks(count(word, argument(word), 1));
@@ -134,8 +137,8 @@ final class FindWords {
     }
 
     private Instant changed(String file) {
-        try {
-            return Files.getLastModifiedTime(cwd.resolve(file), LinkOption.NOFOLLOW_LINKS).toInstant();
+        try (var near = new ShortPath(cwd.resolve(FileNames.path(file)))) {
+            return Files.getLastModifiedTime(near.path(), LinkOption.NOFOLLOW_LINKS).toInstant();
         } catch (IOException e) {
             throw new IllegalArgumentException("-newer " + file + ": there is no such file", e);
         }
@@ -158,5 +161,10 @@ final class FindWords {
         if (!less) tests.addTests(FindTest.newBuilder().setNot(isAfter(now.minus(unit.multipliedBy(least)), ctime)));
         if (!more) tests.addTests(isAfter(now.minus(unit.multipliedBy(most)), ctime));
         return FindTest.newBuilder().setAll(tests).build();
+    }
+
+    private static Pattern.Builder glob(String text) {
+        var bytes = ByteString.copyFrom(FileNames.bytes(text));
+        return bytes.isValidUtf8() ? Pattern.newBuilder().setGlob(text) : Pattern.newBuilder().setRawGlob(bytes);
     }
 }

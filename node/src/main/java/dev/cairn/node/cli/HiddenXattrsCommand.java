@@ -1,5 +1,6 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.linux.FileNames;
 import dev.cairn.proto.HiddenXattrs;
 import java.nio.file.Path;
 import picocli.CommandLine.Command;
@@ -15,7 +16,7 @@ final class HiddenXattrsCommand extends VolumeCommand {
         for (int skip = 0; ; ) {
             var question = HiddenXattrs.newBuilder().setSkip(skip);
             var found = ask(environment().absolute(file), request -> request.setHiddenXattrs(question)).getHiddenXattrs();
-            for (var name : found.getNamesList()) print("%s", name.toStringUtf8());
+            for (var name : found.getNamesList()) print("%s", FileNames.text(name.toByteArray()));
             if (!found.getMore()) return Cairn.OK;
             skip += found.getNamesCount();
         }

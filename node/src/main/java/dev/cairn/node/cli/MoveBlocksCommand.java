@@ -1,5 +1,6 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.MoveBlocks;
 import java.nio.file.Path;
@@ -32,7 +33,7 @@ final class MoveBlocksCommand extends ArchiveCommand {
         var path = environment().absolute(to);
         var source = Libc.stat(environment().absolute(from).toString());
         if (source.errno() != 0) throw new CommandFailure(from + ": " + Libc.reason(source.errno()));
-        var target = Libc.stat(path.toString());
+        var target = Libc.stat(FileNames.text(path));
         if (target.errno() == 0 && target.stat().device() != source.stat().device()) throw new CommandFailure(from + " and " + to + " are on two file systems");
         ask(path, request -> request.setMoveBlocks(MoveBlocks.newBuilder().setFromIno(source.stat().inode()).setFromOffset(size("-f", fromOffset))
                 .setOffset(size("-t", toOffset)).setLength(size("-l", length))));

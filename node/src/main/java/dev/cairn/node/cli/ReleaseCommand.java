@@ -1,5 +1,6 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.Release;
 import java.nio.file.Path;
@@ -37,7 +38,7 @@ final class ReleaseCommand extends ArchiveCommand {
     }
 
     static long bytesOf(Path path) {
-        var answer = Libc.stat(path.toString());
+        var answer = Libc.stat(FileNames.text(path));
         return answer.errno() == 0 ? answer.stat().bytes() : 0;
     }
 }

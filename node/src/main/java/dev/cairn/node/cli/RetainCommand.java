@@ -1,5 +1,6 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.linux.FileNames;
 import dev.cairn.proto.SetRetention;
 import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatMoreReply;
@@ -86,7 +87,7 @@ final class RetainCommand extends VolumeCommand.Printing {
         for (var file : files) {
             var stat = ask(environment().absolute(file), request -> request.setStatMore(StatMore.getDefaultInstance())).getStatMore();
             if (json) json(stat);
-            else rows.add(new String[] {file.toString(), state(stat), until(stat)});
+            else rows.add(new String[] {FileNames.text(file), state(stat), until(stat)});
         }
         if (!json) table(rows);
     }

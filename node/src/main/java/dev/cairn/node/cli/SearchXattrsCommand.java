@@ -1,8 +1,8 @@
 package dev.cairn.node.cli;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.linux.FileNames;
 import dev.cairn.proto.SearchXattrs;
-import java.nio.file.Path;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
@@ -17,7 +17,7 @@ final class SearchXattrsCommand extends VolumeCommand.AtPath {
     public Integer call() {
         var mount = mount(null);
         for (long from = 0; ; ) {
-            var question = SearchXattrs.newBuilder().setName(ByteString.copyFromUtf8(name)).setFirstIno(from);
+            var question = SearchXattrs.newBuilder().setName(ByteString.copyFrom(FileNames.bytes(name))).setFirstIno(from);
             var found = ask(mount, request -> request.setSearchXattrs(question)).getSearchXattrs();
             for (long ino : found.getInosList()) print(json ? "\"%s\"" : "%s", Long.toUnsignedString(ino));
             if (!found.getMore()) return Cairn.OK;

@@ -1,23 +1,24 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.linux.FileNames;
+import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.transaction.Errno;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.function.Consumer;
 import picocli.CommandLine.Option;
 
 /// A command that asks a mounted volume something.
 abstract class VolumeCommand extends Cairn.Subcommand {
-    private static final int PROTOCOL = 1;
+    private static final int PROTOCOL = 1, ENOTCONN = 107;
 
     AdminReply ask(Path path, Consumer<AdminRequest.Builder> body) {
         var request = AdminRequest.newBuilder().setProtocol(PROTOCOL);
         body.accept(request);
-        if (!Files.exists(path)) throw new CommandFailure(path + ": no such file or directory" + deadMount(path));
+        stat(path);
         AdminReply reply;
         try {
             reply = environment().volume().call(path, request.build());
@@ -30,7 +31,7 @@ abstract class VolumeCommand extends Cairn.Subcommand {
     final AdminReply checked(Path path, AdminReply reply) {
         if (reply.getErrno() == 0) return reply;
         var errno = Errno.of(reply.getErrno());
-        boolean said = reply.getWhy().isEmpty() || errno == Errno.ESTALE;
+        boolean said = reply.getWhy().isEmpty() || reply.getWhy().equals(errno.name()) || errno == Errno.ESTALE;
         throw new CommandFailure(path + ": " + reason(errno) + (said ? "" : ": " + reply.getWhy()));
     }
 
@@ -41,11 +42,18 @@ abstract class VolumeCommand extends Cairn.Subcommand {
             case EIO -> "input/output error, the node's log says which device and block";
             case ENOTTY -> "not on a mounted Cairn volume; 'cairn status' shows what is mounted";
             case ESTALE -> "no such inode: it was never made, or has been deleted";
-            default -> "error " + errno.name();
+            default -> Libc.reason(errno.number()) + " (" + errno.name() + ")";
         };
     }
 
-    // A mount whose node has died looks like a missing file to everybody.
+    /// Fails with the reason when the file cannot be reached.
+    static Libc.Stat stat(Path path) {
+        var found = Libc.stat(FileNames.text(path));
+        if (found.errno() == 0) return found.stat();
+        if (found.errno() == Errno.ENOENT.number()) throw new CommandFailure(path + ": no such file or directory");
+        throw new CommandFailure(path + ": " + Libc.reason(found.errno()) + (found.errno() == ENOTCONN ? deadMount(path) : ""));
+    }
+
     private static String deadMount(Path path) {
         var table = MountTable.read();
         for (Path at = path; at != null; at = at.getParent())
