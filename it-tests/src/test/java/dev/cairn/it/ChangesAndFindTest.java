@@ -115,7 +115,7 @@ class ChangesAndFindTest extends OnTwoMounts {
         assertThat(says(b, "find", "docs", "-changed-since", seq, "-print0")).isEqualTo("docs\0docs/new\0");
         assertThat(says(b, "find", "node", "-changed-since", seq)).isEmpty();
         assertThat(says(b, "find", "-offline")).isEmpty();
-        assertThat(says(b, "find", "--json", "-name", "new")).contains("\"path\":\"./docs/new\"").contains("\"size\":\"1\"");
+        assertThat(says(b, "find", "--json", "-name", "new")).contains("\"path\":\"./docs/new\"").contains("\"size\":1");
         for (var wrong : List.of("-name", "(", "-type x", "-size 1x", "-mmin x", "-newer missing", ")", "-exec rm"))
             assertThat(cairn(b, ("find . " + wrong).split(" ")).code()).as(wrong).isEqualTo(2);
     }

@@ -5,7 +5,6 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import java.io.IOException;
 import java.io.RandomAccessFile;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -91,7 +90,7 @@ class ResizeTest {
             sizes(volume, 4096, 25_600);
             Scratch.await(SOON, "what was refused goes on", () -> write(mount, 80) == 0);
             var said = TestVolume.cairn("resize", "--json", mount).orFail().out();
-            assertThat(said).contains("\"metadata_blocks_before\": \"4096\"", "\"metadata_blocks\": \"5120\"", "\"data_blocks\": \"32768\"");
+            assertThat(said).contains("\"metadata_blocks_before\": 4096", "\"metadata_blocks\": 5120", "\"data_blocks\": 32768");
             sizes(volume, 5120, 32_768);
             Scratch.await(SOON, "the metrics say it", () -> metric(volume, "cairn_blocks{kind=\"data\",state=\"total\"}") == 32_768
                     && metric(volume, "cairn_blocks{kind=\"metadata\",state=\"total\"}") == 5120);

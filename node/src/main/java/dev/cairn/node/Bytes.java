@@ -5,7 +5,7 @@ import java.util.regex.Pattern;
 
 /// Sizes as people write them: a number with an optional suffix K, M, G, T or P, all binary (1K is 1024 bytes).
 public final class Bytes {
-    private static final Pattern SIZE = Pattern.compile("([0-9]{1,19})(?:([KMGTP])(?:i?B)?)?", Pattern.CASE_INSENSITIVE);
+    private static final Pattern SIZE = Pattern.compile("(0x[0-9a-f]{1,16}|[0-9]{1,19})(?:([KMGTP])(?:i?B)?)?", Pattern.CASE_INSENSITIVE);
     private static final String SUFFIXES = "KMGTP";
 
     private Bytes() {}
@@ -15,7 +15,8 @@ public final class Bytes {
         var match = SIZE.matcher(text.strip());
         if (!match.matches()) throw new IllegalArgumentException("'" + text + "' is not a size: want a number with K, M, G, T or P behind it, as in 64G");
         try {
-            long number = Long.parseLong(match.group(1));
+            long number = Numbers.unsigned(match.group(1));
+            if (number < 0) throw new ArithmeticException();
             if (match.group(2) == null) return number;
             int power = SUFFIXES.indexOf(Character.toUpperCase(match.group(2).charAt(0))) + 1;
             return Math.multiplyExact(number, 1L << (10 * power));

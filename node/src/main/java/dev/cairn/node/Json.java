@@ -1,29 +1,59 @@
 package dev.cairn.node;
 
+import com.google.gson.Gson;
+import com.google.gson.GsonBuilder;
+import com.google.gson.JsonElement;
+import com.google.gson.JsonObject;
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.google.protobuf.Message;
 import com.google.protobuf.MessageOrBuilder;
 import com.google.protobuf.util.JsonFormat;
 import java.io.IOException;
+import java.util.function.Consumer;
 
-/// Messages of `admin.proto` as JSON, with the names that their fields have there.
+/// Messages of `admin.proto` as JSON, with the names that their fields have there: see [ScriptJson].
 public final class Json {
     private static final JsonFormat.Printer PRINTER = JsonFormat.printer().preservingProtoFieldNames().alwaysPrintFieldsWithNoPresence();
 
     private static final JsonFormat.Printer SPARSE = JsonFormat.printer().preservingProtoFieldNames().omittingInsignificantWhitespace();
 
+    private static final Gson ONE_LINE = new GsonBuilder().serializeNulls().disableHtmlEscaping().create();
+    private static final Gson PRETTY = ONE_LINE.newBuilder().setPrettyPrinting().create();
+
+    /// For scripts that rely on the second release where it differs from the first: protobuf's own mapping, and no other keys.
+    public static final boolean PROTOBUF = "protobuf".equals(System.getenv("CAIRN_JSON"));
+
     private Json() {}
 
     /// On several lines, for people and programs alike; ends without a line break.
     public static String pretty(MessageOrBuilder message) {
-        return print(PRINTER, message);
+        return PROTOBUF ? print(PRINTER, message) : pretty(ScriptJson.of(message));
+    }
+
+    /// With the keys that `more` adds.
+    public static String pretty(MessageOrBuilder message, Consumer<JsonObject> more) {
+        return PROTOBUF ? print(PRINTER, message) : pretty(object(message, more));
+    }
+
+    public static String pretty(JsonElement json) {
+        return PRETTY.toJson(json);
+    }
+
+    public static JsonObject object(MessageOrBuilder message, Consumer<JsonObject> more) {
+        var json = ScriptJson.of(message).getAsJsonObject();
+        more.accept(json);
+        return json;
     }
 
     public static String line(MessageOrBuilder message) {
-        return print(PRINTER.omittingInsignificantWhitespace(), message);
+        return line(message, _ -> {});
     }
 
-    /// A line without the fields that are empty.
+    public static String line(MessageOrBuilder message, Consumer<JsonObject> more) {
+        return PROTOBUF ? print(PRINTER.omittingInsignificantWhitespace(), message) : ONE_LINE.toJson(object(message, more));
+    }
+
+    /// A line in protobuf's own mapping, without the fields that are empty: for what is stored.
     public static String sparse(MessageOrBuilder message) {
         return print(SPARSE, message);
     }

@@ -21,7 +21,7 @@ class BytesTest {
 
     @Test
     void what_is_no_size_is_named() {
-        for (var text : new String[] {"", "G", "-1", "1.5G", "1X", "0x10", "12 G"})
+        for (var text : new String[] {"", "G", "-1", "1.5G", "1X", "0x", "12 G"})
             assertThatThrownBy(() -> Bytes.parse(text)).isInstanceOf(IllegalArgumentException.class).hasMessageContaining("'" + text + "'");
         assertThatThrownBy(() -> Bytes.parse("9223372036854775807K")).hasMessageContaining("larger than any device");
         assertThatThrownBy(() -> Bytes.parse("9999999999999999999")).hasMessageContaining("larger than any device");

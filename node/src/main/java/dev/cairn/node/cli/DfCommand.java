@@ -1,6 +1,8 @@
 package dev.cairn.node.cli;
 
+import com.google.gson.JsonArray;
 import dev.cairn.node.Bytes;
+import dev.cairn.node.Json;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.StatVolume;
 import java.nio.file.Path;
@@ -15,7 +17,7 @@ import picocli.CommandLine.Parameters;
             "'no space left' come together. Held is allotted to other mounts and to merges. Total is the sum of",
             "used, free, reserved and held; Use%% is the share that is not free."})
 final class DfCommand extends VolumeCommand.AtPath {
-    @Option(names = {"-h", "--human"}, description = "Print sizes with a unit instead of blocks.")
+    @Option(names = {"-h", "--human", "--human-readable"}, description = "Print sizes with a unit instead of blocks.")
     boolean human;
 
     @Parameters(arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
@@ -27,7 +29,15 @@ final class DfCommand extends VolumeCommand.AtPath {
         var metadata = volume.getSpace().getMetadata();
         var data = volume.getSpace().getData();
         if (json) {
-            json(volume.getSpace());
+            print("%s", Json.pretty(volume.getSpace(), all -> {
+                all.addProperty("fsid", "%016x".formatted(volume.getFsid()));
+                all.addProperty("rid", "%016x".formatted(volume.getRid()));
+                all.addProperty("committed_seq", Long.toUnsignedString(volume.getCommittedSeq()));
+                var both = new JsonArray();
+                both.add(Json.object(metadata, row -> row.addProperty("type", "MetaData")));
+                both.add(Json.object(data, row -> row.addProperty("type", "Data")));
+                all.add("rows", both);
+            }));
             return Cairn.OK;
         }
         var rows = List.of(

@@ -31,7 +31,10 @@ final class FiemapCommand extends VolumeCommand.Printing {
                 var row = reply.getRows(i);
                 boolean last = !reply.getMore() && i == reply.getRowsCount() - 1;
                 // JSON is one object in each line: a file may have very many.
-                if (json) environment().out().println(Json.line(row));
+                if (json) environment().out().println(Json.line(row, more -> {
+                    more.addProperty("index", rows++);
+                    more.addProperty("flags", flags(row, last).replace("-", ""));
+                }));
                 else print(ROW, rows++, row.getLogical(), row.getPhysical(), row.getCount(), flags(row, last));
                 block = row.getLogical() + row.getCount();
             }

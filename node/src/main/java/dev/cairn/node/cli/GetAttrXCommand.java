@@ -9,19 +9,19 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "get-attr-x", description = {"Prints the archive attributes of a file: the selected ones, or all.", "", "A single attribute is printed without its name."})
 final class GetAttrXCommand extends VolumeCommand.Printing {
-    @Option(names = {"-m", "--meta-seq"}, description = "Its place in the index of changes.")
+    @Option(names = {"-m", "--meta-seq", "--meta_seq"}, description = "Its place in the index of changes.")
     boolean metaSeq;
 
-    @Option(names = {"-d", "--data-seq"}, description = "Its place in the index of changed contents.")
+    @Option(names = {"-d", "--data-seq", "--data_seq"}, description = "Its place in the index of changed contents.")
     boolean dataSeq;
 
-    @Option(names = {"-v", "--data-version"}, description = "Counts changes of the contents.")
+    @Option(names = {"-v", "--data-version", "--data_version"}, description = "Counts changes of the contents.")
     boolean dataVersion;
 
-    @Option(names = {"-n", "--online-blocks"}, description = "Blocks of 4 KiB on the volume.")
+    @Option(names = {"-n", "--online-blocks", "--online_blocks"}, description = "Blocks of 4 KiB on the volume.")
     boolean onlineBlocks;
 
-    @Option(names = {"-f", "--offline-blocks"}, description = "Blocks that are only in the archive.")
+    @Option(names = {"-f", "--offline-blocks", "--offline_blocks"}, description = "Blocks that are only in the archive.")
     boolean offlineBlocks;
 
     @Option(names = {"-c", "--ctime"}, description = "When it was last changed.")
@@ -33,7 +33,7 @@ final class GetAttrXCommand extends VolumeCommand.Printing {
     @Option(names = {"-s", "--size"}, description = "Its size in bytes.")
     boolean size;
 
-    @Option(names = {"-p", "--project"}, description = "Its project id.")
+    @Option(names = {"-p", "--project", "--project_id"}, description = "Its project id.")
     boolean project;
 
     @Option(names = {"-t", "--retention"}, description = "1 while it is retained and cannot be changed.")

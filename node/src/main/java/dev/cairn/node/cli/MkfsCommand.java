@@ -27,17 +27,17 @@ final class MkfsCommand extends Cairn.Subcommand {
             description = "A quorum slot: number 0 to 14, numeric address, port. One, or three or five on different machines.")
     List<String> slots;
 
-    @Option(names = {"-m", "--meta-size"}, paramLabel = "SIZE", description = "Use only this much of META.")
+    @Option(names = {"-m", "--meta-size", "--max-meta-size"}, paramLabel = "SIZE", description = "Use only this much of META.")
     String metaSize;
 
-    @Option(names = {"-d", "--data-size"}, paramLabel = "SIZE", description = "Use only this much of DATA.")
+    @Option(names = {"-d", "--data-size", "--max-data-size"}, paramLabel = "SIZE", description = "Use only this much of DATA.")
     String dataSize;
 
-    @Option(names = {"-z", "--data-zone"}, paramLabel = "BLOCKS", defaultValue = "0",
+    @Option(names = {"-z", "--data-zone", "--data-alloc-zone-blocks"}, paramLabel = "BLOCKS", defaultValue = "0",
             description = "Divide DATA into zones of this many 4 KiB blocks; each mount fills zones of its own while there are any. Default: no zones.")
     long zoneBlocks;
 
-    @Option(names = {"-A", "--allow-small"}, description = "Accept devices too small for the reserve of a few mounts: META below 256M, DATA below 64M.")
+    @Option(names = {"-A", "--allow-small", "--allow-small-size"}, description = "Accept devices too small for the reserve of a few mounts: META below 256M, DATA below 64M.")
     boolean allowSmall;
 
     @Option(names = {"-f", "--force"}, description = "Overwrite an existing file system or label. A device in use is still refused.")

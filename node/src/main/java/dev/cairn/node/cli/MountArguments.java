@@ -40,13 +40,19 @@ record MountArguments(NodeConfig.Volume volume, OptionalInt slot, Optional<Path>
     private static final Pattern FOR_MOUNT = Pattern.compile("defaults|_netdev|nofail|auto|noauto|((no)?(users?|owner|group)|u?helper|comment)(=.*)?|[xX]-.*"
             + "|silent|loud|norelatime|(no)?strictatime|(no)?lazytime|(no)?iversion|(no)?mand");
 
+    /// A line of fstab that was written for scoutfs still mounts.
+    private static final Pattern OF_SCOUTFS = Pattern.compile("(quorum_heartbeat_timeout_ms|orphan_scan_delay_ms|tcp_keepalive_timeout_ms"
+            + "|log_merge_wait_timeout_ms|lock_idle_count|ino_alloc_per_lock)=.*");
+
     /// Throws IllegalArgumentException that names the option and what is wrong with it.
     ///
     /// @param source the data device, or HOST[,HOST…]:/ for devices of other nodes
     static MountArguments parse(String source, List<String> texts, Path dir, Environment environment) {
         var given = new HashMap<String, String>();
         for (var text : texts)
-            for (var option : text.split(",")) add(option, given);
+            for (var option : text.split(","))
+                if (OF_SCOUTFS.matcher(option).matches()) environment.err().println("cairn mount: option " + option + " is ignored: it tunes scoutfs");
+                else add(option, given);
         for (var pair : OPPOSITES)
             if (given.keySet().containsAll(pair)) throw new IllegalArgumentException("options " + pair.getFirst() + " and " + pair.getLast() + " contradict each other");
         var volume = volume(source, given, environment);

@@ -1,5 +1,6 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.node.Numbers;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -26,7 +27,7 @@ final class Owners {
 
     static long project(Cairn.Subcommand command, String text) {
         try {
-            return Long.parseUnsignedLong(text);
+            return Numbers.unsigned(text);
         } catch (NumberFormatException e) {
             throw command.usage("'" + text + "' is not a project: want its number");
         }

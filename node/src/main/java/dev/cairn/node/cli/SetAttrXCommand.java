@@ -5,13 +5,13 @@ import picocli.CommandLine.Option;
 
 @Command(name = "set-attr-x", description = {"Gives a file attributes that it had in an archive and that no other call can set.", "", RestoreCommand.RULES})
 final class SetAttrXCommand extends RestoreCommand {
-    @Option(names = {"-v", "--data-version"}, paramLabel = "VERSION", description = "The data_version.")
+    @Option(names = {"-v", "--data-version", "--data_version"}, paramLabel = "VERSION", description = "The data_version.")
     Long version;
 
     @Option(names = {"-c", "--ctime"}, paramLabel = "TIME", description = "When it was last changed: SECONDS.NANOSECONDS since 1970.")
     String ctime;
 
-    @Option(names = {"-p", "--project"}, paramLabel = "ID", description = "The project id. New files inherit it from their directory.")
+    @Option(names = {"-p", "--project", "--project_id"}, paramLabel = "ID", description = "The project id. New files inherit it from their directory.")
     Long project;
 
     @Option(names = {"-t", "--retention"}, paramLabel = "0|1", description = "1 retains it until root says 0; a date can be given to 'cairn retain'.")

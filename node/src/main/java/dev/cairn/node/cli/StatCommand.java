@@ -1,12 +1,12 @@
 package dev.cairn.node.cli;
 
-import com.google.protobuf.Descriptors.FieldDescriptor;
+import com.google.gson.JsonObject;
+import dev.cairn.node.Json;
 import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatMoreReply;
 import java.nio.file.Path;
-import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Option;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "stat",
@@ -17,8 +17,8 @@ final class StatCommand extends VolumeCommand.Printing {
     /// From this field on it is what stat(1) prints.
     private static final int KNOWN_TO_STAT = StatMoreReply.MODE_FIELD_NUMBER;
 
-    @Option(names = "-s", paramLabel = "FIELD", description = "Print the value of this field only.")
-    String field;
+    @Mixin
+    SingleField field;
 
     @Parameters(paramLabel = "FILE", description = "Any file or directory on a mounted volume.")
     Path file;
@@ -26,18 +26,13 @@ final class StatCommand extends VolumeCommand.Printing {
     @Override
     public Integer call() {
         var reply = ask(environment().absolute(file), request -> request.setStatMore(StatMore.getDefaultInstance())).getStatMore();
-        var fields = StatMoreReply.getDescriptor().getFields().stream().filter(each -> !each.isRepeated() && each.getNumber() < KNOWN_TO_STAT).toList();
-        if (field != null) {
-            var wanted = fields.stream().filter(each -> each.getName().equals(field)).findFirst().orElseThrow(() -> usage("unknown field '" + field
-                    + "': want one of " + fields.stream().map(FieldDescriptor::getName).collect(Collectors.joining(", "))));
-            print("%s", text(wanted, reply));
-        } else if (json) json(reply);
-        else for (var each : fields) print("%-17s %s", each.getName(), text(each, reply));
+        if (json && field.name == null) json(reply);
+        else field.print(this, Json.object(reply, StatCommand::leaveOutWhatStatShows), json && !Json.PROTOBUF);
         return Cairn.OK;
     }
 
-    private static String text(FieldDescriptor field, StatMoreReply reply) {
-        long value = ((Number) reply.getField(field)).longValue();
-        return field.getType() == FieldDescriptor.Type.UINT64 ? Long.toUnsignedString(value) : Long.toString(value);
+    private static void leaveOutWhatStatShows(JsonObject values) {
+        for (var each : StatMoreReply.getDescriptor().getFields())
+            if (each.isRepeated() || each.getNumber() >= KNOWN_TO_STAT) values.remove(each.getName());
     }
 }

@@ -1,6 +1,7 @@
 package dev.cairn.node.cli;
 
 import dev.cairn.node.Json;
+import dev.cairn.node.Numbers;
 import dev.cairn.proto.InodeIndex;
 import dev.cairn.proto.WalkInodes;
 import dev.cairn.proto.WalkInodesReply;
@@ -48,7 +49,7 @@ final class WalkInodesCommand extends VolumeCommand.AtPath {
             if (at >= parts.length) return otherwise;
             if (parts[at].equals("max") || parts[at].equals("-1")) return -1;
             if (parts[at].startsWith("+") || parts[at].startsWith("-")) throw new NumberFormatException();
-            return parts[at].startsWith("0x") ? Long.parseUnsignedLong(parts[at].substring(2), 16) : Long.parseUnsignedLong(parts[at]);
+            return Numbers.unsigned(parts[at]);
         }
 
         private static long minor(String[] parts, boolean isLast) {
@@ -95,7 +96,10 @@ final class WalkInodesCommand extends VolumeCommand.AtPath {
     // JSON is one object in each line here: a walk may have a billion of them.
     private void row(long nr, WalkInodesReply.Row row) {
         if (json) {
-            environment().out().println(Json.line(row));
+            environment().out().println(Json.line(row, more -> {
+                more.addProperty("index", nr);
+                more.addProperty("minor", 0);
+            }));
             return;
         }
         if (nr % HEADER_EVERY == 0) print(ROW, "#", "major", "minor", "ino");

@@ -1,6 +1,7 @@
 package dev.cairn.node.cli;
 
 import dev.cairn.node.Json;
+import dev.cairn.node.Numbers;
 import dev.cairn.proto.WalkXattrIndex;
 import dev.cairn.proto.XattrPosition;
 import picocli.CommandLine.Command;
@@ -21,7 +22,7 @@ final class XattrIndexCommand extends VolumeCommand.AtPath {
         var numbers = new long[] {otherwise, otherwise, otherwise};
         try {
             if (parts.length > 3) throw new NumberFormatException();
-            for (int i = 0; i < parts.length; i++) numbers[i] = parts[i].equals("max") || parts[i].equals("-1") ? -1 : Long.parseUnsignedLong(parts[i]);
+            for (int i = 0; i < parts.length; i++) numbers[i] = parts[i].equals("max") || parts[i].equals("-1") ? -1 : Numbers.unsigned(parts[i]);
         } catch (NumberFormatException e) {
             throw usage("'" + text + "' is not a position: want major[.minor[.ino]] in numbers, or -1 for the greatest");
         }

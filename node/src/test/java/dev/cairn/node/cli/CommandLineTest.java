@@ -87,7 +87,7 @@ class CommandLineTest {
         var again = CommandRun.of(dir, "mkfs", "-Q", "0,127.0.0.1,12345", "meta", "data");
         assertThat(again.code()).isEqualTo(1);
         assertThat(again.err()).contains("label").contains("-f");
-        assertThat(CommandRun.of(dir, "mkfs", "-f", "--json", "-Q", "0,127.0.0.1,1", "-Q", "1,127.0.0.1,3", "meta", "data").out()).contains("\"1,127.0.0.1,3\"");
+        assertThat(CommandRun.of(dir, "mkfs", "-f", "--json", "-Q", "0,127.0.0.1,1", "-Q", "1,127.0.0.1,3", "meta", "data").out()).contains("\"port\": 3");
     }
 
     @Test

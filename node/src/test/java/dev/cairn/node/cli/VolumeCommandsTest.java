@@ -112,7 +112,7 @@ class VolumeCommandsTest {
     @Test
     void walk_inodes_in_json_is_an_object_in_each_line() {
         assertThat(run((_, _) -> rows(7, 1, false), "walk-inodes", "--json", "meta_seq", "0", "-1").out())
-                .isEqualTo("{\"major\":\"7\",\"ino\":\"1024\"}\n");
+                .isEqualTo("{\"major\":\"7\",\"ino\":\"1024\",\"index\":0,\"minor\":0}\n");
     }
 
     @Test
@@ -187,6 +187,7 @@ class VolumeCommandsTest {
                 atime_sec         0
                 retained_until    0
                 retained          0
+                crtime            1763812800.000000005
                 """);
         assertThat(run((_, _) -> STAT, "stat", "-s", "data_version", dir.toString()).out()).isEqualTo("3\n");
         assertThat(run((_, _) -> STAT, "stat", "-s", "colour", dir.toString()).code()).isEqualTo(2);
@@ -207,7 +208,7 @@ class VolumeCommandsTest {
         assertThat(asked.get(1).getMapExtents().getFirstBlock()).isEqualTo(256);
         assertThat(run((_, _) -> AdminReply.newBuilder().setMapExtents(MapExtentsReply.newBuilder()
                 .addRows(MapExtentsReply.Row.newBuilder().setOffline(true).setCount(7).setDataVersion(3))).build(), "fiemap", "--json", dir.toString()).out())
-                .isEqualTo("{\"logical\":\"0\",\"physical\":\"0\",\"count\":\"7\",\"unwritten\":false,\"offline\":true,\"data_version\":\"3\"}\n");
+                .isEqualTo("{\"logical\":0,\"physical\":0,\"count\":7,\"unwritten\":false,\"offline\":true,\"data_version\":\"3\",\"index\":0,\"flags\":\"OL\"}\n");
     }
 
     @Test
@@ -274,7 +275,7 @@ class VolumeCommandsTest {
                 MetaData  64KB    64M  640K  57.4M   11%        6M    0B
                 Data       4KB   3.8G    0B   3.8G    0%        0B    0B
                 """);
-        assertThat(run((_, _) -> reply, "df", "--json").out()).contains("\"metadata\": {").contains("\"reserved\": \"96\"");
+        assertThat(run((_, _) -> reply, "df", "--json").out()).contains("\"metadata\": {").contains("\"reserved\": 96");
         assertThat(run((_, _) -> reply, "df", "-p", "/a", "/b").err()).contains("given twice");
     }
 
