@@ -3,6 +3,7 @@ package dev.cairn.fuse.calls;
 import dev.cairn.filesystem.Offline;
 import dev.cairn.fuse.calls.Runner.Next;
 import dev.cairn.fuse.calls.Runner.On;
+import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.proto.AwaitContents;
 import dev.cairn.proto.BlockRange;
 import dev.cairn.proto.ContentsWait;
@@ -46,6 +47,8 @@ final class ArchiveWait {
     Next after(On thread) {
         if (asked) return answered();
         if (lacking == null) return null;
+        // `cairn stage` asks by ioctl, and that is no accident.
+        if (runner.calls.settings.options().contains("norecall") && runner.buffer.opcode() != FuseProtocol.IOCTL) return ended(Errno.ENODATA);
         // The process is looked at.
         if (thread != On.IO) return Next.ELSEWHERE;
         var calls = runner.calls;

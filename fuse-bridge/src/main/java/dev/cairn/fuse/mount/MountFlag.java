@@ -22,7 +22,9 @@ public enum MountFlag {
     /// What changes names is durable before it returns.
     DIRSYNC(MountCalls.MS_DIRSYNC),
     /// All changes are.
-    SYNC(MountCalls.MS_SYNCHRONOUS);
+    SYNC(MountCalls.MS_SYNCHRONOUS),
+    /// Cairn's own, unknown to the kernel: a call that needs offline blocks fails with ENODATA instead of recalling them.
+    NORECALL(0);
 
     final long bit;
 

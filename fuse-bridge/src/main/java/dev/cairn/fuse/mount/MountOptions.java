@@ -79,6 +79,6 @@ public record MountOptions(String source, boolean allowOther, boolean readOnly, 
         return "fsname=" + source.replace("\\", "\\\\").replace(",", "\\,") + ",subtype=" + FuseMount.SUBTYPE
                 + ",max_read=" + InitNegotiation.READ_BYTES_MAX + ",default_permissions" + (allowOther ? ",allow_other" : "") + (readOnly ? ",ro" : "")
                 // nosuid and nodev it adds by itself.
-                + flags.stream().filter(flag -> flag != MountFlag.NOSUID && flag != MountFlag.NODEV).sorted().map(flag -> "," + flag.text()).collect(Collectors.joining());
+                + flags.stream().filter(flag -> flag.bit != 0 && flag != MountFlag.NOSUID && flag != MountFlag.NODEV).sorted().map(flag -> "," + flag.text()).collect(Collectors.joining());
     }
 }

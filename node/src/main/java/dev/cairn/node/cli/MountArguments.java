@@ -1,8 +1,8 @@
 package dev.cairn.node.cli;
 
 import dev.cairn.filesystem.Preallocation;
-import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.mount.MountFlag;
+import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.node.Bytes;
 import dev.cairn.node.NodeConfig;
@@ -30,7 +30,7 @@ record MountArguments(NodeConfig.Volume volume, OptionalInt slot, Optional<Path>
             "data_prealloc_blocks", "data_prealloc_contig_only");
     private static final Set<String> PLAIN = Set.of("ro", "rw", "allow_other", "noallow_other", "acl", "noacl", "parallel_direct_writes", "local_locks",
             "suid", "nosuid", "dev", "nodev", "exec", "noexec", "symfollow", "nosymfollow", "atime", "noatime", "relatime", "diratime", "nodiratime",
-            "sync", "async", "dirsync");
+            "sync", "async", "dirsync", "norecall");
     private static final List<List<String>> OPPOSITES = List.of(List.of("ro", "rw"), List.of("allow_other", "noallow_other"),
             List.of("acl", "noacl"), List.of("suid", "nosuid"), List.of("dev", "nodev"), List.of("exec", "noexec"),
             List.of("symfollow", "nosymfollow"), List.of("atime", "noatime"), List.of("relatime", "noatime"), List.of("diratime", "nodiratime"), List.of("sync", "async"));

@@ -7,7 +7,6 @@ import dev.cairn.linux.MountTable;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.NodeRunner;
 import dev.cairn.node.StateDirectory;
-import dev.cairn.node.ThisUser;
 import dev.cairn.node.VolumeSecret;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -56,6 +55,8 @@ import picocli.CommandLine.Parameters;
             "                        only for files written from the start on; default: 1",
             "  local_locks           fcntl and flock hold on this machine only: opening a",
             "                        file costs no message then",
+            "  norecall              reading offline contents fails with ENODATA instead",
+            "                        of recalling them; 'cairn stage' still recalls",
             "  parallel_direct_writes",
             "                        threads may write one file directly (O_DIRECT) at the",
             "                        same time; costs a message at each open of any file.",
