@@ -27,6 +27,8 @@ public final class MountShare {
     /// So many files have room at the same time, however little is in hand; room that others have used longer ago gives way.
     /// Without, files that are written faster than refills come would alternate block by block until the next one.
     private static final int ROOMS_AT_LEAST = 32;
+    /// The items of so many splits take a few metadata blocks.
+    private static final int SPLITS_WHILE_SCARCE = 1024;
     private final ExtentSet metadata = new ExtentSet();
     private final ExtentSet metadataTaken = new ExtentSet();
     private final ExtentSet data = new ExtentSet();
@@ -37,6 +39,10 @@ public final class MountShare {
     private long metadataLowMark;
     private long reserveMin;
     private long dataLowMark;
+    private long overwriteReserve;
+    /// The block behind the last replacement.
+    private long nextReplacement;
+    private int splitsLeft = SPLITS_WHILE_SCARCE;
     private long dataTarget = Long.MAX_VALUE / 2;
     private boolean metadataLow;
     private boolean dataLow;
@@ -71,6 +77,8 @@ public final class MountShare {
         reserveMin = policy.reserve(1);
         dataLowMark = policy.dataLowMark();
         dataTarget = policy.dataTarget();
+        overwriteReserve = policy.overwriteReserve();
+        if (!metadataScarce()) splitsLeft = SPLITS_WHILE_SCARCE;
     }
 
     // ---- data
@@ -88,6 +96,23 @@ public final class MountShare {
         if (lead > 0 && lead + room <= roomMax()) return reserveWithRoom(count, goal, lead, room);
         long most = Math.max(roomMax() - roomAhead.blocks(), roomMax() / ROOMS_AT_LEAST);
         return reserveWithRoom(count, goal, 0, Math.min(room, most));
+    }
+
+    /// Up to `count` consecutive blocks for an overwrite, or null. Unless `goal` is in hand they follow the last such blocks: scattered
+    /// overwrites reach the device as one stream.
+    public Extent reserveReplacement(long count, long goal) {
+        if (data.isEmpty()) roomAhead.giveAll(data::add);
+        var extent = goal > 0 && data.contains(goal, count) ? data.takeUpTo(count, goal) : data.takeFit(count, nextReplacement);
+        if (extent == null) extent = data.takeUpTo(count, 0);
+        if (extent == null) return null;
+        dataReserved.add(extent);
+        nextReplacement = extent.end();
+        return extent;
+    }
+
+    /// So many of the blocks in hand are for overwrites only: see [ReservePolicy#overwriteReserve].
+    public long overwriteReserve() {
+        return overwriteReserve;
     }
 
     /// Half of what is in hand is for whoever comes; near the end of the space all of it.
@@ -264,6 +289,14 @@ public final class MountShare {
     /// Half of the least reserve that the server keeps has been used up, by operations that are never refused.
     public boolean metadataScarce() {
         return metadataLow && 2 * report.getMetadata().getReserved() <= reserveMin;
+    }
+
+    /// Whether one more extent may be split. Metadata is often scarce only until a merge has ended, so some splits go on even then.
+    public boolean takeSplit() {
+        if (!metadataScarce()) return true;
+        if (splitsLeft == 0) return false;
+        splitsLeft--;
+        return true;
     }
 
     /// Set: a data allocation that finds nothing in hand gets ENOSPC; otherwise it forces a commit and tries again.

@@ -3,7 +3,7 @@ package dev.cairn.allocator;
 /// How much metadata the server keeps back, and how large refills are: computed from the size of the volume and the
 /// number of mounts, so that a device of 64 MiB works and one of 64 GiB is not wasteful.
 ///
-/// Everything but file data is copy-on-write, so freeing needs allocating: deletions are written into a commit log, and
+/// Everything is copy-on-write, so freeing needs allocating: deletions are written into a commit log, and
 /// only merging that log brings blocks back. What can be needed between "the volume is low" and the first block that comes
 /// back, at worst, when a mount has nothing in hand at the moment of the flag:
 ///
@@ -96,6 +96,17 @@ public record ReservePolicy(long metadataBlocks, long dataBlocks) {
 
     public long dataLowMark() {
         return dataTarget() / 4;
+    }
+
+    /// Data blocks that each mount keeps for overwrites, at most 32 MiB. An overwrite frees as many blocks as it takes, and they return
+    /// to the same mount with the commit: this reserve never needs a refill. The server keeps as many again for [#lateMountBlocks].
+    public long overwriteReserve() {
+        return dataLowMark() / 8;
+    }
+
+    /// What a mount that joins a full volume gets for overwrites. One plan needs up to two blocks at once.
+    public long lateMountBlocks() {
+        return Math.max(2, overwriteReserve() / 64);
     }
 
     /// Metadata blocks that allocating operations never get. At most half of the device: with more mounts than it was made

@@ -142,10 +142,16 @@ public final class SpacePools {
                 shortOf(holder, share -> share.metadata, policy.metadataLowMark()));
     }
 
-    /// The same of data, of which all that is free can be given away.
+    /// The same of data. The last free blocks go only to mounts that could not even overwrite without them.
     public long dataRefill(HolderId holder) {
-        return refill(share(holder).data.blocks(), policy.dataLowMark(), policy.dataTarget(), dataFree.blocks(),
+        long has = share(holder).data.blocks();
+        long ordinary = refill(has, policy.dataLowMark(), policy.dataTarget(), dataFree.blocks() - dataReserved(),
                 shortOf(holder, share -> share.data, policy.dataLowMark()));
+        return Math.max(ordinary, Math.min(dataFree.blocks(), policy.lateMountBlocks() - has));
+    }
+
+    private long dataReserved() {
+        return Math.min(dataFree.blocks(), policy.overwriteReserve());
     }
 
     private static long refill(long has, long lowMark, long target, long free, long othersNeed) {
@@ -329,7 +335,7 @@ public final class SpacePools {
                         .setFree(metadataFreeBlocks() - reserved).setReserved(reserved).setHeld(metadataHeld))
                 .setData(Space.newBuilder().setBlockBytes(DATA_BLOCK_BYTES)
                         .setTotal(policy.dataBlocks()).setUsed(dataUsed + dataFirst)
-                        .setFree(dataFree.blocks()).setHeld(dataHeld))
+                        .setFree(dataFree.blocks() - dataReserved()).setReserved(dataReserved()).setHeld(dataHeld))
                 .setInodeCount(inodes)
                 .build();
     }

@@ -12,8 +12,8 @@ import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
 import java.util.ArrayList;
 
-/// fallocate. Whole blocks are mapped, unmapped or marked UNWRITTEN here; the ends of a punched or zeroed range that share
-/// a block with other data are zeroed on the device before ([#planZero]).
+/// fallocate. Whole blocks are mapped or unmapped here. Before that, a write of zeros clears the ends of a punched or zeroed range
+/// that share a block with other data ([#planZero]).
 final class Allocation {
     /// Extents looked at or reserved by one operation.
     private static final int EXTENTS_PER_STEP = 256;
@@ -36,8 +36,7 @@ final class Allocation {
         return inode;
     }
 
-    /// @param zeroes the plan of [#planZero] for the whole of a punch, carried out; or null
-    static long fallocate(Tx tx, long ino, int mode, long offset, long length, DataPlan zeroes, Time now, KillPriv killPriv) {
+    static long fallocate(Tx tx, long ino, int mode, long offset, long length, Time now, KillPriv killPriv) {
         check(mode, offset, length);
         tx.lockInode(ino, LockMode.WRITE);
         var inode = loadRegular(tx, ino);
@@ -47,23 +46,23 @@ final class Allocation {
             return 0;
         }
         boolean punch = (mode & FileSystem.FALLOC_PUNCH_HOLE) != 0, zero = (mode & FileSystem.FALLOC_ZERO_RANGE) != 0;
-        // Blocks that were released since then have their contents from before the zeros.
-        if ((punch || zero) && zeroes != null && !FileData.piecesStand(tx, inode, zeroes)) return FileSystem.ZERO_AGAIN;
         Attributes.killPriv(inode, killPriv);
         Xattrs.dropCapability(tx, inode);
         long end = offset + length;
         // Blocks that the range has for itself. The last block of the file is one when all of its file bytes are inside.
         long ownFrom = Extents.blocks(offset), ownEnd = Math.max(ownFrom, end >= inode.size ? Extents.blocks(end) : end / BLOCK);
         if (punch) {
-            boolean kept = zeroes != null && zeroes.keptCount > 0 && ownFrom == zeroes.keptBlock && ownEnd == ownFrom + zeroes.keptCount;
-            long done = kept ? ownEnd : Extents.free(tx, inode, ownFrom, ownEnd, Attributes.EXTENTS_PER_STEP);
+            // A hole within an extent makes two of one. Without a limit such holes would use up the metadata that deleting needs.
+            var around = ownFrom < ownEnd ? Extents.at(tx, inode, ownFrom) : null;
+            if (around != null && around.first() < ownFrom && around.end() > ownEnd && !tx.maySplitExtent()) throw ENOSPC.failure();
+            long done = Extents.free(tx, inode, ownFrom, ownEnd, Attributes.EXTENTS_PER_STEP);
             inode.touched(now);
             Inodes.storeContents(tx, inode);
             return done == ownEnd ? length : done * BLOCK - offset;
         }
         // Archived contents that become zeros are as good as a hole.
         if (zero && inode.offlineBlocks > 0 && Extents.take(tx, inode, ownFrom, ownEnd, EXTENTS_PER_STEP, Mapping::offline).done() < ownEnd) {
-            Inodes.store(tx, inode);
+            Inodes.storeContents(tx, inode);
             return 0;
         }
         long done = fill(tx, inode, offset / BLOCK, Extents.blocks(end), zero ? ownFrom : 0, zero ? ownEnd : 0);
@@ -83,9 +82,8 @@ final class Allocation {
         return endDone - offset;
     }
 
-    static long copyHole(Tx tx, long ino, long offset, long length, DataPlan zeroes, Time now, KillPriv killPriv) {
-        long done = fallocate(tx, ino, FileSystem.FALLOC_PUNCH_HOLE | FileSystem.FALLOC_KEEP_SIZE, offset, length, zeroes, now, killPriv);
-        if (done == FileSystem.ZERO_AGAIN) return done;
+    static long copyHole(Tx tx, long ino, long offset, long length, Time now, KillPriv killPriv) {
+        long done = fallocate(tx, ino, FileSystem.FALLOC_PUNCH_HOLE | FileSystem.FALLOC_KEEP_SIZE, offset, length, now, killPriv);
         var inode = loadRegular(tx, ino);
         // Not before all is punched: what a truncation has still to free is freed by then.
         if (done == length && offset + length > inode.size) Attributes.extend(tx, inode, offset + length);
@@ -106,7 +104,7 @@ final class Allocation {
                 break;
             }
         }
-        long at = from, goal = 0;
+        long at = from, goal = 0, zeroBlocksLeft = (long) EXTENTS_PER_STEP * Checksums.GROUP_BLOCKS;
         int reserved = 0;
         for (int i = 0; at < stop; i++) {
             var mapping = i < found.size() ? found.get(i) : null;
@@ -123,55 +121,33 @@ final class Allocation {
             if (mapping == null) continue;
             long cutFrom = Math.max(Math.max(at, mapping.first()), unwriteFrom);
             long cutEnd = Math.min(Math.min(stop, mapping.end()), unwriteEnd);
-            if (mapping.online() && cutFrom < cutEnd) Extents.reflag(tx, inode, mapping, cutFrom, cutEnd, Extents.UNWRITTEN);
+            // Marking the old blocks UNWRITTEN would let the next write change them while the last commit still refers to them.
+            while (mapping.online() && cutFrom < cutEnd) {
+                if (reserved++ == EXTENTS_PER_STEP || zeroBlocksLeft == 0) return cutFrom;
+                var fresh = tx.reserveReplacement(Math.min(cutEnd - cutFrom, zeroBlocksLeft), goal);
+                if (fresh == null && cutFrom == from) throw tx.lackOfData();
+                if (fresh == null) return cutFrom;
+                Checksums.remove(tx, inode.ino, mapping.slice(cutFrom, cutFrom + fresh.count()));
+                Extents.replace(tx, inode, new Mapping(cutFrom, fresh.count(), fresh.start(), Extents.UNWRITTEN));
+                cutFrom += fresh.count();
+                zeroBlocksLeft -= fresh.count();
+                goal = fresh.end();
+            }
             at = Math.max(at, Math.min(stop, mapping.end()));
             if (mapping.mapped()) goal = mapping.place() + mapping.count();
         }
         return at;
     }
 
-    /// Plans zeros on the device for the ends of a range whose blocks hold other bytes as well.
-    ///
-    /// A punch is never refused, but a hole within an extent makes two of one. When metadata is scarce such a hole becomes
-    /// zeros that keep their blocks: history that goes wrong otherwise: holes are punched into a large file of a full volume
-    /// until the reserve is used up, and nothing can be deleted any more.
     static void planZero(Tx tx, long ino, long offset, long length, boolean punch, DataPlan plan) {
         if (offset < 0 || length <= 0) throw EINVAL.failure();
         if (length > FileSystem.FILE_BYTES_MAX - offset) throw EFBIG.failure();
-        plan.reset(ino, offset, true);
         tx.lockInode(ino, LockMode.WRITE);
         var inode = loadRegular(tx, ino);
         Retention.requireChangeable(tx, inode);
         // It would be refused afterwards, with its ends zeroed already.
         if (!punch && tx.metadataLow()) throw ENOSPC.failure();
-        long end = offset + length;
-        if (offset % BLOCK != 0) zeroWithin(tx, inode, plan, offset, Math.min(Math.min(end, Extents.blocks(offset) * BLOCK), inode.size));
-        if (end % BLOCK != 0 && end < inode.size && end / BLOCK >= Extents.blocks(offset))
-            zeroWithin(tx, inode, plan, end / BLOCK * BLOCK, end);
-        if (punch && tx.metadataScarce()) keepWithin(tx, inode, plan, Extents.blocks(offset), end >= inode.size ? Extents.blocks(end) : end / BLOCK);
-        if (plan.segments() > 0) plan.pin(tx.pinData(0));
-    }
-
-    private static void keepWithin(Tx tx, Inode inode, DataPlan plan, long from, long end) {
-        if (from >= end) return;
-        var mapping = Extents.at(tx, inode, from);
-        if (mapping == null || mapping.first() == from || mapping.end() <= end) return;
-        // Its contents cannot be made zeros.
-        if (mapping.offline()) throw ENOSPC.failure();
-        plan.keptBlock = from;
-        plan.keptCount = end - from;
-        if (mapping.online()) plan.add(DataPlan.ZERO, mapping.physicalAt(from) * BLOCK, plan.keptCount * BLOCK);
-        plan.addPiece(mapping.unwritten() ? DataPlan.UNWRITTEN : DataPlan.MAPPED, from, plan.keptCount, mapping.physicalAt(from));
-    }
-
-    private static void zeroWithin(Tx tx, Inode inode, DataPlan plan, long from, long to) {
-        if (from >= to) return;
-        long block = from / BLOCK;
-        Extents.requireContents(tx, inode, block);
-        var mapping = Extents.at(tx, inode, block);
-        if (mapping == null || !mapping.online()) return;
-        plan.add(DataPlan.ZERO, mapping.physicalAt(block) * BLOCK + from % BLOCK, to - from);
-        plan.addPiece(DataPlan.MAPPED, block, 1, mapping.physicalAt(block));
+        Writes.planZero(tx, inode, offset, offset + length, plan);
     }
 
     private Allocation() {}

@@ -60,11 +60,13 @@ final class Archive {
         var taken = Extents.take(tx, inode, from, end, EXTENTS_PER_STEP, Mapping::mapped);
         for (var part : taken.parts()) {
             tx.freeData(part.blocks());
+            Checksums.remove(tx, ino, part);
             if (part.online()) Extents.add(tx, inode, Mapping.offline(part.first(), part.count(), version));
         }
         // The archive has zeros there: it has what was read.
         if (inode.zeroFrom / BLOCK >= from && inode.zeroFrom / BLOCK < taken.done()) inode.zeroFrom = 0;
-        if (inode.extents > extentsBefore && tx.metadataScarce()) throw ENOSPC.failure();
+        // A step that ends within an extent splits it only until the next step.
+        if (inode.extents > extentsBefore + (taken.done() < end ? 1 : 0) && tx.metadataScarce()) throw ENOSPC.failure();
         if (!taken.parts().isEmpty()) Inodes.store(tx, inode);
         return bytes(taken.done(), offset, length);
     }
@@ -174,9 +176,15 @@ final class Archive {
             var taken = Extents.take(tx, source, first - shift, end - shift, room, Mapping::mapped);
             long done = taken.done() + shift;
             Extents.take(tx, target, first, done, Integer.MAX_VALUE, Mapping::offline);
-            for (var part : taken.parts())
+            for (var part : taken.parts()) {
+                if (part.online() && Checksums.areKept(tx))
+                    Checksums.put(tx, target, part.first() + shift, Checksums.get(tx, source.ino, part.first(), part.end()));
+                Checksums.remove(tx, source.ino, part);
                 Extents.add(tx, target, new Mapping(part.first() + shift, part.count(), part.place(), part.flags()));
-            room -= taken.parts().size() + 1;
+            }
+            // The source may have had more bytes in the block that is the target's last one now.
+            if (!Checksums.areKept(tx)) tx.cut(target.ino);
+            room -= taken.items() + 1;
             return done;
         }
 

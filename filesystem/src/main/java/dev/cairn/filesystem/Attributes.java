@@ -159,6 +159,7 @@ final class Attributes {
 
     private static void cut(Tx tx, Inode inode, long size) {
         inode.size = size;
+        if (!Checksums.areKept(tx)) tx.cut(inode.ino);
         // Behind the end there is nothing to promise about what a block holds.
         if (inode.zeroFrom >= size) inode.zeroFrom = 0;
         freeBehindEnd(tx, inode, 0);

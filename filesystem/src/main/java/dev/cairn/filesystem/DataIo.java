@@ -3,120 +3,155 @@ package dev.cairn.filesystem;
 import dev.cairn.block.DeviceException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
+import java.nio.ByteBuffer;
+import java.util.zip.CRC32C;
 
-/// Carries out a [DataPlan] on the device that its pin names: as the mount that has planned it. For many threads at once, one plan
-/// each; blocks on the disk.
+/// Carries out a [DataPlan] on the device that its pin names. All file data passes here: a write computes the [Checksums], a read
+/// verifies them. For many threads at once, one plan each; blocks on the disk.
 public final class DataIo {
     private static final int BLOCK = FileSystem.BLOCK_BYTES;
-    private static final MemorySegment ZEROS = Arena.global().allocate(BLOCK, BLOCK);
-    /// Where a block that only partly comes from the buffer is put together: one write of a whole block, where two would
-    /// make the page cache read the block first.
-    private static final ThreadLocal<MemorySegment> SCRATCH =
-            ThreadLocal.withInitial(() -> Arena.ofAuto().allocate(BLOCK, BLOCK));
+    private static final int CRC_OF_ZEROS = crc(ByteBuffer.allocate(BLOCK), 0);
+    /// For a block of which the caller's buffer has only a part.
+    private static final ThreadLocal<MemorySegment> SCRATCH = ThreadLocal.withInitial(() -> Arena.ofAuto().allocate(BLOCK, BLOCK));
 
-    /// Reads [DataPlan#bytes] bytes to the start of `into`, if that takes no waiting for the disk.
+    /// As [#read], if that takes no waiting for the disk.
     /// @return false when it would: `into` is undefined, call [#read] from a thread that may wait
     public static boolean tryReadNow(DataPlan plan, MemorySegment into) throws DeviceException {
-        long at = 0;
-        for (int i = 0; i < plan.segments(); i++) {
-            var part = into.asSlice(at, plan.length(i));
-            if (plan.kind(i) == DataPlan.ZERO) part.fill((byte) 0);
-            else if (!plan.device().readWithoutWaiting(plan.deviceOffset(i), part)) return false;
-            at += plan.length(i);
-        }
-        return true;
+        return read(plan, into, false);
     }
 
-    /// Reads [DataPlan#bytes] bytes to the start of `into`.
+    /// Reads [DataPlan#bytes] bytes to the start of `into`. The rest of `into` is undefined afterwards.
+    /// @throws ChecksumException for the first damaged block
     public static void read(DataPlan plan, MemorySegment into) throws DeviceException {
-        long at = 0;
-        for (int i = 0; i < plan.segments(); i++) {
-            var part = into.asSlice(at, plan.length(i));
-            if (plan.kind(i) == DataPlan.ZERO) part.fill((byte) 0);
-            else plan.device().read(plan.deviceOffset(i), part);
-            at += plan.length(i);
+        read(plan, into, true);
+    }
+
+    private static boolean read(DataPlan plan, MemorySegment into, boolean mayWait) throws DeviceException {
+        long at = plan.offset;
+        for (var mapping : plan.stored) {
+            zero(into, at - plan.offset, mapping.first() * BLOCK - plan.offset);
+            at = Math.max(at, mapping.first() * BLOCK);
+            while (at < Math.min(plan.end(), mapping.end() * BLOCK)) {
+                long block = at / BLOCK, done = at - plan.offset;
+                long whole = at % BLOCK != 0 ? 0 : Math.min(mapping.end() - block, (into.byteSize() - done) / BLOCK);
+                var blocks = whole > 0 ? into.asSlice(done, whole * BLOCK) : SCRATCH.get();
+                if (!readBlocks(plan, block, mapping.physicalAt(block), blocks, mayWait)) return false;
+                long next = Math.min(plan.end(), block * BLOCK + blocks.byteSize());
+                if (whole == 0) MemorySegment.copy(blocks, at % BLOCK, into, done, next - at);
+                at = next;
+            }
+        }
+        zero(into, at - plan.offset, plan.bytes);
+        zero(into, Math.max(0, plan.zeroFrom - plan.offset), Math.min(plan.bytes, Extents.blocks(plan.zeroFrom) * BLOCK - plan.offset));
+        return true;
+    }
+
+    private static boolean readBlocks(DataPlan plan, long first, long place, MemorySegment blocks, boolean mayWait) throws DeviceException {
+        if (mayWait) plan.device().read(place * BLOCK, blocks);
+        else if (!plan.device().readWithoutWaiting(place * BLOCK, blocks)) return false;
+        verify(plan, first, place, blocks, plan.sums, (int) (first - plan.offset / BLOCK));
+        return true;
+    }
+
+    private static void verify(DataPlan plan, long first, long place, MemorySegment blocks, long[] sums, int sumsAt) throws ChecksumException {
+        var bytes = blocks.asByteBuffer();
+        for (int i = 0; i < bytes.capacity() / BLOCK; i++) {
+            long sum = sums[sumsAt + i];
+            if (sum == Checksums.NONE) continue;
+            zero(blocks, (long) i * BLOCK + Checksums.writtenBytes(sum), (i + 1L) * BLOCK);
+            int found = crc(bytes, i);
+            if (found != Checksums.crc(sum))
+                throw new ChecksumException(plan.ino, (first + i) * BLOCK, plan.device().name(), place + i, found, Checksums.crc(sum));
         }
     }
 
-    /// Whether [#readToPipe] may be tried, without waiting for the disk unless `mayWait`.
+    /// Whether [#readToPipe] may be tried. Pages that go by a pipe cannot be verified, so only blocks without checksums may.
     public static boolean goesByPipe(DataPlan plan, boolean mayWait) throws DeviceException {
-        for (int i = 0; i < plan.segments(); i++) if (plan.kind(i) == DataPlan.ZERO) return false;
-        if (!plan.device().readsToPipes()) return false;
-        if (mayWait) return true;
-        for (int i = 0; i < plan.segments(); i++)
-            if (!plan.device().isCached(plan.deviceOffset(i), plan.length(i))) return false;
-        return true;
+        if (plan.stored.size() != 1 || plan.zeroFrom != 0 || plan.stored.getFirst().count() != plan.sums.length) return false;
+        for (long sum : plan.sums) if (sum != Checksums.NONE) return false;
+        return plan.device().readsToPipes() && (mayWait || plan.device().isCached(deviceOffset(plan), plan.bytes));
     }
 
-    /// Puts [DataPlan#bytes] bytes into a pipe, as pages of the device's cache: see [BlockDevice#readToPipe]. The plan is
-    /// not to be released before they have been taken from the pipe.
-    ///
-    /// @return false when not all of them are there
+    /// Puts [DataPlan#bytes] bytes into a pipe, as pages of the device's cache. Returns false when not all of them are there.
     public static boolean readToPipe(DataPlan plan, int pipe) throws DeviceException {
-        for (int i = 0; i < plan.segments(); i++)
-            if (!plan.device().readToPipe(plan.deviceOffset(i), plan.length(i), pipe)) return false;
-        return true;
+        return plan.device().readToPipe(deviceOffset(plan), plan.bytes, pipe);
     }
 
-    /// Writes the first [DataPlan#bytes] bytes of `from` (null for a plan of zeros only). When it throws, any part may have
-    /// been written: abandon.
+    private static long deviceOffset(DataPlan plan) {
+        return plan.stored.getFirst().place() * BLOCK + plan.offset % BLOCK;
+    }
+
+    /// Writes the first [DataPlan#bytes] bytes of `from` (null for a plan of zeros). When it throws, abandon the plan: the file is as
+    /// it was.
+    /// @throws ChecksumException when the write has to keep a part of a damaged block
     public static void write(DataPlan plan, MemorySegment from) throws DeviceException {
-        long at = 0;
-        for (int i = 0; i < plan.segments(); ) {
-            // Consecutive segments that go to consecutive places are one stretch of the plan.device().
-            int next = i + 1;
-            long start = plan.deviceOffset(i), end = start + plan.length(i);
-            while (next < plan.segments() && plan.deviceOffset(next) == end) end += plan.length(next++);
-            at = writeStretch(plan, i, next, start, end, from, at);
-            i = next;
+        for (var piece : plan.pieces) {
+            var blocks = piece.blocks;
+            for (long block = blocks.first(); block < blocks.end(); ) {
+                int index = (int) (block - blocks.first());
+                var edge = plan.edge(block);
+                if (edge != null) {
+                    piece.sums[index] = piece.target == DataPlan.Target.TAIL ? append(plan, edge, from)
+                            : merge(plan, edge, from, blocks.physicalAt(block));
+                    block++;
+                    continue;
+                }
+                long count = Math.min(blocks.end(), plan.end() / BLOCK) - block;
+                var whole = from.asSlice(block * BLOCK - plan.offset, count * BLOCK);
+                sum(whole, piece.sums, index);
+                plan.device().write(blocks.physicalAt(block) * BLOCK, whole);
+                block += count;
+            }
         }
     }
 
-    /// Segments `first` up to `next`, at `start` up to `end` of the plan.device(). @return where in the buffer it got to
-    private static long writeStretch(DataPlan plan, int first, int next, long start, long end, MemorySegment from, long at)
-            throws DeviceException {
-        int segment = first;
-        long within = 0;
-        for (long to = start; to < end; ) {
-            long left = plan.length(segment) - within;
-            long blockEnd = Math.min(end, to - to % BLOCK + BLOCK);
-            if (left >= blockEnd - to && plan.kind(segment) == DataPlan.DATA) {
-                // As much as there is in whole blocks, or to the end of the stretch.
-                long length = to + left == end ? left : to + left - (to + left) % BLOCK - to;
-                plan.device().write(to, from.asSlice(at, length));
-                at += length;
-                to += length;
-                within += length;
-            } else if (left >= blockEnd - to) {
-                plan.device().write(to, ZEROS.asSlice(0, blockEnd - to));
-                within += blockEnd - to;
-                to = blockEnd;
-            } else {
-                var block = SCRATCH.get();
-                for (long filled = 0; filled < blockEnd - to; ) {
-                    long part = Math.min(plan.length(segment) - within, blockEnd - to - filled);
-                    if (plan.kind(segment) == DataPlan.DATA) {
-                        MemorySegment.copy(from, at, block, filled, part);
-                        at += part;
-                    } else {
-                        block.asSlice(filled, part).fill((byte) 0);
-                    }
-                    filled += part;
-                    within += part;
-                    if (within == plan.length(segment)) {
-                        segment++;
-                        within = 0;
-                    }
-                }
-                plan.device().write(to, block.asSlice(0, blockEnd - to));
-                to = blockEnd;
-            }
-            if (segment < next && within == plan.length(segment)) {
-                segment++;
-                within = 0;
-            }
+    /// Computes the sums of fully written blocks.
+    static void sum(MemorySegment blocks, long[] sums, int sumsAt) {
+        var bytes = blocks.asByteBuffer();
+        for (int i = 0; i < bytes.capacity() / BLOCK; i++) sums[sumsAt + i] = Checksums.sum(BLOCK, crc(bytes, i));
+    }
+
+    /// Writes a block of old and new bytes to `place`, and returns its sum. The old ones are verified, or damage would get a valid sum.
+    private static long merge(DataPlan plan, DataPlan.Edge edge, MemorySegment from, long place) throws DeviceException {
+        var block = SCRATCH.get();
+        long start = edge.block() * BLOCK;
+        if (edge.keptBytes() > 0 && (plan.offset > start || plan.end() < start + edge.keptBytes())) {
+            plan.device().read(edge.place() * BLOCK, block);
+            verify(plan, edge.block(), edge.place(), block, new long[] {edge.sum()}, 0);
         }
-        return at;
+        zero(block, edge.keptBytes(), BLOCK);
+        int written = Math.max(edge.keptBytes(), overlay(plan, start, from, block));
+        plan.device().write(place * BLOCK, block);
+        return Checksums.sum(written, crc(block.asByteBuffer(), 0));
+    }
+
+    /// Writes behind the bytes that a block has, and returns its sum. That needs no read: for inputs of equal length,
+    /// crc(a ^ b) = crc(a) ^ crc(b) ^ crc(zeros).
+    private static long append(DataPlan plan, DataPlan.Edge edge, MemorySegment from) throws DeviceException {
+        var block = SCRATCH.get().fill((byte) 0);
+        int written = overlay(plan, edge.block() * BLOCK, from, block);
+        plan.device().write(edge.place() * BLOCK + edge.keptBytes(), block.asSlice(edge.keptBytes(), written - edge.keptBytes()));
+        if (edge.sum() == Checksums.NONE) return Checksums.NONE;
+        return Checksums.sum(written, Checksums.crc(edge.sum()) ^ crc(block.asByteBuffer(), 0) ^ CRC_OF_ZEROS);
+    }
+
+    /// Puts the plan's bytes into the block that begins at `start` of the file. Returns where they end in it; 0 when it has none.
+    private static int overlay(DataPlan plan, long start, MemorySegment from, MemorySegment block) {
+        long first = Math.max(start, plan.offset), end = Math.min(start + BLOCK, plan.end());
+        if (first >= end) return 0;
+        if (from == null) zero(block, first - start, end - start);
+        else MemorySegment.copy(from, first - plan.offset, block, first - start, end - first);
+        return (int) (end - start);
+    }
+
+    private static void zero(MemorySegment memory, long from, long end) {
+        if (from < end) memory.asSlice(from, end - from).fill((byte) 0);
+    }
+
+    private static int crc(ByteBuffer blocks, int index) {
+        var crc = new CRC32C();
+        crc.update(blocks.limit((index + 1) * BLOCK).position(index * BLOCK));
+        return (int) crc.getValue();
     }
 
     private DataIo() {}

@@ -2,41 +2,73 @@ package dev.cairn.filesystem;
 
 import dev.cairn.block.BlockDevice;
 import dev.cairn.transaction.DataPin;
-import java.util.Arrays;
+import java.util.ArrayList;
+import java.util.List;
 
-/// Where the bytes of one read or write are on the data device: filled by [FileSystem#planRead] or
-/// [FileSystem#planWrite], carried out by [DataIo]. Made of primitive arrays that grow and stay, so one plan serves a
-/// request slot for ever without garbage.
-///
-/// **Segments** are what the device is asked, in the order of the file's bytes. **Pieces** are what a write found each
-/// block to be; [FileSystem#finishWrite] compares them with what the file is by then.
+/// Where the bytes of one read or write are on the data device: filled by [FileSystem#planRead] or [FileSystem#planWrite], carried out
+/// by [DataIo]. One plan serves one request after the other.
 ///
 /// Holds a [DataPin] from the planning on: call [#release] when the I/O (and the finish or abandon of a write) is over.
 public final class DataPlan {
-    /// Segment kinds. DATA moves bytes between buffer and device. ZERO of a read fills the buffer with zeros (its device
-    /// offset is [#NOWHERE]); ZERO of a write puts zeros on the device and takes nothing from the buffer.
-    public static final int DATA = 0, ZERO = 1;
-    public static final long NOWHERE = -1;
+    enum Kind {
+        READ, WRITE,
+        /// Zeros in the partly covered blocks at the two ends of a range.
+        ZERO,
+        /// The same contents in other blocks: the file keeps its version and its times.
+        REWRITE
+    }
 
-    // What a piece's blocks were when the write was planned.
-    static final int MAPPED = 0, UNWRITTEN = 1, HOLE = 2, OFFLINE = 3;
+    /// Where a write puts a piece.
+    enum Target {
+        /// Reserved blocks, in place of a hole.
+        NEW,
+        /// Reserved blocks, in place of online or offline ones.
+        REPLACEMENT,
+        /// The file's own blocks, which fallocate has reserved.
+        UNWRITTEN,
+        /// The part of one of the file's own blocks that has never been written.
+        TAIL
+    }
 
+    /// Consecutive blocks of the file that a write puts in consecutive blocks of the device. [DataIo#write] fills in the sums.
+    static final class Piece {
+        final Target target;
+        final Extents.Mapping blocks;
+        final long[] sums;
+
+        Piece(Target target, long first, long count, long place) {
+            this.target = target;
+            blocks = new Extents.Mapping(first, count, place, 0);
+            sums = new long[(int) count];
+        }
+
+        boolean isReserved() {
+            return target == Target.NEW || target == Target.REPLACEMENT;
+        }
+    }
+
+    /// What a block held before a write that covers only a part of it.
+    ///
+    /// @param place     on the device; 0 when it reads as zeros, -1 when it is offline
+    /// @param keptBytes so many of its bytes are contents; the rest reads as zeros
+    record Edge(long block, long place, int keptBytes, long sum) {}
+
+    Kind kind = Kind.READ;
     long ino, offset, bytes;
-    boolean write;
-    /// The inode's size and zeroFrom as the plan saw them.
-    long sizeSeen, zeroFromSeen;
-    boolean leftOvers;
-    /// Blocks that a punch gives zeros and leaves where they are; none when the count is 0.
-    long keptBlock, keptCount;
+    /// The inode's fields as the plan saw them.
+    long sizeSeen, zeroFrom, dataVersion;
     private DataPin pin;
 
-    private int segments;
-    private long[] deviceOffsets = new long[8], lengths = new long[8];
-    private byte[] kinds = new byte[8];
+    /// Of a read: the online blocks in the order of the file, and the sums from the block with the first byte on.
+    final List<Extents.Mapping> stored = new ArrayList<>();
+    long[] sums;
 
-    int pieces;
-    long[] pieceBlock = new long[4], pieceCount = new long[4], piecePhysical = new long[4];
-    byte[] pieceState = new byte[4];
+    final List<Piece> pieces = new ArrayList<>();
+    final List<Edge> edges = new ArrayList<>();
+    /// The block outside a write's range whose left-overs the write removes, or -1: see [Inode#zeroFrom].
+    long settledBlock;
+    /// How many of the file's extents a write touches.
+    int extentsTouched;
 
     public long ino() {
         return ino;
@@ -53,32 +85,35 @@ public final class DataPlan {
         return bytes;
     }
 
+    /// The size of the file when the read or write was planned.
+    public long fileBytes() {
+        return sizeSeen;
+    }
+
+    long end() {
+        return offset + bytes;
+    }
+
     /// Whether a write touches more than the blocks that its bytes are in: no other write of the file may then be between its
     /// plan and its finish.
     public boolean needsFileAlone() {
-        return leftOvers;
+        return settledBlock >= 0;
     }
 
+    /// How many stretches of the device the plan reads or writes.
     public int segments() {
-        return segments;
-    }
-
-    public int kind(int segment) {
-        return kinds[segment];
-    }
-
-    /// In bytes from the start of the data device.
-    public long deviceOffset(int segment) {
-        return deviceOffsets[segment];
-    }
-
-    public long length(int segment) {
-        return lengths[segment];
+        return stored.size() + pieces.size();
     }
 
     /// For the operation that finishes or abandons a write: see [dev.cairn.transaction.Operation#pin].
     public DataPin pin() {
         return pin;
+    }
+
+    /// Only as the last step of an attempt, when nothing can throw any more.
+    void pin(DataPin taken) {
+        if (pin != null) throw new IllegalStateException("the plan's last use was not released");
+        pin = taken;
     }
 
     BlockDevice device() {
@@ -93,71 +128,38 @@ public final class DataPlan {
         }
     }
 
-    /// Only as the last step of an attempt, when nothing can throw any more.
-    void pin(DataPin taken) {
-        if (pin != null) throw new IllegalStateException("the plan's last use was not released");
-        pin = taken;
-    }
-
-    void reset(long ino, long offset, boolean write) {
-        this.ino = ino;
+    void reset(Kind kind, Inode inode, long offset) {
+        this.kind = kind;
         this.offset = offset;
-        this.write = write;
+        ino = inode.ino;
+        sizeSeen = inode.size;
+        zeroFrom = inode.zeroFrom;
+        dataVersion = inode.dataVersion;
         bytes = 0;
-        segments = 0;
-        pieces = 0;
-        keptCount = 0;
-        leftOvers = false;
+        stored.clear();
+        pieces.clear();
+        edges.clear();
+        settledBlock = -1;
+        extentsTouched = 0;
     }
 
-    /// Adds to the last segment when it goes on there.
-    void add(int kind, long deviceOffset, long length) {
-        if (length == 0) return;
-        int last = segments - 1;
-        if (last >= 0 && kinds[last] == kind
-                && (deviceOffset == NOWHERE ? deviceOffsets[last] == NOWHERE
-                        : deviceOffsets[last] != NOWHERE && deviceOffsets[last] + lengths[last] == deviceOffset)) {
-            lengths[last] += length;
-            return;
-        }
-        if (segments == kinds.length) {
-            deviceOffsets = Arrays.copyOf(deviceOffsets, segments * 2);
-            lengths = Arrays.copyOf(lengths, segments * 2);
-            kinds = Arrays.copyOf(kinds, segments * 2);
-        }
-        deviceOffsets[segments] = deviceOffset;
-        lengths[segments] = length;
-        kinds[segments++] = (byte) kind;
+    /// Null for a block that the write covers whole.
+    Edge edge(long block) {
+        for (int i = 0; i < edges.size(); i++) if (edges.get(i).block == block) return edges.get(i);
+        return null;
     }
 
     /// How many items the finish of a write may put at most: each piece may cut or join extents on both sides, and the inode, its
-    /// places in the indexes and its capabilities change.
+    /// places in the indexes and its capabilities change. An item of checksums is as large as eight others.
     int itemsOfFinish() {
-        return 4 * pieces + 12;
+        int groups = kind == Kind.ZERO ? 2 : (int) (Extents.blocks(bytes) / Checksums.GROUP_BLOCKS) + 3;
+        return 4 * pieces.size() + extentsTouched + 8 * groups + 12;
     }
 
     /// Blocks that the file has neither here nor in an archive.
     long newBlocks() {
         long blocks = 0;
-        for (int i = 0; i < pieces; i++) if (pieceState[i] == HOLE) blocks += pieceCount[i];
+        for (var piece : pieces) if (piece.target == Target.NEW) blocks += piece.blocks.count();
         return blocks;
-    }
-
-    /// Whether the piece's blocks are reserved for this write: the file gets them when it has finished.
-    boolean isFresh(int piece) {
-        return pieceState[piece] >= HOLE;
-    }
-
-    void addPiece(int state, long block, long count, long physical) {
-        if (pieces == pieceState.length) {
-            pieceBlock = Arrays.copyOf(pieceBlock, pieces * 2);
-            pieceCount = Arrays.copyOf(pieceCount, pieces * 2);
-            piecePhysical = Arrays.copyOf(piecePhysical, pieces * 2);
-            pieceState = Arrays.copyOf(pieceState, pieces * 2);
-        }
-        pieceBlock[pieces] = block;
-        pieceCount[pieces] = count;
-        piecePhysical[pieces] = physical;
-        pieceState[pieces++] = (byte) state;
     }
 }

@@ -18,8 +18,8 @@ import java.util.function.Predicate;
 ///      2  u64  count     of blocks
 ///     10  u64  place     the first block on the data device; of what is offline the data_version that the contents had
 ///
-/// Items do not overlap. Neighbours that go on, on the device or with the same version, with equal flags are always one item, so
-/// the number of items is the number of fragments.
+/// Items do not overlap. Neighbours that go on, on the device or with the same version, with equal flags are one item, except
+/// where an overwrite has left them apart ([#replace]).
 final class Extents {
     static final int UNWRITTEN = 1, OFFLINE = 2;
     /// Blocks of the largest file; a block number is at most this.
@@ -29,6 +29,9 @@ final class Extents {
     static long blocks(long bytes) {
         return (bytes + FileSystem.BLOCK_BYTES - 1) / FileSystem.BLOCK_BYTES;
     }
+
+    /// 1 MiB. Each join leaves a deleted key, and until a merge drops them a lookup steps over all of them up to the extent's end.
+    static final long OVERWRITE_JOIN_BLOCKS = 256;
 
     private static final int VERSION = 1, BYTES = 18;
     private static final int VERSION_AT = 0, FLAGS_AT = 1, COUNT_AT = 2, PLACE_AT = 10;
@@ -109,7 +112,14 @@ final class Extents {
         private long seen = -1;
 
         Walk(Tx tx, Inode inode, long block) {
-            cursor = inode.extents == 0 ? null : tx.scan(Keys.extent(inode.ino, block), Keys.extent(inode.ino, BLOCKS_MAX));
+            cursor = inode.extents == 0 || block >= inode.extentsEnd ? null
+                    : tx.scan(Keys.extent(inode.ino, block), Keys.extent(inode.ino, inode.extentsEnd - 1));
+        }
+
+        /// The next extent if it begins before `end`, else null.
+        Mapping nextBefore(long end) {
+            var mapping = seen + 1 < end ? next() : null;
+            return mapping != null && mapping.first < end ? mapping : null;
         }
 
         /// The next extent, or null after the last.
@@ -145,16 +155,29 @@ final class Extents {
 
     /// Maps what is a hole now, and counts it.
     static void add(Tx tx, Inode inode, Mapping mapping) {
-        insert(tx, inode, mapping);
-        count(inode, mapping, 1);
+        insert(tx, inode, mapping, BLOCKS_MAX);
     }
 
-    private static void insert(Tx tx, Inode inode, Mapping mapping) {
+    /// Maps reserved blocks in place of whatever the file has there, and frees that. The caller sets the checksums.
+    static void replace(Tx tx, Inode inode, Mapping fresh) {
+        boolean overwrites = false;
+        for (var old : take(tx, inode, fresh.first, fresh.end(), Integer.MAX_VALUE, _ -> true).parts) {
+            if (old.mapped()) tx.freeData(old.blocks());
+            overwrites |= old.online();
+        }
+        tx.referData(fresh.blocks());
+        insert(tx, inode, fresh, overwrites && fresh.online() ? OVERWRITE_JOIN_BLOCKS : BLOCKS_MAX);
+    }
+
+    /// @param joinBelowBlocks only shorter neighbours are joined
+    private static void insert(Tx tx, Inode inode, Mapping mapping, long joinBelowBlocks) {
+        count(inode, mapping, 1);
+        inode.extentsEnd = Math.max(inode.extentsEnd, mapping.end());
         long first = mapping.first, count = mapping.count, place = mapping.place;
         var walk = new Walk(tx, inode, Math.max(0, first - 1));
         var before = walk.next();
         var after = before != null && before.end() <= first ? walk.next() : before;
-        if (before != after && before.end() == first && goesOn(before, mapping)) {
+        if (before != after && before.end() == first && before.count < joinBelowBlocks && goesOn(before, mapping)) {
             tx.delete(Keys.extent(inode.ino, first - 1));
             inode.extents--;
             first = before.first;
@@ -162,7 +185,7 @@ final class Extents {
             place = before.place;
         }
         // Keyed by its last block, the joined extent takes the place of the one after it.
-        boolean joins = after != null && after.first == mapping.end() && goesOn(mapping, after);
+        boolean joins = after != null && after.first == mapping.end() && after.count < joinBelowBlocks && goesOn(mapping, after);
         var joined = new Mapping(first, joins ? count + after.count : count, place, mapping.flags);
         if (joins) {
             put(tx, inode, joined);
@@ -208,40 +231,54 @@ final class Extents {
     }
 
     /// What was cut out of a file, and the block up to which that is done.
-    record Taken(List<Mapping> parts, long done) {}
+    ///
+    /// @param items how many extents and groups of checksums that was
+    record Taken(List<Mapping> parts, long done, int items) {}
 
-    /// Cuts out what is between two blocks, up to a number of extents, and counts it out of the inode.
+    /// Cuts out what is between two blocks, up to a number of items, and counts it out of the inode. The checksums count as items;
+    /// the caller removes or moves them.
     ///
     /// @param which of them; it may throw
-    static Taken take(Tx tx, Inode inode, long from, long end, int extentsMax, Predicate<Mapping> which) {
-        if (from >= end) return new Taken(List.of(), end);
+    static Taken take(Tx tx, Inode inode, long from, long end, int itemsMax, Predicate<Mapping> which) {
+        if (from >= end) return new Taken(List.of(), end, 0);
         // First all, then the changes: a cursor may see them.
         var found = new ArrayList<Mapping>();
         var walk = new Walk(tx, inode, from);
         long done = end;
-        for (Mapping mapping; (mapping = walk.next()) != null && mapping.first < end; ) {
+        int items = 0;
+        for (Mapping mapping; (mapping = walk.nextBefore(done)) != null; ) {
             if (!which.test(mapping)) continue;
-            if (found.size() == extentsMax) {
+            if (items >= itemsMax) {
                 done = mapping.first;
                 break;
             }
             found.add(mapping);
+            if (mapping.online() && Checksums.areKept(tx)) {
+                long group = Math.max(from, mapping.first) / Checksums.GROUP_BLOCKS;
+                long reach = (group + itemsMax - items) * Checksums.GROUP_BLOCKS;
+                if (reach < mapping.end()) done = Math.min(done, reach);
+                items += (int) ((Math.min(done, mapping.end()) - 1) / Checksums.GROUP_BLOCKS - group);
+            }
+            items++;
         }
         for (int i = 0; i < found.size(); i++) {
             var mapping = found.get(i);
-            long cutFrom = Math.max(mapping.first, from), cutEnd = Math.min(mapping.end(), end);
+            long cutFrom = Math.max(mapping.first, from), cutEnd = Math.min(mapping.end(), done);
             cut(tx, inode, mapping, cutFrom, cutEnd);
             found.set(i, mapping.slice(cutFrom, cutEnd));
             count(inode, found.get(i), -1);
         }
-        return new Taken(found, done);
+        return new Taken(found, done, items);
     }
 
-    /// Unmaps and frees what is between two blocks, up to a number of extents, and counts it out of the inode.
+    /// Unmaps and frees what is between two blocks, up to a number of items, and counts it out of the inode.
     /// @return the block up to which it is done: `end` when all is
-    static long free(Tx tx, Inode inode, long from, long end, int extentsMax) {
-        var taken = take(tx, inode, from, end, extentsMax, _ -> true);
-        for (var part : taken.parts) if (part.mapped()) tx.freeData(part.blocks());
+    static long free(Tx tx, Inode inode, long from, long end, int itemsMax) {
+        var taken = take(tx, inode, from, end, itemsMax, _ -> true);
+        for (var part : taken.parts) {
+            if (part.mapped()) tx.freeData(part.blocks());
+            Checksums.remove(tx, inode.ino, part);
+        }
         return taken.done;
     }
 

@@ -304,13 +304,13 @@ public final class FileSystem {
     /// AGAIN when an earlier truncation has to be finished first. ENOSPC, EFBIG.
     public Outcome planWrite(Tx tx, long ino, long offset, long length, DataPlan plan) {
         if (offset < 0) throw EINVAL.failure();
-        return FileData.planWrite(tx, ino, offset, length, plan, preallocation);
+        return Writes.plan(tx, ino, offset, length, plan, preallocation);
     }
 
     /// As [#planWrite], at the end that the file has now: [DataPlan#offset] says where that is. Until the finish no other mount
     /// can move it.
     public Outcome planAppend(Tx tx, long ino, long length, DataPlan plan) {
-        return FileData.planWrite(tx, ino, FileData.AT_END, length, plan, preallocation);
+        return Writes.plan(tx, ino, Writes.AT_END, length, plan, preallocation);
     }
 
     /// Makes what was written part of the file.
@@ -318,16 +318,16 @@ public final class FileSystem {
     /// blocks are returned; release the plan and start the write over.
     /// @param killPriv clear suid and sgid; null: do not
     public Outcome finishWrite(Tx tx, DataPlan plan, Time now, KillPriv killPriv) {
-        return FileData.finishWrite(tx, plan, now, killPriv);
+        return Writes.finish(tx, plan, now, killPriv);
     }
 
     /// Returns what [#planWrite] reserved.
     public void abandonWrite(Tx tx, DataPlan plan) {
-        FileData.abandonWrite(tx, plan);
+        Writes.abandon(tx, plan);
     }
 
-    /// Zeros on the device for the two ends of a range that share their blocks with other bytes; call it before a fallocate
-    /// that punches or zeroes, and carry it out with [DataIo#write] (there is no buffer) if it has segments.
+    /// Plans zeros for the two ends of a range that share their blocks with other bytes; call it before a fallocate
+    /// that punches or zeroes, and carry it out and finish it like a write (there is no buffer) if it has bytes.
     /// @param punch the range is to be a hole; otherwise zeros that keep their blocks, for which ENOSPC is said here already when
     ///              the allocation would be refused
     public void planZero(Tx tx, long ino, long offset, long length, boolean punch, DataPlan plan) {
@@ -340,19 +340,12 @@ public final class FileSystem {
     /// @return how many bytes of the range are done; less than `length`: call again for the rest (0 is possible, when
     ///         something else had to be done first)
     public long fallocate(Tx tx, long ino, int mode, long offset, long length, Time now) {
-        return Allocation.fallocate(tx, ino, mode, offset, length, null, now, null);
+        return Allocation.fallocate(tx, ino, mode, offset, length, now, null);
     }
 
-    /// Instead of a number of bytes: the ends of the range have to be zeroed once more, from [#planZero] on.
-    public static final long ZERO_AGAIN = -1;
-
-    /// As above, after the zeros that [#planZero] planned for the same range have been written: where metadata is scarce a hole
-    /// within an extent stays zeros.
-    ///
     /// @param killPriv clear suid and sgid; null: do not
-    /// @return as above, or [#ZERO_AGAIN]
-    public long fallocate(Tx tx, long ino, int mode, long offset, long length, DataPlan zeroes, Time now, KillPriv killPriv) {
-        return Allocation.fallocate(tx, ino, mode, offset, length, zeroes, now, killPriv);
+    public long fallocate(Tx tx, long ino, int mode, long offset, long length, Time now, KillPriv killPriv) {
+        return Allocation.fallocate(tx, ino, mode, offset, length, now, killPriv);
     }
 
     /// The next stretch of a copy from `offset` on: a plan to read up to `bytesMax` bytes of data; or, without segments, a
@@ -364,8 +357,8 @@ public final class FileSystem {
     /// Makes a range a hole, as far as it has blocks for itself, and the file at least so long. As bounded as [#fallocate].
     ///
     /// @return as [#fallocate]
-    public long copyHole(Tx tx, long ino, long offset, long length, DataPlan zeroes, Time now, KillPriv killPriv) {
-        return Allocation.copyHole(tx, ino, offset, length, zeroes, now, killPriv);
+    public long copyHole(Tx tx, long ino, long offset, long length, Time now, KillPriv killPriv) {
+        return Allocation.copyHole(tx, ino, offset, length, now, killPriv);
     }
 
     /// @param whence [#SEEK_DATA] or [#SEEK_HOLE]. ENXIO beyond the end.

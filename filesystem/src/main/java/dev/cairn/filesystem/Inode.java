@@ -80,10 +80,12 @@ public final class Inode {
 
     /// As its item says: what the totals have counted. Null before the first store.
     Usage counted;
+    /// Not stored. No extent reaches beyond this block, so a walk need not step over the deleted keys of a file that was longer.
+    long extentsEnd = Extents.BLOCKS_MAX;
 
     /// Not 0: the bytes from here to the end of their block read as zeros, whatever the device holds there. Set when a
     /// file is made longer without writing: what lies behind its old end is left over from a write that a crash undid, or
-    /// from before it was cut. The next write puts zeros there, so there is never more than one such place: a block that
+    /// from before it was cut. The next write replaces that block, so there is never more than one such place: a block that
     /// ends in left-overs has been written, and every write settles the place before it.
     public long zeroFrom;
 
@@ -253,6 +255,7 @@ public final class Inode {
         inode.retainedUntil = (long) U64.get(from, RETAINED_UNTIL_AT);
         inode.home = (long) U64.get(from, HOME_AT);
         inode.check();
+        if (inode.unwrittenBlocks == 0 && !inode.truncating()) inode.extentsEnd = Extents.blocks(inode.size);
         inode.counted = inode.usage();
         return inode;
     }

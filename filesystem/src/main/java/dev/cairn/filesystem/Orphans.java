@@ -50,7 +50,8 @@ final class Orphans {
             tx.lockInode(ino, LockMode.WRITE);
             var inode = Inodes.loadOrNull(tx, ino);
             if (inode == null || inode.nlink > 0) continue;
-            if (inode.extents <= SMALL_EXTENTS_MAX && Xattrs.areFew(tx, inode, SMALL_XATTR_ITEMS_MAX) && deleteStep(tx, inode, 0) == FileSystem.STEPS_DONE) continue;
+            if (inode.extents <= SMALL_EXTENTS_MAX && inode.onlineBlocks <= SMALL_EXTENTS_MAX * Checksums.GROUP_BLOCKS
+                    && Xattrs.areFew(tx, inode, SMALL_XATTR_ITEMS_MAX) && deleteStep(tx, inode, 0) == FileSystem.STEPS_DONE) continue;
             left = Arrays.copyOf(left, left.length + 1);
             left[left.length - 1] = ino;
         }

@@ -185,6 +185,10 @@ public final class VolumeCheck {
             }
             case Keys.ZONE_LASTING -> removedDirectories++;
             case Keys.ZONE_TREE -> sums--;
+            case Keys.ZONE_CHECKSUMS -> {
+                long stray = Checksums.firstStray(items, key.first(), key.second(), value);
+                if (stray >= 0) problem("inode %d has a checksum for block %d, which is not on the device", key.first(), stray);
+            }
             case Keys.ZONE_GAP, Keys.ZONE_FORMAT_1 -> {}
             default -> problem("item %s is in a zone that this version does not know", key);
         }

@@ -4,6 +4,7 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import dev.cairn.block.Formats;
 import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.transaction.Key;
 import dev.cairn.transaction.Total;
@@ -47,6 +48,7 @@ final class Checker {
         var unwritten = new TreeMap<Long, Long>();
         var offline = new TreeMap<Long, Long>();
         var extents = new TreeMap<Long, Long>();
+        var withoutSum = new TreeSet<Key>();
         var referred = new BitSet();
         Extents.Mapping[] before = {null};
         long[] beforeIno = {0};
@@ -58,6 +60,12 @@ final class Checker {
                 case Keys.ZONE_DATA_SEQ -> data.add(key);
                 case Keys.ZONE_ORPHAN -> orphans.add(key.first());
                 case Keys.ZONE_REMOVED, Keys.ZONE_FORMER, Keys.ZONE_GAP, Keys.ZONE_LASTING, Keys.ZONE_SEARCH, Keys.ZONE_POSITION -> {}
+                case Keys.ZONE_CHECKSUMS -> {
+                    var sums = Checksums.decode(key.first(), value);
+                    for (int i = 0; i < sums.length; i++)
+                        if (sums[i] != Checksums.NONE)
+                            assertTrue(withoutSum.remove(Keys.extent(key.first(), key.second() * sums.length + i)), () -> "a stray sum in " + key);
+                }
                 case Keys.ZONE_DELETED -> assertTrue(deleted.remove(key), () -> key + " is no deleted file");
                 case Keys.ZONE_TREE -> trees.put(key, Arrays.toString(TreeUsage.decode(key.first(), value)));
                 default -> {
@@ -102,7 +110,7 @@ final class Checker {
                             var mapping = Extents.decode(key, value);
                             if (beforeIno[0] == ino) {
                                 assertTrue(before[0].end() <= mapping.first(), "extents overlap");
-                                assertFalse(before[0].end() == mapping.first() && before[0].flags() == mapping.flags()
+                                assertFalse(before[0].end() == mapping.first() && before[0].flags() == mapping.flags() && !mapping.online()
                                         && before[0].place() + (mapping.offline() ? 0 : before[0].count()) == mapping.place(), "not joined");
                             }
                             beforeIno[0] = ino;
@@ -113,6 +121,7 @@ final class Checker {
                                 referred.set((int) b);
                             }
                             if (mapping.online()) online.merge(ino, mapping.count(), Long::sum);
+                            for (long b = mapping.first(); mapping.online() && b < mapping.end(); b++) withoutSum.add(Keys.extent(ino, b));
                             if (mapping.unwritten()) unwritten.merge(ino, mapping.count(), Long::sum);
                             var inode = inodes.get(ino);
                             if (!mapping.unwritten() && !inode.truncating())
@@ -124,6 +133,7 @@ final class Checker {
             }
         });
         assertTrue(deleted.isEmpty(), () -> "not listed: " + deleted);
+        assertEquals(volume.format >= Formats.V3 ? 0 : online.values().stream().mapToLong(n -> n).sum(), withoutSum.size(), "blocks without a sum");
         assertEquals(byName, byPosition);
         assertEquals(byName, byTarget);
         assertEquals(referred, volume.referred);

@@ -5,6 +5,7 @@ import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import dev.cairn.block.Formats;
 import dev.cairn.transaction.Errno;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -65,6 +66,7 @@ class DifferentialTest {
         volume.notReady = seed % 3 == 0 ? 60 : 0;
         volume.collide = seed % 2 == 0;
         volume.fragmentMax = seed % 5 == 0 ? 3 : 1000;
+        volume.format = seed % 7 == 0 ? Formats.V2 : Formats.NEWEST;
         volume.archive = this::stage;
         fs = volume.fs;
         root = new Node(1, Inode.S_IFDIR);
@@ -308,7 +310,7 @@ class DifferentialTest {
             assertEquals(true, volume.inode(node.ino).dataVersion > version);
         } catch (Errno.Failure failure) {
             assertEquals(Errno.ENOSPC, failure.errno());
-            assertEquals(0, volume.free());
+            assertEquals(true, volume.free() < 2, "a write needs one block for itself, and at most one to settle left-overs");
         }
     }
 

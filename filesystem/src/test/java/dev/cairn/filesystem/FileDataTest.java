@@ -59,7 +59,7 @@ class FileDataTest {
     }
 
     @Test
-    void a_write_whose_file_was_cut_or_filled_meanwhile_starts_over() {
+    void a_write_whose_file_was_cut_meanwhile_starts_over() {
         long file = file("f");
         volume.write(file, 0, of(20_000, 1));
         int[] hooks = {0};
@@ -76,7 +76,7 @@ class FileDataTest {
         volume.writeHooked(file, 100_000, of(100, 3), () -> {
             if (hooks[0]++ == 0) volume.fallocate(file, FileSystem.FALLOC_KEEP_SIZE, 100_000, 1);
         });
-        assertEquals(2, hooks[0]);
+        assertEquals(1, hooks[0], "the write replaces the unwritten block");
         assertArrayEquals(of(100, 3), volume.read(file, 100_000, 1000));
 
         // Cut inside the block that is written: what is between the new end and the write must be zeros.
@@ -100,13 +100,14 @@ class FileDataTest {
         volume.write(file, 0, of(20_000, 1));
         assertFalse(needsFileAlone(file, 0, 20_000));
         assertFalse(needsFileAlone(file, 20_100, 100), "the end's own block");
-        assertTrue(needsFileAlone(file, 30_000, 100), "behind the end");
+        assertFalse(needsFileAlone(file, 30_000, 100), "behind an end without left-overs");
         volume.setattr(file, SetAttr.NONE.size(10_000));
+        assertTrue(needsFileAlone(file, 30_000, 100), "behind the end");
         volume.setattr(file, SetAttr.NONE.size(50_000));
         assertTrue(needsFileAlone(file, 0, 100), "before an end that it had once");
         assertTrue(needsFileAlone(file, 30_000, 100), "behind an end that it had once");
         assertFalse(needsFileAlone(file, 9000, 100), "in its block");
-        assertFalse(needsFileAlone(file, 0, 20_000), "over it");
+        assertTrue(needsFileAlone(file, 0, 20_000), "over it");
         volume.write(file, 30_000, of(100, 2));
         assertFalse(needsFileAlone(file, 0, 100), "settled");
     }
@@ -144,8 +145,6 @@ class FileDataTest {
         long file = small.calling(tx -> small.fs.create(tx, 1, CallsTest.n("f"), 0644, Caller.ROOT, small.now())).ino;
         assertEquals(40_960 - 10, small.write(file, 10, of(50_000, 1)));
         assertEquals(Errno.ENOSPC, assertThrows(Errno.Failure.class, () -> small.write(file, 40_960, of(1, 1))).errno());
-        // What it has already can be overwritten.
-        assertEquals(5, small.write(file, 0, of(5, 2)));
         small.setattr(file, SetAttr.NONE.size(0));
         small.commit();
         assertEquals(10, small.free());
@@ -337,29 +336,27 @@ class FileDataTest {
         assertEquals(4096, volume.write(file, 12 * 4096, of(4096, 4)), "allocated beforehand");
         volume.metadataScarce = true;
         assertEquals(Errno.ENOSPC, assertThrows(Errno.Failure.class, () -> volume.write(file, 14 * 4096, of(4096, 4))).errno());
-        assertEquals(16_000, volume.write(file, 0, of(16_000, 5)));
+        assertEquals(Errno.ENOSPC, assertThrows(Errno.Failure.class, () -> volume.write(file, 4096, of(4096, 5))).errno());
         volume.metadataLow = volume.metadataScarce = false;
         var expected = of(5 * 4096, 3);
-        Arrays.fill(expected, 0, 16_000, (byte) 5);
+        Arrays.fill(expected, 0, 16_000, (byte) 2);
         assertArrayEquals(expected, volume.read(file, 0, 5 * 4096));
         Checker.check(volume);
     }
 
-    /// Else a punch, which is never refused, could use up what deleting needs.
+    /// Else punches could use up what deleting needs.
     @Test
-    void with_scarce_metadata_a_hole_within_an_extent_is_zeros() {
+    void with_scarce_metadata_a_hole_within_an_extent_is_refused() {
         volume.fragmentMax = 1 << 20;
         long file = file("f");
         volume.write(file, 0, of(32 * 4096, 1));
         volume.fallocate(file, FileSystem.FALLOC_KEEP_SIZE, 40 * 4096, 8 * 4096);
         long extents = volume.inode(file).extents;
         volume.metadataLow = volume.metadataScarce = true;
-        for (int block = 1; block < 31; block += 2) volume.fallocate(file, 3, block * 4096L - 100, 4096 + 200);
-        volume.fallocate(file, 3, 42 * 4096, 4096);
-        assertThat(volume.inode(file).extents).isLessThanOrEqualTo(extents);
-        var expected = of(32 * 4096, 1);
-        for (int block = 1; block < 31; block += 2) Arrays.fill(expected, block * 4096 - 100, block * 4096 + 4096 + 100, (byte) 0);
-        assertArrayEquals(expected, volume.read(file, 0, 32 * 4096));
+        for (long offset : new long[] {4000, 4096, 42 * 4096})
+            assertEquals(Errno.ENOSPC, assertThrows(Errno.Failure.class, () -> volume.fallocate(file, 3, offset, 4096)).errno());
+        assertEquals(extents, volume.inode(file).extents);
+        assertArrayEquals(of(32 * 4096, 1), volume.read(file, 0, 32 * 4096));
         long free = volume.free();
         volume.fallocate(file, 3, 0, 48 * 4096);
         volume.commit();

@@ -5,11 +5,12 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.Extent;
+import dev.cairn.block.Formats;
+import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.proto.Limits;
+import dev.cairn.proto.Manifest;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
-import dev.cairn.block.simulated.SimulatedDevice;
-import dev.cairn.proto.Manifest;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.transaction.CommittedItems;
@@ -26,8 +27,8 @@ import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.run.InlineRun;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
-import java.util.Arrays;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.BitSet;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -54,6 +55,8 @@ final class MemoryVolume {
     Totals totals = new Totals();
     private Totals totalsCommitted = new Totals();
     int pins;
+    int format = Formats.NEWEST;
+    private final HashSet<Long> cutFiles = new HashSet<>();
     /// In a thousand.
     int notReady = 0;
     int fragmentMax = 1 << 20;
@@ -101,6 +104,7 @@ final class MemoryVolume {
     }
 
     void commit() {
+        cutFiles.clear();
         committed = new TreeMap<>(items);
         totalsCommitted = totals.without(new Totals());
         referredCommitted = (BitSet) referred.clone();
@@ -158,8 +162,13 @@ final class MemoryVolume {
                 MemorySegment.copy(data, 0, buffer, java.lang.foreign.ValueLayout.JAVA_BYTE, 0, data.length);
                 DataIo.write(plan, buffer);
                 beforeFinish.run();
-                if (calling(tx -> fs.finishWrite(tx, plan, now(), KillPriv.BY_MEMBER)) == Outcome.DONE) return plan.bytes();
+                if (calling(tx -> fs.finishWrite(tx, plan, now(), KillPriv.BY_MEMBER)) == Outcome.AGAIN) continue;
+                // The plan has ended before the block that it settled. The bridge goes on as well.
+                if (plan.bytes() < data.length && plan.end() == plan.settledBlock * 4096)
+                    return plan.bytes() + write(ino, plan.end(), Arrays.copyOfRange(data, (int) plan.bytes(), data.length));
+                return plan.bytes();
             } catch (java.io.IOException e) {
+                doing(tx -> fs.abandonWrite(tx, plan));
                 throw new AssertionError(e);
             } finally {
                 plan.release();
@@ -189,25 +198,23 @@ final class MemoryVolume {
     }
 
     void fallocateHooked(long ino, int mode, long offset, long length, Runnable afterZeros) {
+        if ((mode & (FileSystem.FALLOC_PUNCH_HOLE | FileSystem.FALLOC_ZERO_RANGE)) != 0)
+            zeroEnds(ino, offset, length, (mode & FileSystem.FALLOC_PUNCH_HOLE) != 0, afterZeros);
+        inSteps(length, (tx, at) -> fs.fallocate(tx, ino, mode, offset + at, length - at, now(), KillPriv.BY_MEMBER));
+    }
+
+    private void zeroEnds(long ino, long offset, long length, boolean punch, Runnable beforeFinish) {
         var plan = new DataPlan();
-        if ((mode & (FileSystem.FALLOC_PUNCH_HOLE | FileSystem.FALLOC_ZERO_RANGE)) != 0) {
-            doing(tx -> fs.planZero(tx, ino, offset, length, (mode & FileSystem.FALLOC_PUNCH_HOLE) != 0, plan));
-            try {
-                DataIo.write(plan, null);
-            } catch (java.io.IOException e) {
-                throw new AssertionError(e);
-            }
-            plan.release();
-            afterZeros.run();
+        doing(tx -> fs.planZero(tx, ino, offset, length, punch, plan));
+        try {
+            DataIo.write(plan, null);
+        } catch (java.io.IOException e) {
+            throw new AssertionError(e);
         }
-        for (long done = 0; done < length; ) {
-            long at = done, more = calling(tx -> fs.fallocate(tx, ino, mode, offset + at, length - at, plan, now(), KillPriv.BY_MEMBER));
-            if (more == FileSystem.ZERO_AGAIN) {
-                fallocate(ino, mode, offset, length);
-                return;
-            }
-            done += more;
-        }
+        beforeFinish.run();
+        var outcome = calling(tx -> fs.finishWrite(tx, plan, now(), KillPriv.BY_MEMBER));
+        plan.release();
+        if (outcome == Outcome.AGAIN) zeroEnds(ino, offset, length, punch, () -> {});
     }
 
     /// @return how much was copied: less than asked at the end of the source
@@ -224,16 +231,10 @@ final class MemoryVolume {
                 continue;
             }
             long end = done + plan.bytes();
-            doing(tx -> fs.planZero(tx, to, toOffset + before, end - before, true, plan));
-            try {
-                DataIo.write(plan, null);
-            } catch (java.io.IOException e) {
-                throw new AssertionError(e);
-            }
-            plan.release();
+            zeroEnds(to, toOffset + before, end - before, true, () -> {});
             while (done < end) {
                 long at = done;
-                done += calling(tx -> fs.copyHole(tx, to, toOffset + at, end - at, plan, now(), KillPriv.BY_MEMBER));
+                done += calling(tx -> fs.copyHole(tx, to, toOffset + at, end - at, now(), KillPriv.BY_MEMBER));
             }
         }
         return done;
@@ -339,6 +340,21 @@ final class MemoryVolume {
         @Override
         public boolean holdsToWrite(long ino) {
             return !shared;
+        }
+
+        @Override
+        public int format() {
+            return format;
+        }
+
+        @Override
+        public void cut(long ino) {
+            cutFiles.add(ino);
+        }
+
+        @Override
+        public boolean hasUncommittedCut(long ino) {
+            return cutFiles.contains(ino);
         }
 
         final TreeMap<Key, byte[]> changes = new TreeMap<>();

@@ -14,7 +14,7 @@ import java.nio.file.StandardOpenOption;
 import java.util.SplittableRandom;
 import org.junit.jupiter.api.Test;
 
-/// Large reads, which over /dev/fuse are answered with pages of the data device: what is read is what was written, however the
+/// Large reads: what is read is what was written, however the
 /// file lies there, and whoever has its pages.
 class LargeReadTest {
     private static final int PIECE = 300_000, PIECES = 40;
@@ -42,8 +42,6 @@ class LargeReadTest {
                 }
             }
             readsAs(files[0], contents[0]);
-            // Rings have no pipes.
-            if (metrics(volume).contains("transport=\"dev-fuse\"")) assertThat(spliced(volume)).isGreaterThan(3.0 * PIECE * PIECES);
 
             // A read sees every write that has ended before it.
             try (var a = writing(files[0]); var reading = FileChannel.open(files[0], com.sun.nio.file.ExtendedOpenOption.DIRECT)) {
@@ -76,11 +74,6 @@ class LargeReadTest {
             Files.deleteIfExists(copy);
             Files.deleteIfExists(copy.resolveSibling(copy.getFileName() + ".expected"));
         }
-    }
-
-    private static double spliced(TestVolume volume) throws IOException {
-        return metrics(volume).lines().filter(line -> line.startsWith("cairn_fuse_spliced_bytes_total"))
-                .mapToDouble(line -> Double.parseDouble(line.substring(line.lastIndexOf(' ')))).sum();
     }
 
     static String metrics(TestVolume volume) throws IOException {

@@ -135,7 +135,8 @@ class SpaceSharingTest {
             writer.commit(0);
         }
         all += writer.writeAll();
-        assertThat(all).isEqualTo(8191 - 2 * DATA_LOW_MARK);
+        assertThat(state.report().getData().getFree()).isZero();
+        assertThat(all).isEqualTo(8191 - 2 * DATA_LOW_MARK - state.report().getData().getReserved());
         // What the others keep is theirs: nobody is asked for it, however often the writer asks.
         idle.asked.clear();
         writer.refill();
@@ -206,7 +207,7 @@ class SpaceSharingTest {
                 }
                 if (mount.share.wantsRefill()) mount.refill();
             }
-        long data = state.pools().dataFree().blocks(), metadata = Math.max(0, state.pools().metadataFreeBlocks() - state.pools().policy().mergeFloor());
+        long data = state.report().getData().getFree(), metadata = Math.max(0, state.pools().metadataFreeBlocks() - state.pools().policy().mergeFloor());
         for (var mount : all) {
             data += state.pools().dataShare(HolderId.mount(mount.rid)).blocks();
             metadata += state.pools().metadataShare(HolderId.mount(mount.rid)).blocks();

@@ -27,6 +27,10 @@ final class Attempt implements Tx {
 
     private final List<Added> added = new ArrayList<>();
     private boolean lowSeen;
+    /// How many of the reserved blocks are replacements.
+    private long replacements;
+    /// The reservation that found no block had to leave so many in hand; -1 when none has failed.
+    private long failedAtFloor;
     private final List<Extent> reserved = new ArrayList<>();
     private final List<Extent> referred = new ArrayList<>();
     private final List<Extent> returned = new ArrayList<>();
@@ -52,6 +56,8 @@ final class Attempt implements Tx {
         lacking.kind = Lacking.Kind.BLOCKS;
         lacking.needs.begin();
         lowSeen = false;
+        replacements = 0;
+        failedAtFloor = -1;
         locks.clear();
         seq = mount.open.seq;
     }
@@ -285,6 +291,13 @@ final class Attempt implements Tx {
         return mount.share.metadataScarce();
     }
 
+    @Override
+    public boolean maySplitExtent() {
+        boolean may = mount.share.takeSplit();
+        lowSeen |= !may;
+        return may;
+    }
+
     /// Whether the attempt was told that there is too little metadata.
     boolean sawLowMetadata() {
         return lowSeen;
@@ -299,20 +312,52 @@ final class Attempt implements Tx {
 
     @Override
     public Extent reserveData(long count, long goal, long lead, long room) {
-        var extent = mount.share.reserveData(count, goal, lead, room);
-        if (extent == null) throw noData();
+        long spare = mount.share.dataBlocks() + replacements - mount.share.overwriteReserve();
+        var extent = spare > 0 ? mount.share.reserveData(Math.min(count, spare), goal, lead, room) : null;
+        if (extent == null) {
+            failedAtFloor = mount.share.overwriteReserve();
+            // No commit brings back what this attempt has reserved: its operation gets on with that, and asks again.
+            throw reserved.isEmpty() ? lackOfData() : Errno.ENOSPC.failure();
+        }
         reserved.add(extent);
         return extent;
     }
 
+    @Override
+    public Extent reserveReplacement(long count, long goal) {
+        var extent = mount.share.reserveReplacement(count, goal);
+        if (extent == null) {
+            failedAtFloor = 0;
+            return null;
+        }
+        reserved.add(extent);
+        replacements += extent.count();
+        return extent;
+    }
+
+    @Override
+    public void cut(long ino) {
+        mount.open.cutFiles.add(ino);
+    }
+
+    @Override
+    public boolean hasUncommittedCut(long ino) {
+        return mount.open.cutFiles.contains(ino) || mount.frozen != null && mount.frozen.cutFiles.contains(ino);
+    }
+
     // Section 6: ENOSPC when the server has said that it is low, and nobody frees any; else a commit brings more. Blocks that this mount has
-    // freed are free for the user: they come back by a commit and a discard, so those are waited for first.
-    // What this attempt has reserved itself comes back by no commit: its operation gets on with that, and asks again.
-    private RuntimeException noData() {
-        if (!reserved.isEmpty()) return Errno.ENOSPC.failure();
-        if (!mount.open.dataFreed.isEmpty()) return lacking.space(mount.open);
-        if (mount.frozen != null && !mount.frozen.dataFreed.isEmpty()) return lacking.space(mount.frozen);
-        if (!mount.discarding.isEmpty()) return lacking.discard();
+    // freed come back by a commit and a discard, so those are waited for first, unless they only refill the overwrite reserve.
+    @Override
+    public RuntimeException lackOfData() {
+        if (failedAtFloor < 0) return Errno.ENOSPC.failure();
+        long open = mount.open.dataFreed.blocks(), frozen = mount.frozen == null ? 0 : mount.frozen.dataFreed.blocks();
+        if (mount.share.dataBlocks() + replacements + open + frozen + mount.discarding.blocks() > failedAtFloor) {
+            if (!mount.discarding.isEmpty()) return lacking.discard();
+            if (frozen > 0) return lacking.space(mount.frozen);
+            if (open > 0) return lacking.space(mount.open);
+        }
+        // Writes between plan and finish may hold the whole reserve. A commit waits for them.
+        if (failedAtFloor == 0 && mount.setAside.get() > 0) return lacking.space(mount.open);
         if (!mount.share.dataLow()) return lacking.space(mount.open);
         return mount.share.dataComes() ? lacking.freed() : Errno.ENOSPC.failure();
     }

@@ -3,7 +3,9 @@ package dev.cairn.transaction;
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.Extent;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.function.Consumer;
 
 /// One transaction of a mount: its dirty items, the data blocks it referred to and freed, and who waits for it to pass.
@@ -18,6 +20,8 @@ final class Transaction {
     final ExtentSet dataFreed = new ExtentSet();
     /// Blocks of the share that the commit gives back to the server; filled when the transaction is frozen.
     List<Extent> dataReturned = List.of();
+    /// See [Tx#cut].
+    final Set<Long> cutFiles = new HashSet<>();
     final DataPins pins = new DataPins();
     /// Told null when the transaction has passed, or what went wrong.
     final List<Consumer<Errno>> waiters = new ArrayList<>();

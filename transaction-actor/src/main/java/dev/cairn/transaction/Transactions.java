@@ -132,9 +132,11 @@ final class Transactions {
     /// while allocating operations may have it: once flagged low, it is there for deleting.
     SpaceReport space() {
         var report = share.report();
+        long inHand = share.dataBlocks() + discarding.blocks(), forOverwrites = Math.min(inHand, share.overwriteReserve());
+        var data = asFree(report.getData(), inHand);
         return report.toBuilder()
                 .setMetadata(share.metadataLow() ? report.getMetadata() : asFree(report.getMetadata(), share.metadataBlocks()))
-                .setData(asFree(report.getData(), share.dataBlocks() + discarding.blocks()))
+                .setData(data.toBuilder().setFree(data.getFree() - forOverwrites).setReserved(data.getReserved() + forOverwrites))
                 .setInodeCount(inodeCount + open.totals.inodes() + (frozen == null ? 0 : frozen.totals.inodes())).build();
     }
 

@@ -101,6 +101,11 @@ public interface Tx extends Items {
     /// must not add items on the side from here on: were the rest used as well, not even deleting would go on.
     boolean metadataScarce();
 
+    /// Whether an overwrite or a punch may split one more extent. While metadata is scarce only a limited number may.
+    default boolean maySplitExtent() {
+        return !metadataScarce();
+    }
+
     // ---- data blocks (4 KiB)
 
     /// Takes up to `count` consecutive data blocks out of the mount's share, for the operation to write to before any
@@ -114,6 +119,30 @@ public interface Tx extends Items {
     /// are in a new place, are kept from other files for a while. Nothing has to be given back.
     default Extent reserveData(long count, long goal, long lead, long room) {
         return reserveData(count, goal);
+    }
+
+    /// As [#reserveData], for blocks that take the place of as many others. These may come from the overwrite reserve, so a full volume
+    /// has them too. Null instead of ENOSPC.
+    default Extent reserveReplacement(long count, long goal) {
+        try {
+            return reserveData(count, goal);
+        } catch (Errno.Failure failure) {
+            if (failure.errno() != Errno.ENOSPC) throw failure;
+            return null;
+        }
+    }
+
+    /// What an attempt throws when it cannot get on with the blocks that it got: [NotReady] when more will come, else ENOSPC.
+    default RuntimeException lackOfData() {
+        return Errno.ENOSPC.failure();
+    }
+
+    /// Notes that a file has become shorter, for [#hasUncommittedCut].
+    default void cut(long ino) {}
+
+    /// Whether a crash could bring back bytes behind the end of a file. Format 2 has no checksums that would tell.
+    default boolean hasUncommittedCut(long ino) {
+        return true;
     }
 
     /// Reserved blocks are referred to by items of this transaction from now on.

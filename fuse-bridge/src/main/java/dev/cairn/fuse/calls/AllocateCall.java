@@ -14,14 +14,14 @@ import dev.cairn.transaction.Tx;
 final class AllocateCall extends Call {
     private enum Step { ZERO, ALLOCATE, COMMIT, DROP }
 
-    private final ZeroedEnds zeros;
+    private final Writing zeros;
     private Step step;
     private int mode;
     private long offset, length, done, stepBytes;
 
     AllocateCall(Runner runner) {
         super(runner);
-        zeros = new ZeroedEnds(runner);
+        zeros = new Writing(runner);
     }
 
     @Override
@@ -31,7 +31,7 @@ final class AllocateCall extends Call {
         offset = buffer.argU64(FALLOCATE_OFFSET);
         length = buffer.argU64(FALLOCATE_LENGTH);
         done = 0;
-        zeros.begin();
+        zeros.beginZeroingEnds(buffer.node(), offset, length, (mode & FileSystem.FALLOC_PUNCH_HOLE) != 0);
         boolean zero = (mode & (FileSystem.FALLOC_PUNCH_HOLE | FileSystem.FALLOC_ZERO_RANGE)) != 0;
         step = zero ? Step.ZERO : Step.ALLOCATE;
         return !zero || runner.enterGateAlone(buffer.node()) ? Next.SUBMIT : Next.AWAY;
@@ -39,14 +39,13 @@ final class AllocateCall extends Call {
 
     @Override
     OperationKind kind() {
-        return step == Step.ZERO ? OperationKind.PLAN_ZERO : OperationKind.ofFallocate(mode);
+        return step == Step.ZERO ? zeros.kind() : OperationKind.ofFallocate(mode);
     }
 
     @Override
     void attempt(Tx tx) {
-        if (step == Step.ZERO)
-            calls.fileSystem.planZero(tx, buffer.node(), offset, length, (mode & FileSystem.FALLOC_PUNCH_HOLE) != 0, runner.plan);
-        else stepBytes = calls.fileSystem.fallocate(tx, buffer.node(), mode, offset + done, length - done, runner.plan, Calls.now(),
+        if (step == Step.ZERO) zeros.attempt(tx);
+        else stepBytes = calls.fileSystem.fallocate(tx, buffer.node(), mode, offset + done, length - done, Calls.now(),
                 runner.byRoot() ? null : runner);
     }
 
@@ -59,8 +58,9 @@ final class AllocateCall extends Call {
     Next after(On thread) {
         return switch (step) {
             case ZERO -> {
-                if (!zeros.write(thread, buffer.node())) yield Next.ELSEWHERE;
-                if (runner.error != null) yield zeros.begun() ? drop() : runner.answer(runner.error);
+                var next = zeros.after(thread);
+                if (next != null) yield next;
+                if (zeros.failure() != null) yield runner.answer(zeros.failure());
                 step = Step.ALLOCATE;
                 yield Next.SUBMIT;
             }
@@ -71,12 +71,7 @@ final class AllocateCall extends Call {
     }
 
     private Next afterAllocation() {
-        if (runner.error != null) return done > 0 || zeros.begun() ? half() : runner.answer(runner.error);
-        if (stepBytes == FileSystem.ZERO_AGAIN) {
-            step = Step.ZERO;
-            done = 0;
-            return Next.SUBMIT;
-        }
+        if (runner.error != null) return done > 0 || zeros.written() > 0 ? half() : runner.answer(runner.error);
         boolean more = stepBytes < length - done;
         done += stepBytes;
         if (more) return Next.SUBMIT;

@@ -4,7 +4,6 @@ import static dev.cairn.fuse.wire.FuseProtocol.*;
 
 import dev.cairn.block.DeviceException;
 import dev.cairn.filesystem.DataIo;
-import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.fuse.calls.Runner.Next;
 import dev.cairn.fuse.calls.Runner.On;
@@ -25,20 +24,18 @@ final class CopyCall extends Call {
     private enum Step { PLAN, WRITE, ZERO, HOLE, DROP, COMMIT }
 
     private final Writing writing;
-    private final ZeroedEnds zeros;
     private Step step;
     /// The arguments lie where the payload goes, so they are taken out first.
     private long toNode, fromOffset, toOffset, bytes;
     /// Bytes that are copied, and the stretch at hand.
-    private long copied, stretchBegin, stretchEnd;
+    private long copied, stretchEnd;
     private long holeBytes;
-    private boolean durable;
+    private boolean durable, zeroed;
     private Errno failure;
 
     CopyCall(Runner runner) {
         super(runner);
         writing = new Writing(runner);
-        zeros = new ZeroedEnds(runner);
     }
 
     @Override
@@ -52,7 +49,7 @@ final class CopyCall extends Call {
         durable = calls.durability.all();
         copied = 0;
         failure = null;
-        zeros.begin();
+        zeroed = false;
         if (bytes == 0) return answerWritten(0, null);
         step = Step.PLAN;
         return runner.enterGateAlone(toNode) ? Next.SUBMIT : Next.AWAY;
@@ -62,8 +59,7 @@ final class CopyCall extends Call {
     OperationKind kind() {
         return switch (step) {
             case PLAN -> OperationKind.PLAN_COPY;
-            case WRITE -> writing.kind();
-            case ZERO -> OperationKind.PLAN_ZERO;
+            case WRITE, ZERO -> writing.kind();
             case HOLE -> OperationKind.COPY_HOLE;
             case DROP, COMMIT -> super.kind();
         };
@@ -73,9 +69,8 @@ final class CopyCall extends Call {
     void attempt(Tx tx) {
         switch (step) {
             case PLAN -> calls.fileSystem.planCopy(tx, buffer.node(), fromOffset + copied, bytes - copied, buffer.payload().byteSize(), runner.plan);
-            case WRITE -> writing.attempt(tx);
-            case ZERO -> calls.fileSystem.planZero(tx, toNode, toOffset + copied, stretchEnd - copied, true, runner.plan);
-            case HOLE -> holeBytes = calls.fileSystem.copyHole(tx, toNode, toOffset + copied, stretchEnd - copied, runner.plan, Calls.now(), killPriv());
+            case WRITE, ZERO -> writing.attempt(tx);
+            case HOLE -> holeBytes = calls.fileSystem.copyHole(tx, toNode, toOffset + copied, stretchEnd - copied, Calls.now(), killPriv());
             case DROP, COMMIT -> super.attempt(tx);
         }
     }
@@ -118,12 +113,13 @@ final class CopyCall extends Call {
                 return ended(Errno.EIO);
             }
         }
-        stretchBegin = copied;
         stretchEnd = copied + plan.bytes();
         step = plan.segments() > 0 ? Step.WRITE : Step.ZERO;
         if (step == Step.WRITE) {
             writing.begin(toNode, toOffset + copied, plan.bytes(), !runner.byRoot());
             plan.release();
+        } else {
+            writing.beginZeroingEnds(toNode, toOffset + copied, plan.bytes(), true);
         }
         return Next.SUBMIT;
     }
@@ -134,19 +130,16 @@ final class CopyCall extends Call {
     }
 
     private Next afterZeros(On thread) {
-        if (!zeros.write(thread, toNode)) return Next.ELSEWHERE;
-        if (runner.error != null) return ended(runner.error);
+        var next = writing.after(thread);
+        if (next != null) return next;
+        if (writing.failure() != null) return ended(writing.failure());
+        zeroed |= writing.written() > 0;
         step = Step.HOLE;
         return Next.SUBMIT;
     }
 
     private Next afterHole() {
         if (runner.error != null) return ended(runner.error);
-        if (holeBytes == FileSystem.ZERO_AGAIN) {
-            copied = stretchBegin;
-            step = Step.ZERO;
-            return Next.SUBMIT;
-        }
         copied += holeBytes;
         return copied < stretchEnd ? Next.SUBMIT : nextStretch();
     }
@@ -161,7 +154,7 @@ final class CopyCall extends Call {
     private Next ended(Errno because) {
         failure = because;
         step = Step.DROP;
-        return because != null && zeros.begun() ? dropPages(toNode, toOffset, bytes) : dropped();
+        return because != null && zeroed ? dropPages(toNode, toOffset, bytes) : dropped();
     }
 
     @Override

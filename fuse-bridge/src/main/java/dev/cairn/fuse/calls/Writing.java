@@ -11,7 +11,7 @@ import dev.cairn.transaction.Tx;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/// Writes the payload to a range of an inode: the part that a write and a copy have in common.
+/// Writes the payload to a range of an inode: the part that a write, a copy and fallocate have in common.
 ///
 ///     (PLAN -> bytes to the device -> FINISH)…      a write that fails gives its blocks back: ABANDON, and so does one whose plan
 ///                                                   reaches beyond its own blocks. That one is planned again when it has the file alone
@@ -28,11 +28,14 @@ final class Writing {
         }
     }
 
+    private enum Mode { AT_OFFSET, AT_END, ENDS_OF_HOLE, ENDS_OF_ZEROS }
+
     private final Runner runner;
     private final Calls calls;
     private Step step;
     private long ino, offset, bytes, written;
-    private boolean killPriv, atEnd;
+    private boolean killPriv;
+    private Mode mode;
     private Outcome outcome;
     private Errno failure;
 
@@ -51,14 +54,24 @@ final class Writing {
         this.killPriv = killPriv;
         written = 0;
         failure = null;
-        atEnd = false;
+        mode = Mode.AT_OFFSET;
         step = Step.PLAN;
     }
 
     /// As [#begin], at the end of the file. The caller has entered the gate alone.
     void beginAtEnd(long ino, long bytes, boolean killPriv) {
         begin(ino, 0, bytes, killPriv);
-        atEnd = true;
+        mode = Mode.AT_END;
+    }
+
+    /// As [#begin], for zeros in the blocks at the ends of a range that hold other bytes too. The caller has entered the gate alone.
+    void beginZeroingEnds(long ino, long offset, long bytes, boolean punch) {
+        begin(ino, offset, bytes, !runner.byRoot());
+        mode = punch ? Mode.ENDS_OF_HOLE : Mode.ENDS_OF_ZEROS;
+    }
+
+    private boolean zeroes() {
+        return mode == Mode.ENDS_OF_HOLE || mode == Mode.ENDS_OF_ZEROS;
     }
 
     /// Where the first byte has gone.
@@ -77,13 +90,19 @@ final class Writing {
     }
 
     OperationKind kind() {
-        return step.kind;
+        return step == Step.PLAN && zeroes() ? OperationKind.PLAN_ZERO : step.kind;
     }
 
     void attempt(Tx tx) {
         switch (step) {
-            case PLAN -> outcome = atEnd ? calls.fileSystem.planAppend(tx, ino, bytes - written, runner.plan)
-                    : calls.fileSystem.planWrite(tx, ino, offset + written, bytes - written, runner.plan);
+            case PLAN -> outcome = switch (mode) {
+                case AT_OFFSET -> calls.fileSystem.planWrite(tx, ino, offset + written, bytes - written, runner.plan);
+                case AT_END -> calls.fileSystem.planAppend(tx, ino, bytes - written, runner.plan);
+                case ENDS_OF_HOLE, ENDS_OF_ZEROS -> {
+                    calls.fileSystem.planZero(tx, ino, offset, bytes, mode == Mode.ENDS_OF_HOLE, runner.plan);
+                    yield Outcome.DONE;
+                }
+            };
             case FINISH -> outcome = calls.fileSystem.finishWrite(tx, runner.plan, Calls.now(), killPriv ? runner : null);
             case ABANDON -> calls.fileSystem.abandonWrite(tx, runner.plan);
         }
@@ -108,10 +127,11 @@ final class Writing {
             plan.release();
             return Next.SUBMIT;
         }
+        if (plan.bytes() == 0) return null;
         if (plan.needsFileAlone() && !runner.isAloneAtGate()) return abandon(null);
         if (thread == On.COORDINATOR) return Next.ELSEWHERE;
         try {
-            DataIo.write(plan, runner.buffer.payload().asSlice(written, plan.bytes()));
+            DataIo.write(plan, zeroes() ? null : runner.buffer.payload().asSlice(written, plan.bytes()));
         } catch (DeviceException e) {
             log.error("inode {}: {} bytes at {} cannot be written: {}", ino, plan.bytes(), plan.offset(), e.getMessage());
             return abandon(Errno.EIO);
@@ -127,7 +147,7 @@ final class Writing {
         runner.plan.release();
         if (outcome == Outcome.DONE) {
             written += done;
-            if (done == 0 || written == bytes) return null;
+            if (written == bytes) return null;
         }
         step = Step.PLAN;
         return Next.SUBMIT;

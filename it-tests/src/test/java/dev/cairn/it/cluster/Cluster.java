@@ -114,7 +114,7 @@ final class Cluster {
             if (event.hasMountGone()) {
                 long rid = event.getMountGone().getRid();
                 say("mount %x is gone: %s".formatted(rid, event.getMountGone().getCause()));
-                model.lost(rid, committed.getOrDefault(rid, new TreeSet<>()), mounts.get(rid).writesUnderWay(rid));
+                model.lost(rid, committed.getOrDefault(rid, new TreeSet<>()));
             }
         }
         return true;

@@ -25,7 +25,6 @@ import io.micrometer.core.instrument.Tags;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.lang.foreign.MemorySegment;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.List;
@@ -58,8 +57,6 @@ final class Machine extends Cluster.Process implements MountListener {
     private Kernel kernel;
     private Programs programs;
     private int background;
-    /// Under way, by mount and inode; also of mounts that have died.
-    final Map<Long, Map<Long, Model.Call>> writes = new HashMap<>();
 
     Machine(Cluster cluster, int nr) {
         this.cluster = cluster;
@@ -423,11 +420,6 @@ final class Machine extends Cluster.Process implements MountListener {
                 failed.accept(errno);
             }
         });
-    }
-
-    /// Of a mount of this machine that has died, perhaps long ago.
-    List<Model.Call> writesUnderWay(long of) {
-        return new ArrayList<>(writes.getOrDefault(of, Map.of()).values());
     }
 
     @FunctionalInterface

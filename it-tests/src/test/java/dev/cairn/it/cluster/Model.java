@@ -23,7 +23,6 @@ final class Model {
             var node = model.node(ino);
             for (long n = block; n < block + count; n++) {
                 node.blocks.put(n, number);
-                node.perhaps.remove(n);
             }
             node.size = Math.max(node.size, (block + count) * FileSystem.BLOCK_BYTES);
             return "written";
@@ -38,8 +37,6 @@ final class Model {
         Node parent;
         /// By block, the number that was written last.
         final TreeMap<Long, Long> blocks = new TreeMap<>();
-        /// What is overwritten in place and not committed may stay or go when its machine dies.
-        final TreeMap<Long, TreeSet<Long>> perhaps = new TreeMap<>();
         long size;
         /// The numbers in its extended attributes.
         final TreeMap<String, Long> tags = new TreeMap<>();
@@ -73,13 +70,9 @@ final class Model {
     }
 
     /// The mount is gone, and so is everything that was not committed.
-    ///
-    /// @param begun writes that were under way
-    void lost(long rid, TreeSet<Long> committed, List<Call> begun) {
+    void lost(long rid, TreeSet<Long> committed) {
         var lost = history.stream().filter(done -> done.rid == rid && !committed.contains(done.transaction)).toList();
         history.removeAll(lost);
-        for (var done : lost) if (done.call instanceof Write) begun.add(done.call);
-        for (var write : begun) history.add(new Done(0, 0, "a write that may be there", new HalfWritten((Write) write), ""));
         clear();
         for (var done : history) {
             var now = done.call.apply(this);
@@ -193,17 +186,6 @@ final class Model {
         return new Write(ino, block, count, number);
     }
 
-    /// A machine died between the write's plan and its finish, or before it was committed.
-    private record HalfWritten(Write write) implements Call {
-        @Override
-        public String apply(Model model) {
-            var node = model.nodes.get(write.ino);
-            if (node != null)
-                for (long n = write.block; n < write.block + write.count; n++) node.perhaps.computeIfAbsent(n, _ -> new TreeSet<>()).add(write.number);
-            return "";
-        }
-    }
-
     static Call tag(long ino, String name, long number) {
         return model -> {
             model.node(ino).tags.put(name, number);
@@ -227,15 +209,11 @@ final class Model {
         };
     }
 
-    /// For each block the numbers that it may hold; 0 for a hole.
-    List<TreeSet<Long>> contents(long ino) {
+    /// For each block the number that it holds; 0 for a hole.
+    List<Long> contents(long ino) {
         var node = node(ino);
-        var contents = new ArrayList<TreeSet<Long>>();
-        for (long n = 0; n < node.size / FileSystem.BLOCK_BYTES; n++) {
-            var numbers = new TreeSet<>(node.perhaps.getOrDefault(n, new TreeSet<>()));
-            numbers.add(node.blocks.getOrDefault(n, 0L));
-            contents.add(numbers);
-        }
+        var contents = new ArrayList<Long>();
+        for (long n = 0; n < node.size / FileSystem.BLOCK_BYTES; n++) contents.add(node.blocks.getOrDefault(n, 0L));
         return contents;
     }
 

@@ -14,7 +14,6 @@ import java.lang.foreign.Arena;
 import java.lang.foreign.ValueLayout;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
-import java.util.HashMap;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import java.util.TreeSet;
@@ -251,7 +250,6 @@ final class Programs {
 
     private void planWrite(int program, long ino, long block, long count, long number) {
         var plan = new DataPlan();
-        machine.writes.computeIfAbsent(machine.rid, _ -> new HashMap<>()).put(ino, Model.write(ino, block, count, number));
         machine.call("plan a write of " + ino, Operation.Hold.MAY_ALLOCATE,
                 tx -> files.planWrite(tx, ino, block * BLOCK, count * BLOCK, plan).name(), outcome -> {
             if (outcome.equals("AGAIN")) {
@@ -287,7 +285,6 @@ final class Programs {
             if (outcome.equals("AGAIN")) done = 0;
             else cluster.model.done(machine.rid, machine.transaction, "write %d at %d of %d".formatted(done, block, ino), Model.write(ino, block, done, number), "written");
             kernel.attributes.clear();
-            machine.writes.get(machine.rid).remove(ino);
             if (done < count) {
                 planWrite(program, ino, block + done, count - done, number);
                 return;
@@ -304,7 +301,7 @@ final class Programs {
         var plan = new DataPlan();
         begin(program, "read " + ino);
         kernel.pagesLocked.put(ino, new Object());
-        var expected = new ArrayList<TreeSet<Long>>();
+        var expected = new ArrayList<Long>();
         machine.call("plan a read of " + ino, Operation.Hold.READ, tx -> {
             files.planRead(tx, ino, 0, 16L * BLOCKS * BLOCK, plan);
             return "";
@@ -316,9 +313,7 @@ final class Programs {
                     DataIo.read(plan, bytes);
                     var numbers = new ArrayList<Long>();
                     for (long at = 0; at < plan.bytes(); at += BLOCK) numbers.add(bytes.get(ValueLayout.JAVA_LONG, at));
-                    boolean right = numbers.size() == expected.size();
-                    for (int n = 0; right && n < numbers.size(); n++) right = expected.get(n).contains(numbers.get(n));
-                    if (!right) throw new AssertionError("%x reads %s in inode %d, but it holds %s".formatted(machine.rid, numbers, ino, expected));
+                    if (!numbers.equals(expected)) throw new AssertionError("%x reads %s in inode %d, but it holds %s".formatted(machine.rid, numbers, ino, expected));
                 } catch (DeviceException e) {
                     cluster.say(e.getMessage());
                 }
