@@ -4,6 +4,7 @@ import com.google.protobuf.MessageOrBuilder;
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
 import dev.cairn.proto.CheckReport;
+import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.HistoryReport;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.OrderReply;
@@ -37,7 +38,7 @@ import org.slf4j.LoggerFactory;
 ///     GET  /ready     the same; 503 instead of 200 until every configured mount serves and the server answers
 ///     GET  /history   [?since=MILLIS] the samples that the page draws, as JSON
 ///     POST /mount?dir=DIR, /unmount?dir=DIR[&lazy=true], /sync, /check[?recount=true], /stop[?lazy=true], /resize[?meta=BYTES][&data=BYTES],
-///     /fence?rid=RID, /slots?do=add|replace|remove&slot=SLOT
+///     /fence?rid=RID, /slots?do=add|replace|remove&slot=SLOT, /upgrade
 ///                     only with `Authorization: Bearer` and the token of the state directory, which only its owner can
 ///                     read; the answer comes when it is done
 final class AdminHttp implements AutoCloseable {
@@ -73,6 +74,9 @@ final class AdminHttp implements AutoCloseable {
 
         /// See [Volume#fence].
         void fence(long rid);
+
+        /// See [Volume#upgrade].
+        FormatRaised upgrade();
 
         /// See [Volume#change].
         SlotsChanged change(SlotChange change);
@@ -167,13 +171,13 @@ final class AdminHttp implements AutoCloseable {
                     control.awaitStart(Duration.ofMillis(millis(query(exchange), "within")));
                     yield status(NodeStatus::ready);
                 }
-                case "/mount", "/unmount", "/sync", "/check", "/stop", "/resize", "/fence", "/slots" -> refusal(405, "want POST");
+                case "/mount", "/unmount", "/sync", "/check", "/stop", "/resize", "/fence", "/slots", "/upgrade" -> refusal(405, "want POST");
                 case "/history" -> json(200, control.history(millis(query(exchange), "since")));
                 case "/" -> page(exchange);
                 default -> refusal(404, "there is no " + path);
             };
             case "POST" -> switch (path) {
-                case "/mount", "/unmount", "/sync", "/check", "/stop", "/resize", "/fence", "/slots" -> authorized(exchange) ? order(path, query(exchange))
+                case "/mount", "/unmount", "/sync", "/check", "/stop", "/resize", "/fence", "/slots", "/upgrade" -> authorized(exchange) ? order(path, query(exchange))
                         : refusal(403, "this request needs the token from the state directory");
                 default -> refusal(404, "there is no " + path);
             };
@@ -199,6 +203,7 @@ final class AdminHttp implements AutoCloseable {
                 control.fence(rid(query));
                 yield done(Optional.empty());
             }
+            case "/upgrade" -> json(200, control.upgrade());
             case "/slots" -> json(200, control.change(SlotChange.parse(query.getOrDefault("do", ""), query.getOrDefault("slot", ""))));
             default -> done(control.stop(lazy));
         };

@@ -44,7 +44,7 @@ public final class CheckedVolume {
         }
     }
 
-    private static boolean halfConverted(ServerState state, VolumeDevices devices) {
+    static boolean halfConverted(ServerState state, VolumeDevices devices) {
         try {
             return Format1Items.remain(new CommittedItems(state.manifest(), devices.metadata(), devices.label().fsid(), CACHE_BYTES));
         } catch (CommittedItems.Unreadable reportedByTheCheck) {

@@ -25,6 +25,9 @@ import org.slf4j.LoggerFactory;
 /// Before the labels change, the old program can still use the volume, and the conversion starts over. Afterwards the old program
 /// refuses it, and the next start goes on.
 public final class Format1Conversion {
+    /// How [#progress] begins.
+    public static final String CONVERTING = "converting the volume from format 1: ";
+
     private static final Logger LOG = LoggerFactory.getLogger(Format1Conversion.class);
     private static final Duration STEP_WITHIN = Duration.ofMinutes(10);
     private static final Duration GROW_AFTER = Duration.ofMinutes(1);
@@ -39,7 +42,7 @@ public final class Format1Conversion {
 
     /// How far the conversion is, while this process runs one.
     public static Optional<String> progress() {
-        return Optional.ofNullable(progress).map(step -> "converting the volume from format 1: " + step.get());
+        return Optional.ofNullable(progress).map(step -> CONVERTING + step.get());
     }
 
     /// Converts journal and labels when a node starts. Does nothing to a volume of a later format.

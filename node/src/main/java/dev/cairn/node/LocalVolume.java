@@ -8,6 +8,7 @@ import dev.cairn.block.SlotTable;
 import dev.cairn.filesystem.Preallocation;
 import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.CheckReport;
+import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.Introduce;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NodeReport;
@@ -469,6 +470,11 @@ final class LocalVolume implements Volume {
         } catch (QuorumException e) {
             throw new IOException(e.getMessage(), e);
         }
+    }
+
+    @Override
+    public FormatRaised upgrade() throws IOException {
+        return RunningUpgrade.run(devices.label(), question);
     }
 
     @Override

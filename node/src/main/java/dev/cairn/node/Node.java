@@ -1,6 +1,7 @@
 package dev.cairn.node;
 
 import dev.cairn.proto.CheckReport;
+import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.HistoryReport;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.Resized;
@@ -199,6 +200,17 @@ final class Node implements AdminHttp.Control, AutoCloseable {
     }
 
     @Override
+    public FormatRaised upgrade() {
+        try {
+            var raised = open().upgrade();
+            LOG.info("the volume had format {} and has format {} now", raised.getFormatBefore(), raised.getFormat());
+            return raised;
+        } catch (IOException e) {
+            throw new IllegalStateException(e.getMessage(), e);
+        }
+    }
+
+    @Override
     public SlotsChanged change(SlotChange change) {
         try {
             var changed = open().change(change);
@@ -255,14 +267,14 @@ final class Node implements AdminHttp.Control, AutoCloseable {
         if (open == null)
             return new NodeStatus(pid, version(), state.dir(), "", config.slot(), java.util.OptionalLong.empty(), "not started yet",
                     address, uptime, List.of(), Optional.empty(),
-                    List.of(new Condition(Condition.Name.STARTING, "it is opening its devices and journal")));
+                    List.of(new Condition(Condition.Name.STARTING, Format1Conversion.progress().orElse("it is opening its devices and journal"))));
         var mounts = open.mounts();
         var conditions = new ArrayList<>(open.conditions());
         var expected = mounted();
         for (var dir : expected)
             if (mounts.stream().noneMatch(mount -> mount.dir().equals(dir)))
                 conditions.add(hasLost(dir) ? new Condition(Condition.Name.MOUNT_ENDED, dir + " is not mounted any more")
-                        : new Condition(Condition.Name.STARTING, dir + " is being mounted"));
+                        : new Condition(Condition.Name.STARTING, Format1Conversion.progress().orElse(dir + " is being mounted")));
         if (started.getCount() > 0) conditions.add(new Condition(Condition.Name.STARTING, "it is about to mount"));
         else if (expected.isEmpty() && !config.mounts().isEmpty())
             conditions.add(new Condition(Condition.Name.NOT_MOUNTED, "the volume is not mounted"));

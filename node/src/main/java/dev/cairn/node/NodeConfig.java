@@ -24,8 +24,10 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.Set;
+import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /// What one node is to do; docs/configuration.md describes each setting. It checks itself: whoever holds one may use it.
 ///
@@ -171,11 +173,37 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         return new NodeConfig(state, slot, volume, others, http, stopWhenUnmounted, cacheBytes, logLevel, fence);
     }
 
+    public NodeConfig withHttp(Http other) {
+        return new NodeConfig(state, slot, volume, mounts, other, stopWhenUnmounted, cacheBytes, logLevel, fence);
+    }
+
+    private NodeConfig movedTo(Path dir) {
+        UnaryOperator<Path> moved = path -> path.startsWith(state) ? dir.resolve(state.relativize(path)) : path;
+        Volume there = switch (volume) {
+            case Devices(var meta, var data) -> new Devices(moved.apply(meta), moved.apply(data));
+            case Served(var hosts, var secret) -> new Served(hosts, moved.apply(secret));
+        };
+        return new NodeConfig(dir, slot, there, mounts, http, stopWhenUnmounted, cacheBytes, logLevel, fence);
+    }
+
     // ---- reading
 
     private static final Set<String> TOP = Set.of("state", "slot", "volume", "mounts", "http", "stop-when-unmounted", "cache", "log", "fence");
 
+    /// The `node.conf` of a state directory means the directory that it is in, also after a move or a copy.
     public static NodeConfig load(Path file) {
+        var config = asWritten(file);
+        var here = new StateDirectory(file.toAbsolutePath().getParent());
+        boolean isState = Stream.of("node_id", "node.lock", "up.lock").anyMatch(name -> Files.exists(here.dir().resolve(name)));
+        if (!isState || !here.config().equals(file.toAbsolutePath())) return config;
+        try {
+            return Files.exists(config.state) && Files.isSameFile(config.state, here.dir()) ? config : config.movedTo(here.dir());
+        } catch (IOException e) {
+            throw new Invalid(file + ": " + Reason.of(e), e);
+        }
+    }
+
+    public static NodeConfig asWritten(Path file) {
         if (!Files.isRegularFile(file)) throw new Invalid(file + ": no such configuration file");
         if (!Files.isReadable(file)) throw new Invalid(file + ": not readable");
         try {

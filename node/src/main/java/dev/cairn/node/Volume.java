@@ -1,6 +1,7 @@
 package dev.cairn.node;
 
 import dev.cairn.proto.CheckReport;
+import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.Resized;
 import dev.cairn.proto.SlotsChanged;
@@ -55,6 +56,9 @@ interface Volume {
 
     /// An operator knows that the machine of this mount, which is in the way, is off.
     void fence(long rid) throws IOException;
+
+    /// Raises the volume's format to the newest; refused while a node does not know it.
+    FormatRaised upgrade() throws IOException;
 
     /// Changes the volume's quorum slots.
     SlotsChanged change(SlotChange change) throws IOException;

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.typesafe.config.ConfigFactory;
 import dev.cairn.proto.CheckReport;
+import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.Resized;
 import dev.cairn.proto.SlotsChanged;
@@ -69,6 +70,7 @@ class NodeTest {
         }
         @Override public void sync() { told.add("sync"); }
         @Override public CheckReport check(boolean recount) { return CheckReport.getDefaultInstance(); }
+        @Override public FormatRaised upgrade() { return FormatRaised.getDefaultInstance(); }
         @Override public SlotsChanged change(SlotChange change) {
             told.add("change " + change);
             return SlotsChanged.getDefaultInstance();

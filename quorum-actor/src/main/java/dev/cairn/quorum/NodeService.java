@@ -3,6 +3,7 @@ package dev.cairn.quorum;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.Formats;
 import dev.cairn.link.Link;
 import dev.cairn.link.LinkRequest;
 import dev.cairn.link.LinkService;
@@ -23,7 +24,12 @@ public final class NodeService implements LinkService {
     public static final int NUMBER = 3;
 
     /// @param waitsFor see [ServerAccess#waitsFor]
-    public record Description(DeviceLabel label, Optional<String> waitsFor) {}
+    public record Description(DeviceLabel label, Optional<String> waitsFor, String version, int formatMax) {
+        /// Of this node.
+        public Description(DeviceLabel label, Optional<String> waitsFor) {
+            this(label, waitsFor, Formats.programVersion(), Formats.NEWEST);
+        }
+    }
 
     private final Supplier<Description> description;
     private final Neighbours neighbours;
@@ -41,7 +47,7 @@ public final class NodeService implements LinkService {
     public static CompletionStage<Description> describe(Link link) {
         return link.ask(NUMBER, NodeRequest.newBuilder().setDescribeVolume(DescribeVolume.getDefaultInstance()).build(), VolumeDescribed.parser())
                 .thenApply(said -> new Description(DeviceLabel.fromBytes(said.getLabel().toByteArray()),
-                        Optional.of(said.getWaitsFor()).filter(why -> !why.isEmpty())));
+                        Optional.of(said.getWaitsFor()).filter(why -> !why.isEmpty()), Formats.versionOfField(said.getVersion()), Formats.ofField(said.getFormatMax())));
     }
 
     /// Asks the other side to refuse the mount's I/O. Done when it does, and all that had begun has ended.
@@ -56,7 +62,8 @@ public final class NodeService implements LinkService {
         switch (asked.getBodyCase()) {
             case DESCRIBE_VOLUME -> {
                 var said = description.get();
-                request.reply(VolumeDescribed.newBuilder().setLabel(ByteString.copyFrom(said.label.toBytes())).setWaitsFor(said.waitsFor.orElse("")).build());
+                request.reply(VolumeDescribed.newBuilder().setLabel(ByteString.copyFrom(said.label.toBytes())).setWaitsFor(said.waitsFor.orElse(""))
+                        .setVersion(said.version).setFormatMax(said.formatMax).build());
             }
             case INTRODUCE -> {
                 neighbours.introduced(request.link(), asked.getIntroduce());

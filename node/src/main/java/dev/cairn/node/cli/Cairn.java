@@ -1,6 +1,7 @@
 package dev.cairn.node.cli;
 
 import dev.cairn.linux.FileNames;
+import dev.cairn.node.Numbers;
 import dev.cairn.node.Reason;
 import java.io.BufferedOutputStream;
 import java.io.FileDescriptor;
@@ -29,10 +30,10 @@ public final class Cairn implements Callable<Integer> {
     private static final List<Class<? extends Subcommand>> SUBCOMMANDS = List.of(UpCommand.class, DownCommand.class, StatusCommand.class,
             MkfsCommand.class, NodeCommand.class, MountCommand.class, UmountCommand.class,
             DfCommand.class, StatCommand.class, FiemapCommand.class, ChangesCommand.class, FindCommand.class, WalkInodesCommand.class, InoPathCommand.class,
-            SyncCommand.class,
+            SyncCommand.class, StatfsCommand.class, ReferringEntriesCommand.class,
             ReleaseCommand.class, StageCommand.class, UndeleteCommand.class, DataWaitingCommand.class, DataWaitErrCommand.class, PunchOfflineCommand.class,
             MoveBlocksCommand.class, SetattrCommand.class, SetAttrXCommand.class, GetAttrXCommand.class,
-            CheckCommand.class, UsageCommand.class, QuotaCommand.class, ProjectCommand.class, RetainCommand.class, RecountCommand.class, SearchXattrsCommand.class, HiddenXattrsCommand.class, XattrTotalsCommand.class, XattrIndexCommand.class, ResizeCommand.class, FenceCommand.class, QuorumCommand.class, TierCommand.class, BenchCommand.class, SecretCommand.class);
+            CheckCommand.class, UsageCommand.class, QuotaCommand.class, ProjectCommand.class, RetainCommand.class, RecountCommand.class, SearchXattrsCommand.class, HiddenXattrsCommand.class, XattrTotalsCommand.class, XattrIndexCommand.class, ResizeCommand.class, FenceCommand.class, QuorumCommand.class, UpgradeCommand.class, TierCommand.class, BenchCommand.class, SecretCommand.class);
 
     final Environment environment;
 
@@ -68,6 +69,8 @@ public final class Cairn implements Callable<Integer> {
         var err = new java.io.PrintWriter(environment.err(), true);
         int code = commandLine(environment, args)
                 .registerConverter(Path.class, FileNames::path)
+                .registerConverter(long.class, Cairn::number)
+                .registerConverter(Long.class, Cairn::number)
                 .setOut(out)
                 .setErr(err)
                 .setUsageHelpAutoWidth(false)
@@ -134,6 +137,14 @@ public final class Cairn implements Callable<Integer> {
 
     private static String name(Class<? extends Subcommand> type) {
         return type.getAnnotation(Command.class).name();
+    }
+
+    private static Long number(String text) {
+        try {
+            return Numbers.any(text);
+        } catch (NumberFormatException e) {
+            throw new CommandLine.TypeConversionException("'" + text + "' is not a number of 64 bits, decimal or 0x and hexadecimal");
+        }
     }
 
     // A position of walk-inodes may begin with -1, which would be read as an option.

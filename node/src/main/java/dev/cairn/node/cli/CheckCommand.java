@@ -65,6 +65,7 @@ final class CheckCommand extends StateCommand {
         var journals = new ArrayList<Path>(List.of(state().journal()));
         var mounted = environment().volumeState(fsid);
         if (stateOption != null || !Files.isDirectory(mounted)) return journals;
+        journals.add(new StateDirectory(mounted).journal());
         try (var slots = Files.newDirectoryStream(mounted, "slot-*")) {
             slots.forEach(slot -> journals.add(new StateDirectory(slot).journal()));
         } catch (IOException e) {

@@ -31,7 +31,7 @@ final class DownCommand extends StateCommand {
         StaleMounts.release(environment(), progress());
         if (!state.nodeAlive()) {
             for (var mount : mounts)
-                if (StaleMounts.detach(mount, progress())) print("removed the dead mount at %s", mount);
+                if (!Relocation.isCopy(state.config()) && StaleMounts.detach(mount, progress())) print("removed the dead mount at %s", mount);
             print("not running");
             return Cairn.OK;
         }

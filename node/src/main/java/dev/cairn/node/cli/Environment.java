@@ -1,9 +1,12 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.node.NodeConfig;
+import dev.cairn.node.StateDirectory;
 import dev.cairn.node.ThisUser;
 import java.io.PrintStream;
 import java.nio.file.Path;
 import java.util.Map;
+import java.util.OptionalInt;
 
 /// What a command sees of the world, so that a test can give it another one.
 ///
@@ -23,6 +26,12 @@ public record Environment(PrintStream out, PrintStream err, Map<String, String> 
     /// Where the nodes that `cairn mount` starts for a volume keep their state, each in a directory of its own.
     Path volumeState(String fsid) {
         return ThisUser.isRoot() ? Path.of("/var/lib/cairn", fsid) : defaultState().resolve(fsid);
+    }
+
+    /// The first release ran one slot on a machine, with its state in the volume's directory itself.
+    Path slotState(String fsid, int slot) {
+        var first = new StateDirectory(volumeState(fsid));
+        return first.exists() && NodeConfig.load(first.config()).slot().equals(OptionalInt.of(slot)) ? first.dir() : first.dir().resolve("slot-" + slot);
     }
 
     /// Where a user's volume lives when nobody said so.

@@ -1,5 +1,6 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.node.Numbers;
 import dev.cairn.proto.InoPath;
 import dev.cairn.proto.InodePaths;
 import java.nio.file.Path;
@@ -20,7 +21,7 @@ final class InoPathCommand extends VolumeCommand.AtPath {
     public Integer call() {
         long number;
         try {
-            number = Long.parseUnsignedLong(ino);
+            number = Numbers.unsigned(ino);
         } catch (NumberFormatException e) {
             throw usage("'" + ino + "' is not an inode number");
         }

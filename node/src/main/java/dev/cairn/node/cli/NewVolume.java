@@ -95,12 +95,12 @@ final class NewVolume {
     }
 
     /// A random one, because another volume that is not running just now must keep its own.
-    private static int freePort() throws IOException {
+    static int freePort() throws IOException {
         var random = RandomGenerator.getDefault();
         for (int i = 0; i < PORT_TRIES; i++) {
             int port = random.nextInt(PORT_MIN, PORT_MAX);
             try (var probe = new ServerSocket()) {
-                probe.bind(new InetSocketAddress(InetAddress.ofLiteral(LOOPBACK), port));
+                probe.bind(new InetSocketAddress(InetAddress.ofLiteral(LOOPBACK), QuorumSlot.linkPort(port)));
                 return port;
             } catch (IOException taken) {
                 // The next one.

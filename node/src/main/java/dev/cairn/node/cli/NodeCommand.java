@@ -1,8 +1,8 @@
 package dev.cairn.node.cli;
 
-import dev.cairn.node.NodeConfig;
 import dev.cairn.node.NodeRunner;
 import dev.cairn.node.StateDirectory;
+import java.io.IOException;
 import java.nio.file.Path;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
@@ -15,8 +15,8 @@ final class NodeCommand extends Cairn.Subcommand {
     Path config;
 
     @Override
-    public Integer call() {
-        var settings = NodeConfig.load(environment().absolute(config));
+    public Integer call() throws IOException {
+        var settings = Relocation.settle(environment().absolute(config), progress());
         StaleMounts.release(environment(), new StateDirectory(settings.state()), settings.mounts(), progress());
         return NodeRunner.run(settings, environment().variables());
     }

@@ -6,6 +6,7 @@ import dev.cairn.node.Json;
 import dev.cairn.node.RunningNodes;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.proto.CheckReport;
+import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.OrderReply;
 import dev.cairn.proto.Resized;
@@ -114,6 +115,10 @@ final class NodePort {
     /// The machine of this mount is off.
     void fence(long rid, Duration within) throws IOException {
         order("/fence?rid=%016x".formatted(rid), within, OrderReply.newBuilder());
+    }
+
+    FormatRaised upgrade(Duration within) throws IOException {
+        return order("/upgrade", within, FormatRaised.newBuilder()).build();
     }
 
     /// See [dev.cairn.quorum.SlotChange#parse].

@@ -1,6 +1,7 @@
 package dev.cairn.node.cli;
 
 import dev.cairn.node.Condition;
+import dev.cairn.node.Format1Conversion;
 import dev.cairn.node.NodeStatus;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.proto.ConditionReport;
@@ -57,8 +58,8 @@ final class NodeProcess {
 
     private void awaitUsable(Process process) {
         boolean usable;
-        // Slots of other machines may come whenever they like.
-        do usable = awaitUsableOnce(process); while (!usable && missingSlots().isPresent());
+        // Slots of other machines may come whenever they like, and a conversion takes as long as the volume is large.
+        do usable = awaitUsableOnce(process); while (!usable && (missingSlots().isPresent() || whyNotReady().contains(Format1Conversion.CONVERTING)));
         if (!usable) throw new CommandFailure("the node is not usable after " + USABLE_WITHIN.toSeconds() + " s: " + whyNotReady()
                 + "; 'cairn status --state " + state.dir() + "' says more, 'cairn down' stops it");
     }

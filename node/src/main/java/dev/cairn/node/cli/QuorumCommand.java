@@ -1,11 +1,15 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.node.StoppedVolume;
 import dev.cairn.proto.SlotsChanged;
 import dev.cairn.quorum.SlotChange;
 import java.io.IOException;
 import java.net.SocketTimeoutException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -16,33 +20,54 @@ import picocli.CommandLine.Parameters;
             "  add NR,ADDR,PORT      one more",
             "  replace NR,ADDR,PORT  another machine takes this one's place, or the same one",
             "                        starts empty because its journal was lost",
-            "  remove NR             removes a slot; its node's mount continues without one", "",
+            "  remove NR             removes a slot; its node's mount continues without one",
+            "  move NR,ADDR,PORT...  the same machines have new addresses: while no node",
+            "                        runs, with META DATA or --state in place of DIR", "",
             "More than half of the others have to run. The new slot's machine mounts the volume next (quorum_slot_nr=NR);",
             "it catches up by itself, and votes from then on."})
-final class QuorumCommand extends Cairn.Subcommand {
+final class QuorumCommand extends StateCommand {
     private static final Duration WITHIN = Duration.ofSeconds(60);
 
     @Option(names = "--json", description = "Print JSON.")
     boolean json;
 
-    @Parameters(index = "0", paramLabel = "add|replace|remove", description = "What to do.")
+    @Parameters(index = "0", paramLabel = "add|replace|remove|move", description = "What to do.")
     String action;
 
     @Parameters(index = "1", paramLabel = "SLOT", description = "As for mkfs -Q; to remove one, its number.")
     String slot;
 
-    @Parameters(index = "2", paramLabel = "DIR", description = "The mount point on a node with a quorum slot.")
-    Path dirArgument;
+    @Parameters(index = "2..*", paramLabel = "DIR", description = "The mount point on a node with a quorum slot.")
+    List<String> rest = List.of();
+
+    private int move() throws IOException {
+        var slots = new ArrayList<QuorumSlot>();
+        var paths = new ArrayList<Path>();
+        try {
+            slots.add(QuorumSlot.parse(slot));
+            for (var argument : rest)
+                if (argument.matches("\\d+,.*")) slots.add(QuorumSlot.parse(argument));
+                else paths.add(Path.of(argument));
+        } catch (IllegalArgumentException e) {
+            throw usage(e.getMessage());
+        }
+        var all = StoppedVolume.move(devices(paths), slots).stream().map(QuorumSlot::toString).toList();
+        if (json) json(SlotsChanged.newBuilder().addAllSlots(all));
+        else print("quorum slots: %s", String.join("  ", all));
+        return Cairn.OK;
+    }
 
     @Override
     public Integer call() throws IOException {
+        if (action.equals("move")) return move();
+        if (rest.size() != 1 || stateOption != null) throw usage("want one slot and DIR, the mount point");
         SlotChange change;
         try {
             change = SlotChange.parse(action, slot);
         } catch (IllegalArgumentException e) {
             throw usage(e.getMessage());
         }
-        var dir = environment().absolute(dirArgument);
+        var dir = environment().absolute(Path.of(rest.getFirst()));
         SlotsChanged changed;
         try {
             changed = NodePort.mountedAt(environment(), dir).changeSlots(action, slot, WITHIN);

@@ -1,7 +1,10 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
+import java.io.IOException;
 import java.nio.file.Path;
+import java.util.List;
 import picocli.CommandLine.Option;
 
 /// A command about the volume of one state directory.
@@ -14,6 +17,16 @@ abstract class StateCommand extends Cairn.Subcommand {
     StateDirectory state() {
         var environment = environment();
         return new StateDirectory(stateOption == null ? environment.defaultState() : environment.absolute(stateOption));
+    }
+
+    /// The devices to write to: the two that are given, or those of the state directory.
+    NodeConfig.Devices devices(List<Path> given) throws IOException {
+        if (given.size() == 2) return new NodeConfig.Devices(environment().absolute(given.get(0)), environment().absolute(given.get(1)));
+        if (!given.isEmpty()) throw usage("want both devices, META and DATA, or --state");
+        if (!state().exists()) throw new CommandFailure("there is no volume in " + state().dir() + "; name its devices, or --state");
+        var volume = Relocation.forWriting(state().config()).volume();
+        if (volume instanceof NodeConfig.Devices devices) return devices;
+        throw new CommandFailure("the devices are at " + volume.source() + ": run the command there");
     }
 
     /// A command line for the user to copy: with --state exactly when this one had it.

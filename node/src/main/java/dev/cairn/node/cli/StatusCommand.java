@@ -74,6 +74,9 @@ final class StatusCommand extends StateCommand {
         lines.add("health     " + status.getHealth());
         lines.add("node       pid %d, version %s, up %s".formatted(status.getPid(), status.getVersion(), age(Duration.ofSeconds(status.getUptimeSeconds()))));
         lines.add("volume     %s, state in %s".formatted(status.getFsid().isEmpty() ? "not open yet" : status.getFsid(), status.getState()));
+        for (var mount : status.getVolumeMountsList())
+            if (!mount.getVersion().isEmpty() && !mount.getVersion().equals(status.getVersion()))
+                lines.add("version    %s on %s".formatted(mount.getVersion(), mount.getNode()));
         lines.add("server     %s, %s, %s".formatted(status.hasSlot() ? "slot " + status.getSlot() : "no slot here",
                 status.hasTerm() ? "term " + status.getTerm() : "no term yet", status.getServer()));
         if (status.getSlotsCount() > 1) for (var slot : status.getSlotsList())

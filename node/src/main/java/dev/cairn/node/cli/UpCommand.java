@@ -68,12 +68,13 @@ final class UpCommand extends StateCommand {
     /// @param transport null: as it was
     private void bringUp(StateDirectory state, Path dir, Transport transport) throws IOException {
         var process = new NodeProcess(environment(), state, progress());
-        var config = NodeConfig.load(state.config());
+        boolean copy = Relocation.isCopy(state.config());
+        var config = Relocation.settle(state.config(), progress());
         StaleMounts.release(environment(), progress());
         if (!state.nodeAlive()) {
             // What a killed node left mounted at another directory would stay for ever: nobody starts there again.
             for (var mount : config.mounts())
-                if (!mount.dir().equals(dir)) StaleMounts.detach(mount.dir(), progress());
+                if (!copy && !mount.dir().equals(dir)) StaleMounts.detach(mount.dir(), progress());
             prepare(dir);
             remember(state, config, dir, transport);
             process.start();

@@ -1,0 +1,120 @@
+package dev.cairn.node;
+
+import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.Formats;
+import dev.cairn.block.LocalDevice;
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.SlotTable;
+import dev.cairn.block.VolumeDevices;
+import dev.cairn.filesystem.Preallocation;
+import dev.cairn.proto.FormatRaised;
+import dev.cairn.quorum.QuorumException;
+import dev.cairn.quorum.RecordedState;
+import dev.cairn.quorum.journal.JournalException;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.net.Socket;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.OptionalInt;
+
+/// Changes to a volume that no node runs.
+public final class StoppedVolume {
+    private static final int CONNECT_WITHIN_MILLIS = 1000;
+    private static final Duration STOPPED_WITHIN = Duration.ofMinutes(1);
+
+    private StoppedVolume() {}
+
+    /// Works while nodes run, too.
+    public static DeviceLabel label(NodeConfig.Devices volume) throws IOException {
+        try (var devices = VolumeDevices.open(volume.meta(), volume.data(), LocalDevice.Mode.READ_ONLY)) {
+            return devices.label();
+        }
+    }
+
+    /// Raises the format to the newest, or finishes a conversion that was interrupted.
+    ///
+    /// @param state of a quorum slot; only format 1 needs its journal
+    public static FormatRaised upgrade(NodeConfig.Devices volume, StateDirectory state) throws IOException {
+        DeviceLabel before;
+        boolean itemsRemain;
+        try (var devices = open(volume)) {
+            before = devices.label();
+            if (before.slots().isShared()) requireSilent(before.slots());
+            if (before.format() == Formats.V1) Format1Conversion.journalAndLabels(devices, state.journal());
+            devices.raiseFormat(Formats.NEWEST);
+            // Several slots need a majority for any change: their first mount converts the items.
+            var recorded = before.slots().isShared() ? null : RecordedState.read(state.journal(), before.fsid());
+            itemsRemain = recorded != null && CheckedVolume.halfConverted(recorded, devices);
+        } catch (JournalException e) {
+            throw new IOException(e.getMessage(), e);
+        }
+        if (itemsRemain) convertItems(volume, state, before.slots().all().getFirst().nr());
+        return FormatRaised.newBuilder().setFormat(Formats.NEWEST).setFormatBefore(before.format()).build();
+    }
+
+    /// A client converts the items when it starts.
+    private static void convertItems(NodeConfig.Devices devices, StateDirectory state, int slot) throws IOException {
+        var config = new NodeConfig(state.dir(), OptionalInt.of(slot), devices, List.of(), NodeConfig.Http.DEFAULT, false, 0,
+                NodeConfig.LogLevel.ERROR, Optional.empty());
+        try {
+            var volume = LocalVolume.open(config, state, new SimpleMeterRegistry(), _ -> {});
+            try {
+                var stopped = volume.client("the conversion", Preallocation.DEFAULT).mount().stop().toCompletableFuture();
+                VolumeClient.await(stopped, STOPPED_WITHIN, () -> "the volume is converted, but its client does not stop");
+            } finally {
+                volume.close();
+            }
+        } catch (QuorumException e) {
+            throw new IOException(e.getMessage(), e);
+        }
+    }
+
+    /// Gives slots new addresses, and returns all slots.
+    public static List<QuorumSlot> move(NodeConfig.Devices volume, List<QuorumSlot> wanted) throws IOException {
+        try (var devices = open(volume)) {
+            var slots = devices.label().slots();
+            var moved = new ArrayList<QuorumSlot>();
+            for (var slot : SlotTable.of(wanted).all()) {
+                var old = slots.slot(slot.nr())
+                        .orElseThrow(() -> new IOException("there is no slot %d; the volume has %s".formatted(slot.nr(), slots.all())));
+                moved.add(new QuorumSlot(slot.nr(), slot.address(), slot.port(), old.since()));
+            }
+            if (slots.at(moved).all().stream().map(QuorumSlot::isLoopback).distinct().count() > 1) {
+                throw new IOException("other machines cannot reach a slot at a loopback address; move all slots in one command");
+            }
+            if (slots.isShared()) requireSilent(slots);
+            devices.move(moved);
+            return devices.label().slots().all();
+        } catch (IllegalArgumentException e) {
+            throw new IOException(e.getMessage(), e);
+        }
+    }
+
+    /// Fails while a node of this machine has the devices.
+    private static VolumeDevices open(NodeConfig.Devices volume) throws IOException {
+        return VolumeDevices.open(volume.meta(), volume.data(), LocalDevice.Mode.READ_WRITE);
+    }
+
+    /// The locks on the devices do not show the nodes of other machines.
+    private static void requireSilent(SlotTable slots) throws IOException {
+        for (var slot : slots.all()) {
+            if (!slot.isLoopback() && listens(slot)) {
+                throw new IOException("slot %d still answers at %s port %d; stop all nodes of the volume first"
+                        .formatted(slot.nr(), slot.address(), slot.journalPort()));
+            }
+        }
+    }
+
+    private static boolean listens(QuorumSlot slot) {
+        try (var socket = new Socket()) {
+            socket.connect(new InetSocketAddress(slot.address(), slot.journalPort()), CONNECT_WITHIN_MILLIS);
+            return true;
+        } catch (IOException silent) {
+            return false;
+        }
+    }
+}
