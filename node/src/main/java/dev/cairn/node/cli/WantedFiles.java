@@ -1,9 +1,12 @@
 package dev.cairn.node.cli;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.node.Bytes;
 import dev.cairn.node.Reason;
+import dev.cairn.node.tier.BulkThaw;
+import dev.cairn.node.tier.Copy;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.BringContents;
@@ -14,6 +17,7 @@ import dev.cairn.proto.StatMore;
 import dev.cairn.transaction.Errno;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.List;
 import java.util.Set;
@@ -27,6 +31,7 @@ import java.util.stream.IntStream;
 final class WantedFiles {
     /// An agent that sees so many can put together what lies together.
     private static final int AT_ONCE = 64;
+    private static final Duration STALLED_AFTER = Duration.ofSeconds(10);
     private static final int NICE_LOWEST = 19, BLOCK = 4096;
     private static final FindTest OFFLINE = FindTest.newBuilder().setAll(FindTest.Tests.newBuilder()
             .addTests(FindTest.newBuilder().setTypes("f")).addTests(FindTest.newBuilder().setOffline(true))).build();
@@ -48,7 +53,7 @@ final class WantedFiles {
         synchronized Wanted next() {
             while (found.isEmpty() && !starts.isEmpty()) {
                 var start = starts.getFirst();
-                if (question == null) question = Find.newBuilder().setStart(ByteString.copyFromUtf8(start.toString())).setTest(OFFLINE);
+                if (question == null) question = Find.newBuilder().setTest(OFFLINE);
                 var reply = ask(start);
                 reply.getRowsList().forEach(row -> found.add(new Wanted(start, row)));
                 question.clearPlace().addAllPlace(reply.getPlaceList());
@@ -71,6 +76,7 @@ final class WantedFiles {
     }
 
     private final VolumeCommand command;
+    private final List<Path> starts;
     private final Walk files;
     /// At the beginning.
     private long count, bytes;
@@ -81,6 +87,7 @@ final class WantedFiles {
     /// @param starts files, and directories with all that is below them
     WantedFiles(VolumeCommand command, List<Path> starts) {
         this.command = command;
+        this.starts = starts;
         files = new Walk(starts);
         var all = new Walk(starts);
         for (Wanted file; (file = all.next()) != null; count++) bytes += file.row.getSize();
@@ -91,13 +98,37 @@ final class WantedFiles {
         long began = System.nanoTime();
         // They end with the process, whatever they wait for.
         var threads = IntStream.range(0, (int) Math.min(AT_ONCE, count)).mapToObj(n -> Thread.ofPlatform().daemon().name("stage-" + n).start(this::bringSome)).toList();
+        if (count > AT_ONCE) Thread.ofPlatform().daemon().name("stage-thaw").start(this::thawWhenStalled);
         progress.follow(() -> {
             long here = bytesCame.get() + onTheirWay.stream().mapToLong(this::here).sum();
             return "%d of %d files, %s of %s, %s/s".formatted(came.get(), count, Bytes.human(here), Bytes.human(bytes),
-                    Bytes.human(here * 1_000_000_000L / Math.max(1, System.nanoTime() - began)));
+                    Bytes.human((long) (here * 1e9 / Math.max(1, System.nanoTime() - began))));
         }, () -> threads.stream().noneMatch(Thread::isAlive));
         command.environment().out().println("%d files, %s".formatted(came.get(), Bytes.human(bytesCame.get())));
         return failed.get() == 0;
+    }
+
+    /// Agents see only the files that are waited for, and each waiting call takes memory in the node. Without this, every 64 files of a
+    /// cold storage class would take hours.
+    private void thawWhenStalled() {
+        try {
+            for (int before = -1, now; (now = came.get() + failed.get()) != before; before = now) Thread.sleep(STALLED_AFTER);
+            if (onTheirWay.isEmpty()) return;
+            long thawing;
+            try (var thaws = new BulkThaw()) {
+                var all = new Walk(starts);
+                for (Wanted file; (file = all.next()) != null; ) {
+                    var look = StatMore.newBuilder().setNotes(ByteString.copyFromUtf8(Copy.attribute("")));
+                    thaws.request(file.start, ask(file, AdminRequest.newBuilder().setStatMore(look)).getStatMore());
+                }
+                thawing = thaws.finish();
+            }
+            if (thawing > 0) command.environment().err().println("cairn stage: " + thawing + " objects are thawing, which takes hours");
+        } catch (IOException | CommandFailure e) {
+            command.environment().err().println("cairn stage: files in a cold class thaw only " + AT_ONCE + " at a time, because " + e.getMessage());
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
     }
 
     private void bringSome() {
@@ -111,7 +142,7 @@ final class WantedFiles {
                     came.incrementAndGet();
                     bytesCame.addAndGet(file.row.getSize());
                 } else {
-                    failed(file.row.getPath().toStringUtf8() + ": " + why);
+                    failed(file.start.resolve(FileNames.path(file.row.getPath().toByteArray())).normalize() + ": " + why);
                 }
             }
         } catch (CommandFailure e) {
