@@ -1,5 +1,6 @@
 package dev.cairn.filesystem;
 
+import static dev.cairn.transaction.Errno.EMLINK;
 import static dev.cairn.transaction.Errno.ENODATA;
 import static dev.cairn.transaction.Errno.ESTALE;
 
@@ -10,8 +11,10 @@ import dev.cairn.proto.Note;
 import dev.cairn.transaction.Items;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
+import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.List;
+import java.util.stream.IntStream;
 
 /// Files that have lost their last name and their last user, and have a copy in a tier. They wait until an agent has deleted that, and come
 /// back when somebody wants them.
@@ -19,11 +22,15 @@ import java.util.List;
 /// Such a file has no blocks, is in no index and counts for nobody. For every call but those here there is no such inode
 /// ([Inodes#loadOrNull]). Its attributes stay, and the list has its last name, by the seq of the transaction that took that away.
 ///
+/// Directories, symbolic links, special and empty files need no copy. They wait in the same way when an agent has marked them with
+/// `cairn.hide.srch.kept.TIER = DATA_VERSION`, which agents do from format 3 on.
+///
 /// It comes back as a new inode. History that goes wrong otherwise: a mount has asked whether anybody uses the file, and stands still; the
 /// file comes back, is opened and deleted again; the mount goes on, and takes it away from its new user.
 final class DeletedFiles {
     private static final int VISITS_MAX = 20_000;
     private static final int ROW_EXTRA_BYTES = 4;
+    private static final String KEPT = "cairn.hide.srch.kept.";
 
     /// What the orphan item of a file keeps: an [Entry] with the directory's inode number, and the seq in place of the position.
     static byte[] lastName(Tx tx, long dir, Entry name) {
@@ -40,13 +47,13 @@ final class DeletedFiles {
     ///
     /// @return false when it has no copy, or never had a name: then all of it can go
     static boolean keep(Tx tx, Inode inode) {
-        if (!inode.isRegular() || inode.xattrs == 0) return false;
+        if (inode.xattrs == 0) return false;
         byte[] name = tx.get(Keys.orphan(inode.ino));
-        if (name == null || name.length == 0 || !hasCopy(tx, inode.ino)) return false;
+        if (name == null || name.length == 0 || !isWanted(tx, inode)) return false;
         Xattrs.fileDeleted(tx, inode);
         Inodes.unlist(tx, inode);
         inode.flags = Inode.DELETED;
-        inode.size = inode.zeroFrom = 0;
+        if (inode.isRegular()) inode.size = inode.zeroFrom = 0;
         inode.metaSeq = Entry.decode(inode.ino, name, -1).pos();
         tx.create(Keys.deleted(inode.metaSeq, inode.ino), name);
         tx.put(Keys.inode(inode.ino), inode.encode());
@@ -65,11 +72,12 @@ final class DeletedFiles {
         Inodes.lockBoth(tx, ino, dirIno, LockMode.WRITE);
         var old = load(tx, ino);
         if (old == null) throw ESTALE.failure();
-        var copy = Copy.newest(Xattrs.notes(tx, ino));
-        if (copy == null) throw ENODATA.failure();
+        var notes = Xattrs.notes(tx, ino);
+        var copy = old.isRegular() ? Copy.newest(notes) : null;
+        if (copy == null && !isMarked(old, notes)) throw ENODATA.failure();
         var dir = Inodes.loadLiveDirectory(tx, dirIno);
         long n = Directories.newNumber(tx, dirIno, name);
-        long fresh = Inodes.numberOfFile(tx, dir);
+        long fresh = old.isDirectory() ? tx.newInodeGroup() : Inodes.numberOfFile(tx, dir);
         tx.lockInode(fresh, LockMode.WRITE);
         var inode = Inode.decode(fresh, old.encode());
         inode.counted = null;
@@ -80,9 +88,21 @@ final class DeletedFiles {
         inode.retainedUntil = 0;
         Retention.inherit(tx, inode, dir);
         inode.changed(now);
-        inode.dataVersion = copy.version();
-        inode.size = copy.size();
-        if (copy.size() > 0) Extents.add(tx, inode, Extents.Mapping.offline(0, Extents.blocks(copy.size()), copy.version()));
+        if (copy != null) {
+            inode.dataVersion = copy.version();
+            inode.size = copy.size();
+            if (copy.size() > 0) Extents.add(tx, inode, Extents.Mapping.offline(0, Extents.blocks(copy.size()), copy.version()));
+        } else if (old.isSymlink()) {
+            byte[] target = tx.get(Keys.symlink(ino));
+            if (target == null) throw Inode.damaged(ino, "deleted symlink has no target");
+            tx.create(Keys.symlink(fresh), target);
+        } else if (old.isDirectory()) {
+            if (dir.nlink == FileSystem.LINKS_MAX) throw EMLINK.failure();
+            dir.nlink++;
+            inode.nlink = 2;
+            inode.nextFileIno = fresh + 1;
+            if (old.project != 0) inode.project = old.project;
+        }
         inode.xattrs = 0;
         Xattrs.copy(tx, ino, inode);
         Directories.add(tx, dir, name, n, fresh, inode.type());
@@ -102,7 +122,7 @@ final class DeletedFiles {
         var inode = load(tx, ino);
         if (inode == null) return true;
         for (var note : notes) Xattrs.removeNote(tx, inode, note);
-        boolean goes = force || !hasCopy(tx, ino);
+        boolean goes = force || !isWanted(tx, inode);
         if (goes) forget(tx, inode);
         else Inodes.storeUnchanged(tx, inode);
         return goes;
@@ -110,12 +130,20 @@ final class DeletedFiles {
 
     private static void forget(Tx tx, Inode inode) {
         while (!Xattrs.deleteStep(tx, inode)) {}
+        if (inode.isSymlink()) tx.delete(Keys.symlink(inode.ino));
         tx.delete(Keys.deleted(inode.metaSeq, inode.ino));
         tx.delete(Keys.inode(inode.ino));
     }
 
-    private static boolean hasCopy(Tx tx, long ino) {
-        return Xattrs.notes(tx, ino).stream().anyMatch(note -> Copy.isNamed(note.name()));
+    private static boolean isWanted(Tx tx, Inode inode) {
+        var notes = Xattrs.notes(tx, inode.ino);
+        return isMarked(inode, notes) || inode.isRegular() && notes.stream().anyMatch(note -> Copy.isNamed(note.name()));
+    }
+
+    /// A file that was written after it was marked must not come back empty.
+    private static boolean isMarked(Inode inode, List<Xattrs.Tagged> notes) {
+        return notes.stream().anyMatch(note -> new String(note.name(), StandardCharsets.ISO_8859_1).startsWith(KEPT)
+                && new String(note.value(), StandardCharsets.ISO_8859_1).equals(Long.toString(inode.dataVersion)));
     }
 
     /// Deletes for good what has waited longest.
@@ -146,24 +174,35 @@ final class DeletedFiles {
         if (start == null) throw ESTALE.failure();
         byte[] below = asked.getBelow().isEmpty() ? start : Paths.join(start, List.of(asked.getBelow().toByteArray()));
         int bytesLeft = bytesMax, visitsLeft = VISITS_MAX;
-        for (var all = items.scan(Keys.deleted(asked.getSeq(), asked.getIno()).next(), Keys.deleted(-1, -1)); all.next(); ) {
-            long seq = all.key().first(), ino = all.key().second();
+        boolean names = asked.getNames();
+        var all = names ? items.scan(Keys.removed(asked.getSeq(), asked.getIno(), asked.getPos()).next(), Keys.removedFrom(-1))
+                : items.scan(Keys.deleted(asked.getSeq(), asked.getIno()).next(), Keys.deleted(-1, -1));
+        while (all.next()) {
+            var key = all.key();
+            if (names && key.type() != Keys.NAME) continue;
             if (visitsLeft-- == 0) return reply.setMore(true).build();
-            var name = Entry.decode(ino, all.value(), -1);
-            byte[] path = paths.of(name.ino(), name.name());
-            if (path == null ? below.length == 0 : isBelow(path, below)) {
-                if (path != null && start.length > 0) path = Arrays.copyOfRange(path, start.length + 1, path.length);
-                var row = row(items, ino, name, path).setSeq(seq).build();
-                // Longer than any answer: its name and its directory say where it was.
-                if (row.getSerializedSize() + ROW_EXTRA_BYTES > bytesMax) row = row.toBuilder().clearPath().build();
-                int bytes = row.getSerializedSize() + ROW_EXTRA_BYTES;
-                if (bytes > bytesLeft) return reply.setMore(true).build();
+            var name = Entry.decode(key.second(), all.value(), -1);
+            long dir = names ? key.second() : name.ino(), ino = names ? name.ino() : key.second();
+            byte[] path = paths.of(dir, name.name());
+            boolean parent = asked.getWithParents() && name.type() == Inode.S_IFDIR >>> 12 && path != null && isBelow(below, path);
+            boolean inside = path == null ? below.length == 0 : path.length > start.length && isBelow(path, below);
+            if ((inside || parent) && (name.type() & RemovedNames.MOVED) == 0) {
+                var row = (names ? ListDeletedReply.Row.newBuilder() : row(items, ino))
+                        .setSeq(key.first()).setIno(ino).setDir(dir).setName(ByteString.copyFrom(name.name()));
+                if (path != null) row.setPath(relative(path, start));
+                bytesLeft -= row.build().getSerializedSize() + ROW_EXTRA_BYTES;
+                if (bytesLeft < 0 && reply.getRowsCount() > 0) return reply.setMore(true).build();
                 reply.addRows(row);
-                bytesLeft -= bytes;
             }
-            reply.setSeq(seq).setIno(ino);
+            reply.setSeq(key.first()).setIno(key.second()).setPos(key.third());
         }
         return reply.build();
+    }
+
+    /// @param path below `start`, or on the way to it
+    private static ByteString relative(byte[] path, byte[] start) {
+        if (path.length > start.length) return ByteString.copyFrom(path).substring(start.length == 0 ? 0 : start.length + 1);
+        return ByteString.copyFromUtf8("../".repeat((int) IntStream.range(path.length, start.length).filter(at -> start[at] == '/').count()));
     }
 
     private static boolean isBelow(byte[] path, byte[] above) {
@@ -171,15 +210,15 @@ final class DeletedFiles {
                 && (path.length == above.length || path[above.length] == '/');
     }
 
-    private static ListDeletedReply.Row.Builder row(Items items, long ino, Entry name, byte[] path) {
+    private static ListDeletedReply.Row.Builder row(Items items, long ino) {
         byte[] value = items.get(Keys.inode(ino));
         if (value == null) throw Inode.damaged(ino, "is in the list of deleted files, and has no item");
         var inode = Inode.decode(ino, value);
-        var row = ListDeletedReply.Row.newBuilder().setIno(ino).setDeletedSec(inode.ctimeSec).setDir(name.ino()).setName(ByteString.copyFrom(name.name()));
-        if (path != null) row.setPath(ByteString.copyFrom(path));
+        var row = ListDeletedReply.Row.newBuilder().setDeletedSec(inode.ctimeSec).setMode(inode.mode).setUid(inode.uid).setGid(inode.gid);
         var notes = Xattrs.notes(items, ino);
         var copy = Copy.newest(notes);
         if (copy != null) row.setSize(copy.size());
+        else if (isMarked(inode, notes)) row.setSize(0);
         for (var note : notes) row.addNotes(Note.newBuilder().setName(ByteString.copyFrom(note.name())).setValue(ByteString.copyFrom(note.value())));
         return row;
     }

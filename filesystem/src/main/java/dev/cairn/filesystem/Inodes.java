@@ -164,7 +164,7 @@ final class Inodes {
         inode.changed(now);
         if (inode.nlink > 0 && inode.home == dir) inode.home = Directories.parent(tx, inode.ino);
         if (inode.nlink == 0) {
-            byte[] value = inode.isRegular() ? DeletedFiles.lastName(tx, dir, name) : EMPTY;
+            byte[] value = inode.isRegular() || inode.xattrs > 0 ? DeletedFiles.lastName(tx, dir, name) : EMPTY;
             // What is being cut is listed already.
             if (inode.truncating()) tx.put(Keys.orphan(inode.ino), value);
             else tx.create(Keys.orphan(inode.ino), value);

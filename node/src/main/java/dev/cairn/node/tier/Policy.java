@@ -34,7 +34,11 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
         }
 
         boolean wants(String path, long size, long project) {
-            return size >= Math.max(1, sizeMin) && size <= sizeMax && (projects.isEmpty() || projects.contains(project))
+            return size >= Math.max(1, sizeMin) && size <= sizeMax && covers(path, project);
+        }
+
+        boolean covers(String path, long project) {
+            return (projects.isEmpty() || projects.contains(project))
                     && (only.isEmpty() || only.stream().anyMatch(pattern -> pattern.matches(path))) && except.stream().noneMatch(pattern -> pattern.matches(path));
         }
     }

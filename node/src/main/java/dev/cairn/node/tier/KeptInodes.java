@@ -1,0 +1,54 @@
+package dev.cairn.node.tier;
+
+import com.google.protobuf.ByteString;
+import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.InoPath;
+import dev.cairn.proto.ListChangesReply.Row;
+import dev.cairn.proto.Note;
+import dev.cairn.proto.StatMoreReply;
+import java.io.IOException;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Set;
+
+/// Marks the inodes of one batch that have no contents to copy: directories, symbolic links, special and empty files. The volume keeps
+/// a marked inode after its deletion as it keeps a copied file, so `cairn undelete` finds the permissions that it had last.
+public final class KeptInodes {
+    /// The tier's name follows. The value is the inode's data_version.
+    public static final String NOTE = "cairn.hide.srch.kept.";
+    /// Older nodes take every deleted inode for a regular file with a copy.
+    private static final int FORMAT_MIN = 3;
+
+    private final MountedVolume volume;
+    private final Tier tier;
+    private final Policy.Copying wanted;
+    private final boolean allowed;
+    private final Set<Long> seenDirectories = new HashSet<>();
+
+    KeptInodes(MountedVolume volume, Tier tier, Policy.Copying wanted) throws IOException {
+        this.volume = volume;
+        this.tier = tier;
+        this.wanted = wanted;
+        allowed = volume.volume().getFormat() >= FORMAT_MIN;
+    }
+
+    void changed(StatMoreReply inode, Row change) throws IOException {
+        if (!allowed || change.getDir() == 0 || !wanted.covers(change.getPath().toStringUtf8(), inode.getProject())) return;
+        if (!TreeReader.isFile(inode.getMode()) || (inode.getSize() == 0 && tier.copy(inode) == null)) mark(inode);
+        // A busy directory is never quiet long enough to get into a batch by itself.
+        long dir = change.getDir();
+        while (dir > MountedVolume.ROOT && seenDirectories.add(dir)) {
+            var parent = volume.look(dir);
+            if (parent == null) return;
+            mark(parent);
+            dir = volume.get(AdminRequest.newBuilder().setInoPath(InoPath.newBuilder().setIno(dir).setOnlyName(true)))
+                    .getInoPath().getDir();
+        }
+    }
+
+    private void mark(StatMoreReply inode) throws IOException {
+        var note = Note.newBuilder().setName(ByteString.copyFromUtf8(NOTE + tier.name()))
+                .setValue(ByteString.copyFromUtf8(Long.toString(inode.getDataVersion()))).build();
+        if (!inode.getNotesList().contains(note)) volume.note(inode, List.of(note), 0);
+    }
+}
