@@ -3,8 +3,10 @@ package dev.cairn.node.cli;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.stream.Stream;
 import picocli.CommandLine.Option;
 
 /// A command about the volume of one state directory.
@@ -33,10 +35,21 @@ abstract class StateCommand extends Cairn.Subcommand {
     String commandLine(String command) {
         var launcher = System.getProperty("cairn.launcher");
         var name = "cairn";
-        if (launcher != null) {
+        if (launcher != null && !isOnPath(launcher)) {
             var path = Path.of(launcher);
             name = path.getParent().equals(environment().cwd()) ? "./" + path.getFileName() : launcher;
         }
         return name + " " + command + (stateOption == null ? "" : " --state " + stateOption);
+    }
+
+    /// Whether the shell finds this launcher under the name `cairn`.
+    private boolean isOnPath(String launcher) {
+        var found = Stream.of(environment().variables().getOrDefault("PATH", "").split(":"))
+                .map(dir -> Path.of(dir, "cairn")).filter(Files::isExecutable).findFirst();
+        try {
+            return found.isPresent() && Files.isSameFile(found.get(), Path.of(launcher));
+        } catch (IOException _) {
+            return false;    // the full path is always right
+        }
     }
 }
