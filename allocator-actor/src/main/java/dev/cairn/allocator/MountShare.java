@@ -50,6 +50,8 @@ public final class MountShare {
     /// Others are short: what is above the low mark goes back with the next commit.
     private boolean metadataWanted;
     private boolean dataWanted;
+    /// A busy mount keeps up to twice its target; an idle one returns everything above the target.
+    private boolean idle;
     private String why = "";
     private SpaceReport report = SpaceReport.getDefaultInstance();
     private long dataInCommits;
@@ -186,13 +188,14 @@ public final class MountShare {
     /// extents. Out of this mount's hands from now on.
     public List<Extent> takeDataSurplus() {
         long surplus = dataSurplus();
-        if (dataWanted) roomAhead.giveAll(data::add);
-        dataWanted = false;
+        if (dataWanted || idle) roomAhead.giveAll(data::add);
+        dataWanted = idle = false;
         return surplus > 0 ? data.take(surplus, SURPLUS_EXTENTS_MAX) : List.of();
     }
 
     private long dataSurplus() {
         if (dataWanted) return dataBlocks() - dataLowMark;
+        if (idle) return dataBlocks() - dataTarget;
         return data.blocks() > 2 * dataTarget ? data.blocks() - dataTarget : 0;
     }
 
@@ -208,6 +211,11 @@ public final class MountShare {
     public void othersShort(boolean ofMetadata, boolean ofData) {
         metadataWanted |= ofMetadata;
         dataWanted |= ofData;
+    }
+
+    /// The mount has nothing to commit. What it holds counts as used in `df` on all other machines.
+    public void idle() {
+        idle = dataBlocks() > dataTarget;
     }
 
     /// Whether a commit should be made only to give blocks back.

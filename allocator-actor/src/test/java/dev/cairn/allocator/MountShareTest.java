@@ -25,6 +25,21 @@ class MountShareTest {
     private static final SpaceReport REPORT = new SpacePools(1024, 2, 65536, 1).report(1, 0);
 
     @Test
+    void an_idle_mount_keeps_no_more_than_its_target() {
+        long target = new ReservePolicy(REPORT.getMetadata().getTotal(), REPORT.getData().getTotal()).dataTarget();
+        var freeing = new MountShare();
+        freeing.reported(REPORT);
+        freeing.keptData(new Extent(100, 2 * target));
+        assertThat(freeing.hasSurplus()).isFalse();
+        freeing.idle();
+        assertThat(freeing.hasSurplus()).isTrue();
+        freeing.takeDataSurplus();
+        assertThat(freeing.dataBlocks()).isEqualTo(target);
+        freeing.idle();
+        assertThat(freeing.hasSurplus()).isFalse();
+    }
+
+    @Test
     void a_rolled_back_attempt_leaves_the_share_as_it_was() {
         var share = new MountShare();
         share.granted(grant(new Extent(100, 32), new Extent(1000, 4096), REPORT));
