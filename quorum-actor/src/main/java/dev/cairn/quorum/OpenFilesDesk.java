@@ -1,6 +1,7 @@
 package dev.cairn.quorum;
 
 import dev.cairn.proto.AskInUse;
+import dev.cairn.proto.FindUsers;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.UsersFound;
@@ -17,14 +18,14 @@ import java.util.TreeSet;
 final class OpenFilesDesk {
     private static final class Question {
         final long rid, requestNr;
-        final List<Long> inos;
+        final FindUsers request;
         final TreeSet<Long> toHear;
         final TreeSet<Long> used = new TreeSet<>();
 
-        Question(long rid, long requestNr, List<Long> inos, Collection<Long> others) {
+        Question(long rid, long requestNr, FindUsers request, Collection<Long> others) {
             this.rid = rid;
             this.requestNr = requestNr;
-            this.inos = inos;
+            this.request = request;
             this.toHear = new TreeSet<>(others);
             toHear.remove(rid);
         }
@@ -37,9 +38,9 @@ final class OpenFilesDesk {
         this.state = state;
     }
 
-    void ask(Step step, long rid, long requestNr, List<Long> inos) {
+    void ask(Step step, long rid, long requestNr, FindUsers request) {
         for (var asked : questions.values()) if (asked.rid == rid && asked.requestNr == requestNr) return;
-        var question = new Question(rid, requestNr, inos, state.mounts().keySet());
+        var question = new Question(rid, requestNr, request, state.mounts().keySet());
         long number = step.seq();
         questions.put(number, question);
         push(step, number, question);
@@ -73,7 +74,8 @@ final class OpenFilesDesk {
     }
 
     private static void push(Step step, long number, Question question) {
-        for (long other : question.toHear)
-            step.send(other, ServerMessage.newBuilder().setAskInUse(AskInUse.newBuilder().setQuestion(number).addAllInos(question.inos)));
+        var ask = AskInUse.newBuilder().setQuestion(number).addAllInos(question.request.getInosList());
+        if (question.request.hasGrew()) ask.setGrew(question.request.getGrew());
+        for (long other : question.toHear) step.send(other, ServerMessage.newBuilder().setAskInUse(ask));
     }
 }

@@ -291,7 +291,7 @@ public final class ServerCore {
                 step.reply(rid, nr, ServerReply.newBuilder().setSeqsExchanged(
                         SeqsExchanged.newBuilder().setFirstSeq(first).setSecondSeq(second)));
             }
-            case FIND_USERS -> openFiles.ask(step, rid, nr, request.getFindUsers().getInosList());
+            case FIND_USERS -> openFiles.ask(step, rid, nr, request.getFindUsers());
             case IN_USE -> {
                 openFiles.heard(step, rid, request.getInUse().getQuestion(), request.getInUse().getInosList());
                 step.reply(rid, nr, ServerReply.newBuilder().setInUseTaken(InUseTaken.getDefaultInstance()));

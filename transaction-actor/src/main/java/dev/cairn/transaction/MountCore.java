@@ -221,10 +221,11 @@ public final class MountCore {
             end(operation, lacking, Errno.EIO);
             return true;
         }
-        giveBack(lacking);
         boolean read = operation.hold() == Operation.Hold.READ;
         // From here on the object may be another operation on another thread.
         operation.done();
+        // Only now: done() notes what the kernel will cache, and a revoke has to find that.
+        giveBack(lacking);
         if (!read) grown();
         if (!transactions.contentsCame.isEmpty()) link.contentsCame();
         return true;
@@ -352,6 +353,7 @@ public final class MountCore {
     }
 
     private void commitWhatThereIs() {
+        if (link.registered() && !transactions.open.dirty()) transactions.share.idle();
         if (link.registered() && (transactions.open.dirty() || transactions.share.hasSurplus())) commitSoon();
     }
 

@@ -1,5 +1,7 @@
 package dev.cairn.transaction;
 
+import java.util.function.Consumer;
+
 /// Told by a mount, on its thread: must not block.
 public interface MountListener {
     /// The server knows the mount; operations run from now on.
@@ -22,6 +24,13 @@ public interface MountListener {
 
     /// Which of these inodes, none of which has a name, somebody uses here. The mount deletes them when that ends.
     long[] inUse(long[] inos);
+
+    /// Another mount has made a file at least `size` bytes long.
+    ///
+    /// @param then gets the files of its inode group that are open for reading here, on any thread, once the kernel has the size
+    default void grew(long ino, long size, Consumer<long[]> then) {
+        then.accept(new long[0]);
+    }
 
     /// A mount of another machine has died: the files without a name that nobody uses any more are to be deleted.
     void reapOrphans();

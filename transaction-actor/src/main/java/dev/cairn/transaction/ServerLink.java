@@ -335,6 +335,8 @@ final class ServerLink {
         renewing = true;
         send(ServerRequest.newBuilder().setRenewLease(RenewLease.getDefaultInstance()), reply -> {
             renewing = false;
+            // Other mounts take and return space without changing the manifest.
+            reportOld = true;
             leaseRenewed(reply.getLeaseRenewed().getLeaseMillis(), now);
             transactions.clock = reply.getLeaseRenewed().getClock();
             followLimits(reply.getLeaseRenewed().getLimitsNr());
@@ -518,7 +520,11 @@ final class ServerLink {
     }
 
     private void inUse(AskInUse ask) {
-        var used = settings.listener().inUse(ask.getInosList().stream().mapToLong(Long::longValue).toArray());
+        if (ask.hasGrew()) settings.listener().grew(ask.getGrew().getIno(), ask.getGrew().getSize(), open -> surroundings.later(() -> answer(ask, open)));
+        else answer(ask, settings.listener().inUse(ask.getInosList().stream().mapToLong(Long::longValue).toArray()));
+    }
+
+    private void answer(AskInUse ask, long[] used) {
         send(ServerRequest.newBuilder().setInUse(InUse.newBuilder().setQuestion(ask.getQuestion()).addAllInos(list(used))), _ -> {});
     }
 

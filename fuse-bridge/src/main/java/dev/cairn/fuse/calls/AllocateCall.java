@@ -50,6 +50,12 @@ final class AllocateCall extends Call {
     }
 
     @Override
+    void done() {
+        if (step == Step.ALLOCATE && stepBytes > 0 && (mode & FileSystem.FALLOC_KEEP_SIZE) == 0)
+            runner.grew(buffer.node(), offset + Math.min(length, done + stepBytes));
+    }
+
+    @Override
     long changes() {
         return buffer.node();
     }

@@ -10,7 +10,6 @@ import dev.cairn.fuse.transport.Transport;
 import dev.cairn.fuse.wire.CachePolicy;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.InitNegotiation;
-import dev.cairn.proto.FileLock;
 import dev.cairn.transaction.Coordinator;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
@@ -57,8 +56,8 @@ public final class Calls implements Server {
     final KernelCache kernelCache;
     final FuseMetrics metrics;
     final KnownInodes known = new KnownInodes();
-    /// Inode and owner of locks that programs may have; nothing else of them is filled in.
-    final Set<FileLock> lockOwners = ConcurrentHashMap.newKeySet();
+    /// Guarded by itself.
+    final LockOwners lockOwners = new LockOwners();
     /// Requests that wait for what other programs do: for locks, and for contents from an archive.
     final Set<Long> waiting = ConcurrentHashMap.newKeySet();
     /// The latest requests for which a signal has come. The kernel says it once, perhaps before anything waits.
@@ -94,7 +93,8 @@ public final class Calls implements Server {
                 task -> Thread.ofPlatform().daemon().name("cairn-fuse-io-" + threads.getAndIncrement()).unstarted(task));
         stalePages = new StalePages(kernelCache::contentsChanged);
         reclaimer = new Reclaimer(fileSystem, submitter, background, known, this::unlinkedElsewhere, kernelCache::attributesChanged);
-        coherence = new Coherence(known, kernelCache, reclaimer);
+        coherence = new Coherence(known, kernelCache, reclaimer, new Growth(submitter));
+        coherence.keepPruning();
     }
 
     private void unlinkedElsewhere(long ino) {
@@ -125,6 +125,11 @@ public final class Calls implements Server {
         if (settings.parallelDirectWrites() && (flags & FuseProtocol.O_DIRECT) != 0)
             return FuseProtocol.FOPEN_DIRECT_IO | FuseProtocol.FOPEN_PARALLEL_DIRECT_WRITES;
         return offline && has(FuseProtocol.DIRECT_IO_ALLOW_MMAP) ? FuseProtocol.FOPEN_DIRECT_IO : FuseProtocol.FOPEN_KEEP_CACHE;
+    }
+
+    /// A file is opened (1) or released (-1) with these flags.
+    void countOpen(long ino, int flags, int more) {
+        if (has(FuseProtocol.POSIX_LOCKS) && (flags & FuseProtocol.O_ACCMODE) != FuseProtocol.O_WRONLY) known.addReaders(ino, more);
     }
 
     static Time now() {

@@ -17,6 +17,7 @@ import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.Consumer;
 import java.util.function.LongPredicate;
 import org.agrona.collections.LongArrayList;
 import org.slf4j.Logger;
@@ -35,7 +36,15 @@ public final class Coherence {
     private static final long TRY_AGAIN_NANOS = 50_000;
     private static final Duration ARRIVES_WITHIN = Duration.ofSeconds(1), STILL_OPEN = Duration.ofSeconds(1),
             LISTING_READ_WITHIN = Duration.ofMillis(10);
+    private static final Duration READS_QUIET = Duration.ofMillis(5), WRITTEN_BACK_WITHIN = Duration.ofSeconds(10),
+            SIZE_TAKEN_WITHIN = Duration.ofMillis(100), PRUNE_EVERY = Duration.ofSeconds(1);
+    /// 256 MiB in [KnownInodes], and some GiB in the kernel.
+    private static final long KNOWN_INODES_MAX = 4_000_000;
+    private static final int PRUNE_PARTS = 8;
 
+    final PageReads reads = new PageReads();
+    final Growth growth;
+    private int prunePart;
     private final KnownInodes known;
     private final KernelCache kernelCache;
     private final Reclaimer reclaimer;
@@ -50,30 +59,36 @@ public final class Coherence {
     private final Map<Long, Integer> waitingPages = new HashMap<>();
     private final Set<PageDrop> pageDrops = new HashSet<>();
 
-    Coherence(KnownInodes known, KernelCache kernelCache, Reclaimer reclaimer) {
+    Coherence(KnownInodes known, KernelCache kernelCache, Reclaimer reclaimer, Growth growth) {
+        this.growth = growth;
         this.known = known;
         this.kernelCache = kernelCache;
         this.reclaimer = reclaimer;
     }
 
     public void revoked(long first, long last, boolean keepsReading, Runnable then) {
+        growth.revoked(first);
+        if (keepsReading) known.shared(first, last);
         var cached = keepsReading ? null : known.takeCached(first, last);
         if (cached == null || cached.isEmpty() || !tell(() -> {
             if (cached.names) kernelCache.namesChanged();
             // Names of a listing count from when the kernel has got to the reply, which it may be doing just now.
             if (cached.listed) later(LISTING_READ_WITHIN, kernelCache::namesChanged);
             told(cached.attributes, kernelCache::attributesChanged);
+            cached.cut.forEachOrderedLong(ino -> reads.awaitQuiet(ino, Long.MAX_VALUE, READS_QUIET));
             new PageDrop(cached.pages, then).run();
         })) then.run();
     }
 
     public void leaseOver() {
-        var cached = known.cached();
+        growth.locksLost();
         tell(() -> {
             kernelCache.namesChanged();
-            told(cached.attributes, kernelCache::attributesChanged);
-            // Not the pages: who has one locked may be waiting for the server. read(2) asks for attributes first, and drops them then.
-            told(cached.pages, kernelCache::attributesChanged);
+            known.allShared(cached -> {
+                told(cached.attributes, kernelCache::attributesChanged);
+                // Not the pages: who has one locked may be waiting for the server. read(2) asks for attributes first, and drops them then.
+                told(cached.pages, kernelCache::attributesChanged);
+            });
         });
     }
 
@@ -84,8 +99,52 @@ public final class Coherence {
         }
         leaseOver();
         // The mount goes on with other locks, so whoever has a page locked is served.
-        var pages = known.cached().pages;
-        tell(() -> told(pages, this::dropPages));
+        tell(() -> known.allShared(cached -> told(cached.pages, this::dropPages)));
+    }
+
+    /// Another machine has made a file longer: see [Growth].
+    public void grew(long ino, long size, Consumer<long[]> then) {
+        Runnable answer = () -> then.accept(known.openInGroup(ino));
+        if (size <= 0 || !known.hasReaders(ino) || !tell(() -> {
+            known.grew(ino, size);
+            // The kernel has the size before it waits for the last page. A write here may hold that page, and wait for the other writer.
+            var stored = new CompletableFuture<Void>().completeOnTimeout(null, SIZE_TAKEN_WITHIN.toMillis(), TimeUnit.MILLISECONDS);
+            stored.thenRun(() -> {
+                // The writer may cut the file next.
+                if (reads.pending(ino, size)) afterReadsWithin(ino, size, answer);
+                else answer.run();
+            });
+            kernelCache.grew(ino, size);
+            stored.complete(null);
+        })) answer.run();
+    }
+
+    /// Runs `then` when the READs of a file that start within `size` have been answered.
+    void afterReadsWithin(long ino, long size, Runnable then) {
+        if (!tell(() -> {
+            reads.awaitQuiet(ino, size, READS_QUIET);
+            then.run();
+        })) then.run();
+    }
+
+    /// Has the kernel write back what mappings have stored in a range. `then` gets false when that takes too long.
+    void writeBack(long ino, long offset, long bytes, Consumer<Boolean> then) {
+        var written = new CompletableFuture<Boolean>();
+        written.completeOnTimeout(false, WRITTEN_BACK_WITHIN.toMillis(), TimeUnit.MILLISECONDS).thenAccept(then);
+        if (!tell(() -> written.complete(kernelCache.contentsChanged(ino, offset, bytes)))) written.complete(false);
+    }
+
+    /// Keeps the number of inodes that the kernel knows bounded until the mount ends.
+    void keepPruning() {
+        pruneAbove(KNOWN_INODES_MAX);
+        later(PRUNE_EVERY, this::keepPruning);
+    }
+
+    /// Has the kernel forget a part of its unused inodes if it knows more than `most`.
+    public void pruneAbove(long most) {
+        if (!kernelCache.prunes() || known.size() <= most) return;
+        prunePart = (prunePart + 1) % PRUNE_PARTS;
+        known.forEachInPart(prunePart, PRUNE_PARTS, kernelCache::prune);
     }
 
     /// Whether changes of the inode were lost and nobody has been told: the caller tells.
@@ -102,12 +161,12 @@ public final class Coherence {
     /// The kernel knows an inode, but not that its last name has gone: it would keep it after the last close, for as long as there is
     /// memory. So it is told again and again, until nobody has the file open.
     void unlinkedElsewhere(long ino) {
-        if (unlinkedElsewhere.add(ino)) tellOfUnlinked(ino);
+        if (kernelCache.prunes() && unlinkedElsewhere.add(ino)) tellOfUnlinked(ino);
     }
 
     private void tellOfUnlinked(long ino) {
         tell(() -> {
-            kernelCache.unlinked(ino);
+            kernelCache.prune(ino);
             if (known.known(ino)) later(STILL_OPEN, () -> tellOfUnlinked(ino));
             else unlinkedElsewhere.remove(ino);
         });

@@ -75,6 +75,12 @@ final class CopyCall extends Call {
         }
     }
 
+    @Override
+    void done() {
+        if (step == Step.WRITE && writing.grewTo() > 0) runner.grew(toNode, writing.grewTo());
+        if (step == Step.HOLE && holeBytes > 0) runner.grew(toNode, toOffset + copied + holeBytes);
+    }
+
     private Runner killPriv() {
         return runner.byRoot() ? null : runner;
     }

@@ -1,9 +1,13 @@
 package dev.cairn.fuse.calls;
 
+import static dev.cairn.fuse.calls.InodeTable.ABSENT;
+import static dev.cairn.fuse.calls.InodeTable.INO;
+
 import dev.cairn.filesystem.FileSystem;
-import org.agrona.collections.Long2LongHashMap;
+import java.util.function.Consumer;
+import java.util.function.LongConsumer;
+import java.util.stream.LongStream;
 import org.agrona.collections.LongArrayList;
-import org.agrona.collections.LongHashSet;
 
 /// What the kernel knows: how often each inode was given to it (nlookup), what it may have cached of each, and which of them
 /// have lost their last name. Without OPEN, the kernel's knowledge of an inode is the only sign that somebody may have it open.
@@ -15,16 +19,23 @@ import org.agrona.collections.LongHashSet;
 /// lock has no users any more.
 final class KnownInodes {
     private static final int STRIPES = 16;      // readers are as many as cores
-    private static final long NONE = 0;         // a count of 0 is never stored
-    /// Beside the count, which lies above them.
-    private static final long ATTRIBUTES = 1, NAMES = 2, PAGES = 4, LISTED = 8, CACHED = ATTRIBUTES | NAMES | PAGES | LISTED, ONE = 16;
+    private static final int GROUP_INODES = 1024;
+    /// Columns: flags and nlookup; the size that the kernel was last told, of regular files; open files that can read, and so map.
+    private static final int STATE = 1, SIZE = 2, READERS = 3;
+    private static final long ATTRIBUTES = 1, NAMES = 2, PAGES = 4, LISTED = 8;
+    /// Pages were read that have no blocks.
+    private static final long HOLE_PAGES = 16;
+    private static final long CACHED = ATTRIBUTES | NAMES | PAGES | LISTED | HOLE_PAGES;
+    private static final long UNLINKED = 32;
+    /// Created here, and no other mount has had its lock since.
+    private static final long PRIVATE = 64;
+    /// Another machine has cut the file. The kernel may have ignored the reply that said so, and never tells: so this is a counter,
+    /// which each revoke lowers by one.
+    private static final long CUT_ONE = 128, CUT = 7 * CUT_ONE;
+    /// The count lies above the flags.
+    private static final long ONE = 1024;
 
-    private final Stripe[] stripes = new Stripe[STRIPES];
-
-    private static final class Stripe {
-        final Long2LongHashMap counts = new Long2LongHashMap(NONE);
-        final LongHashSet unlinked = new LongHashSet();
-    }
+    private final InodeTable[] tables = new InodeTable[STRIPES];
 
     /// Inodes of which the kernel may have something cached.
     static final class Cached {
@@ -32,14 +43,19 @@ final class KnownInodes {
         final LongArrayList attributes = new LongArrayList();
         /// Contents or listings, and perhaps the rest.
         final LongArrayList pages = new LongArrayList();
+        /// Open files that the kernel may believe to be longer than they are: see [PageReads].
+        final LongArrayList cut = new LongArrayList();
         /// There are names, or it is known of some that they are not there; and some were brought by a listing.
         boolean names, listed;
 
-        private void add(long ino, long known) {
-            if ((known & CACHED) == 0) return;
-            ((known & PAGES) != 0 ? pages : attributes).addLong(ino);
-            names |= (known & (NAMES | LISTED)) != 0;
-            listed |= (known & LISTED) != 0;
+        private void add(InodeTable table, long row) {
+            long ino = table.get(row, INO), state = table.get(row, STATE);
+            if ((state & CACHED) == 0) return;
+            // A file's first READ may be on its way. Dropping pages waits for it, so it is served under the old lock.
+            ((state & (PAGES | CUT)) != 0 || table.get(row, SIZE) > 0 ? pages : attributes).addLong(ino);
+            if ((state & CUT) != 0 && table.get(row, READERS) > 0) cut.addLong(ino);
+            names |= (state & (NAMES | LISTED)) != 0;
+            listed |= (state & LISTED) != 0;
         }
 
         boolean isEmpty() {
@@ -48,58 +64,151 @@ final class KnownInodes {
     }
 
     KnownInodes() {
-        for (int i = 0; i < STRIPES; i++) stripes[i] = new Stripe();
+        for (int i = 0; i < STRIPES; i++) tables[i] = new InodeTable();
     }
 
-    private Stripe stripe(long ino) {
-        return stripes[(int) (ino ^ ino >>> 10) & STRIPES - 1];
+    static long firstOfGroup(long ino) {
+        return ino & -GROUP_INODES;
+    }
+
+    private InodeTable table(long ino) {
+        return tables[(int) (ino ^ ino >>> 10) & STRIPES - 1];
+    }
+
+    void given(long ino) {
+        given(ino, 0, false);
     }
 
     /// The kernel is told of `ino` once more, attributes included. Before the reply is sent: a FORGET may follow it at once.
-    void given(long ino) {
-        var stripe = stripe(ino);
-        synchronized (stripe) {
-            stripe.counts.put(ino, stripe.counts.get(ino) + ONE | ATTRIBUTES);
+    ///
+    /// @param size of a regular file, otherwise 0
+    void given(long ino, long size, boolean created) {
+        var table = table(ino);
+        synchronized (table) {
+            long row = table.add(ino);
+            table.set(row, STATE, table.get(row, STATE) + ONE | ATTRIBUTES | (created ? PRIVATE : 0) | resized(table, row, size));
         }
     }
 
+    /// @return the flags to set
+    private static long resized(InodeTable table, long row, long size) {
+        long before = table.get(row, SIZE);
+        table.set(row, SIZE, size);
+        return size < before ? CUT : 0;
+    }
+
     /// The kernel is told the attributes of an inode that it knows.
-    void attributesGiven(long ino) {
-        cached(ino, ATTRIBUTES);
+    void attributesGiven(long ino, long size) {
+        cached(ino, ATTRIBUTES, size);
     }
 
     /// The kernel is told of a name in a directory, or that it is not there.
     void namesGiven(long dir) {
-        cached(dir, NAMES);
+        cached(dir, NAMES, -1);
     }
 
     /// The kernel is told of names in a directory by a listing.
     void listingGiven(long dir) {
-        cached(dir, PAGES | LISTED);
+        cached(dir, PAGES | LISTED, -1);
     }
 
     /// The kernel keeps what it reads of a file or a directory, or writes.
     void pagesGiven(long ino) {
-        cached(ino, PAGES);
+        cached(ino, PAGES, -1);
     }
 
-    private void cached(long ino, long what) {
-        var stripe = stripe(ino);
-        synchronized (stripe) {
-            long known = stripe.counts.get(ino);
-            // The root it knows without having been told.
-            if (known == NONE && ino != FileSystem.ROOT_INO || (known & what) == what) return;
-            stripe.counts.put(ino, (known == NONE ? ONE : known) | what);
+    /// The kernel reads pages of a file that has this size.
+    void pagesRead(long ino, long size, boolean hole) {
+        cached(ino, hole ? PAGES | HOLE_PAGES : PAGES, size);
+    }
+
+    /// @param size negative: not known
+    private void cached(long ino, long what, long size) {
+        var table = table(ino);
+        synchronized (table) {
+            long row = table.find(ino);
+            if (row == ABSENT) {
+                // The root it knows without having been told.
+                if (ino == FileSystem.ROOT_INO) table.set(table.add(ino), STATE, ONE | what);
+                return;
+            }
+            table.set(row, STATE, table.get(row, STATE) | what | (size < 0 ? 0 : resized(table, row, size)));
         }
+    }
+
+    /// This kernel has set the size itself.
+    void truncated(long ino, long size) {
+        var table = table(ino);
+        synchronized (table) {
+            long row = table.find(ino);
+            if (row != ABSENT) table.set(row, SIZE, size);
+        }
+    }
+
+    /// The kernel learns that a file has at least this size.
+    ///
+    /// @return whether another machine may have the file open
+    boolean grew(long ino, long size) {
+        var table = table(ino);
+        synchronized (table) {
+            long row = table.find(ino);
+            if (row == ABSENT) return true;
+            table.set(row, SIZE, Math.max(size, table.get(row, SIZE)));
+            return (table.get(row, STATE) & PRIVATE) == 0;
+        }
+    }
+
+    void addReaders(long ino, int more) {
+        var table = table(ino);
+        synchronized (table) {
+            long row = table.find(ino);
+            if (row != ABSENT) table.set(row, READERS, table.get(row, READERS) + more);
+        }
+    }
+
+    boolean hasReaders(long ino) {
+        return get(ino, READERS) > 0;
+    }
+
+    /// The files in the group of `ino` that are open for reading.
+    long[] openInGroup(long ino) {
+        return LongStream.range(firstOfGroup(ino), firstOfGroup(ino) + GROUP_INODES).filter(this::hasReaders).toArray();
     }
 
     /// Who has seen that there are none goes on without telling the kernel. That is right when what it has changed was on the
     /// device before it asked: whoever reads into the cache says so here first, and then reads what is on the device.
     boolean mayHavePages(long ino) {
-        var stripe = stripe(ino);
-        synchronized (stripe) {
-            return (stripe.counts.get(ino) & PAGES) != 0;
+        return (get(ino, STATE) & PAGES) != 0;
+    }
+
+    /// Whether a program may have stored into a hole through a mapping.
+    boolean mayHaveHolePages(long ino) {
+        return (get(ino, STATE) & HOLE_PAGES) != 0;
+    }
+
+    boolean known(long ino) {
+        return get(ino, STATE) != 0;
+    }
+
+    private long get(long ino, int column) {
+        var table = table(ino);
+        synchronized (table) {
+            long row = table.find(ino);
+            return row == ABSENT ? 0 : table.get(row, column);
         }
+    }
+
+    private void clear(long ino, long flags) {
+        var table = table(ino);
+        synchronized (table) {
+            long row = table.find(ino);
+            if (row != ABSENT) table.set(row, STATE, table.get(row, STATE) & ~flags);
+        }
+    }
+
+    /// Another mount may open the inodes from `first` to `last`, both included.
+    void shared(long first, long last) {
+        for (long ino = first; ino <= last; ino++) clear(ino, PRIVATE);
     }
 
     /// What may be cached of the inodes from `first` to `last`, both included. The caller has the kernel drop it: the next call
@@ -107,39 +216,59 @@ final class KnownInodes {
     Cached takeCached(long first, long last) {
         var cached = new Cached();
         for (long ino = first; ino <= last; ino++) {
-            var stripe = stripe(ino);
-            synchronized (stripe) {
-                long known = stripe.counts.get(ino);
-                if ((known & CACHED) == 0) continue;
-                cached.add(ino, known);
-                stripe.counts.put(ino, known & ~CACHED);
+            var table = table(ino);
+            synchronized (table) {
+                long row = table.find(ino);
+                if (row == ABSENT) continue;
+                cached.add(table, row);
+                long state = table.get(row, STATE);
+                table.set(row, STATE, (state & ~(CACHED | PRIVATE)) - ((state & CUT) == 0 ? 0 : CUT_ONE));
             }
         }
         return cached;
     }
 
-    /// What may be cached of any inode.
-    Cached cached() {
-        var cached = new Cached();
-        for (var stripe : stripes)
-            synchronized (stripe) {
-                stripe.counts.longForEach(cached::add);
+    /// Other mounts may get every lock. Delivers what may be cached of any inode, in parts to keep the heap small.
+    void allShared(Consumer<Cached> each) {
+        for (var table : tables) {
+            var cached = new Cached();
+            synchronized (table) {
+                table.forEachRow(row -> {
+                    cached.add(table, row);
+                    table.set(row, STATE, table.get(row, STATE) & ~PRIVATE);
+                });
             }
-        return cached;
+            each.accept(cached);
+        }
+    }
+
+    /// Delivers the inodes of the groups whose number is `part` modulo `parts`.
+    void forEachInPart(int part, int parts, LongConsumer each) {
+        for (var table : tables) {
+            var inos = new LongArrayList();
+            synchronized (table) {
+                table.forEachRow(row -> {
+                    if (table.get(row, INO) / GROUP_INODES % parts == part) inos.addLong(table.get(row, INO));
+                });
+            }
+            inos.forEachOrderedLong(each);
+        }
     }
 
     /// @return whether the inode was unlinked and nobody knows it any more: the caller deletes it
     boolean forget(long ino, long times) {
-        var stripe = stripe(ino);
-        synchronized (stripe) {
-            long left = stripe.counts.get(ino) - times * ONE;
+        var table = table(ino);
+        synchronized (table) {
+            long row = table.find(ino);
+            if (row == ABSENT) return false;
+            long left = table.get(row, STATE) - times * ONE;
             if (left >= ONE) {
-                stripe.counts.put(ino, left);
+                table.set(row, STATE, left);
                 return false;
             }
             // Below zero would be the kernel's mistake; nothing better than "unknown" can be made of it.
-            stripe.counts.remove(ino);
-            return stripe.unlinked.remove(ino);
+            table.remove(row);
+            return (left & UNLINKED) != 0;
         }
     }
 
@@ -147,50 +276,38 @@ final class KnownInodes {
     ///
     /// @return whether nobody knows it: the caller deletes it
     boolean unlinked(long ino) {
-        var stripe = stripe(ino);
-        synchronized (stripe) {
-            if (stripe.counts.get(ino) == NONE) return true;
-            stripe.unlinked.add(ino);
-            return false;
+        var table = table(ino);
+        synchronized (table) {
+            long row = table.find(ino);
+            if (row != ABSENT) table.set(row, STATE, table.get(row, STATE) | UNLINKED);
+            return row == ABSENT;
         }
     }
 
     /// An inode without a name got one.
     void linked(long ino) {
-        var stripe = stripe(ino);
-        synchronized (stripe) {
-            stripe.unlinked.remove(ino);
-        }
-    }
-
-    boolean known(long ino) {
-        var stripe = stripe(ino);
-        synchronized (stripe) {
-            return stripe.counts.get(ino) != NONE;
-        }
+        clear(ino, UNLINKED);
     }
 
     /// All unlinked inodes, and forgets everything: the mount is gone, and with it every user.
     long[] drainUnlinked() {
-        var all = new LongHashSet();
-        for (var stripe : stripes)
-            synchronized (stripe) {
-                all.addAll(stripe.unlinked);
-                stripe.unlinked.clear();
-                stripe.counts.clear();
+        var all = new LongArrayList();
+        for (var table : tables)
+            synchronized (table) {
+                table.forEachRow(row -> {
+                    if ((table.get(row, STATE) & UNLINKED) != 0) all.addLong(table.get(row, INO));
+                });
+                table.clear();
             }
-        var inodes = new long[all.size()];
-        int i = 0;
-        for (var ino = all.iterator(); ino.hasNext();) inodes[i++] = ino.nextValue();
-        return inodes;
+        return all.toLongArray();
     }
 
     /// Without the root.
     long size() {
         long size = known(FileSystem.ROOT_INO) ? -1 : 0;
-        for (var stripe : stripes)
-            synchronized (stripe) {
-                size += stripe.counts.size();
+        for (var table : tables)
+            synchronized (table) {
+                size += table.size();
             }
         return size;
     }

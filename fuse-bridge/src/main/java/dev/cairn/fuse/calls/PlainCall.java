@@ -20,7 +20,7 @@ import dev.cairn.transaction.Tx;
 ///
 ///     ANSWER -> COMMIT, where it has to be durable -> answer
 final class PlainCall extends Call {
-    private static final int O_EXCL = 0200;
+    private static final int O_EXCL = 0200, O_TRUNC = 01000, STICKY = 01000, MAY_READ = 4, MAY_WRITE = 2;
     /// Names are at least 8 bytes as a directory entry pads them; what is usual is longer, but too large a guess costs
     /// only fetching ahead.
     private static final int DIRENT_BYTES_USUAL = 40;
@@ -37,6 +37,7 @@ final class PlainCall extends Call {
     private long moved, movedBack;
     /// A name that was looked up is not there.
     private boolean absent;
+    private boolean created;
 
     PlainCall(Runner runner) {
         super(runner);
@@ -79,7 +80,6 @@ final class PlainCall extends Call {
             case LISTXATTR -> OperationKind.LISTXATTR;
             case REMOVEXATTR -> OperationKind.REMOVEXATTR;
             case READDIR, READDIRPLUS -> OperationKind.READDIR;
-            case LSEEK -> OperationKind.LSEEK;
             case IOCTL -> request.has(IOCTL_BYTES) && Ioctls.changes(request.argU32(IOCTL_COMMAND)) ? OperationKind.SETATTR : OperationKind.WALK_INODES;
             default -> null;
         };
@@ -130,6 +130,7 @@ final class PlainCall extends Call {
                 var inode = fs.tmpfile(tx, node, buffer.argU32(CREATE_MODE), caller(CREATE_UMASK), now);
                 // From now on it is what an unlinked file is: deleted when the kernel forgets it.
                 unlinked = inode.ino;
+                created = true;
                 buffer.replyEntry(inode);
                 buffer.replyOpened(calls.openedAs(buffer.argU32(CREATE_FLAGS), false));
             }
@@ -160,13 +161,6 @@ final class PlainCall extends Call {
                 fs.readdir(tx, node, buffer.argU64(IO_OFFSET), plus,
                         Math.min(size, RequestBuffer.BODY_BYTES_MAX) / (DIRENT_BYTES_USUAL + (plus ? ENTRY_BYTES : 0)) + 1, buffer);
             }
-            case LSEEK -> {
-                buffer.need(LSEEK_BYTES);
-                int whence = buffer.argU32(LSEEK_WHENCE);
-                // SEEK_SET, SEEK_CUR and SEEK_END are the kernel's.
-                if (whence != SEEK_DATA && whence != SEEK_HOLE) throw Errno.EINVAL.failure();
-                buffer.replyNumber(fs.lseek(tx, node, buffer.argU64(LSEEK_OFFSET), whence));
-            }
             case IOCTL -> Ioctls.answer(buffer, calls, tx);
             default -> throw new IllegalStateException("opcode " + buffer.opcode() + " has a kind but no call");
         }
@@ -182,20 +176,42 @@ final class PlainCall extends Call {
         buffer.need(CREATE_BYTES);
         var name = buffer.name(CREATE_BYTES);
         Inode inode;
-        boolean old = false;
         try {
             inode = calls.fileSystem.create(tx, buffer.node(), name, buffer.argU32(CREATE_MODE), caller(CREATE_UMASK), now);
+            created = true;
+            buffer.replyEntry(inode);
         } catch (Errno.Failure e) {
-            // Somebody else was faster, and the caller does not mind. ESTALE makes the kernel look the name up and open
-            // what is there, if it is no regular file: the reply to CREATE can only be one.
             if (e.errno() != Errno.EEXIST || (buffer.argU32(CREATE_FLAGS) & O_EXCL) != 0) throw e;
-            inode = calls.fileSystem.lookup(tx, buffer.node(), name);
-            if (!inode.isRegular()) throw Errno.ESTALE.failure();
-            old = true;
+            inode = openExisting(tx, calls.fileSystem.lookup(tx, buffer.node(), name), buffer.argU32(CREATE_FLAGS));
+            if (outcome == Outcome.AGAIN) return;
+            buffer.replyEntryOfOld(inode);
         }
-        if (old) buffer.replyEntryOfOld(inode);
-        else buffer.replyEntry(inode);
         buffer.replyOpened(calls.openedAs(buffer.argU32(CREATE_FLAGS), inode.offlineBlocks > 0));
+    }
+
+    /// Another machine has made the name since the kernel looked it up. The kernel neither checks permissions nor truncates after a
+    /// CREATE. ESTALE makes it look again and open the file by its own rules, but only once, and a busy lock file loses the race
+    /// twice. So what the mode plainly allows is opened here.
+    private Inode openExisting(Tx tx, Inode inode, int flags) {
+        boolean truncates = (flags & O_TRUNC) != 0;
+        int access = flags & O_ACCMODE;
+        int wanted = (access == O_WRONLY ? 0 : MAY_READ) | (access != O_RDONLY || truncates ? MAY_WRITE : 0);
+        // A file that this kernel knows may be running, or have writes under way.
+        boolean mayBeBusy = (truncates && inode.size > 0 || (inode.mode & 0111) != 0) && calls.known.known(inode.ino);
+        if (!inode.isRegular() || mayBeBusy || (plainlyAllowed(tx, inode) & wanted) != wanted) throw Errno.ESTALE.failure();
+        if (!truncates) return inode;
+        outcome = calls.fileSystem.setattr(tx, inode.ino, SetAttr.NONE.size(0).killPriv(runner.byRoot() ? null : runner), now);
+        var cut = calls.fileSystem.getattr(tx, inode.ino);
+        if (outcome == Outcome.DONE && cut.truncating()) truncated = cut.ino;
+        return cut;
+    }
+
+    /// The lowest three bits are what the caller may do whatever its other groups and capabilities are.
+    private int plainlyAllowed(Tx tx, Inode inode) {
+        if (inode.uid == buffer.uid()) return inode.mode >> 6;
+        // The kernel judges ACLs and fs.protected_regular.
+        if (inode.xattrs > 0 || (calls.fileSystem.getattr(tx, buffer.node()).mode & STICKY) != 0) return 0;
+        return inode.gid == buffer.gid() ? inode.mode >> 3 : inode.mode >> 3 & inode.mode;
     }
 
     private void setattr(Tx tx) {
@@ -256,18 +272,29 @@ final class PlainCall extends Call {
     void forgetAttempt() {
         outcome = Outcome.DONE;
         linked = unlinked = truncated = moved = movedBack = 0;
-        absent = false;
+        absent = created = false;
         buffer.clearReply();
     }
 
     @Override
     void done() {
-        for (int i = 0; i < buffer.given().size(); i++) calls.known.given(buffer.given().getLong(i));
+        for (int i = 0; i < buffer.given().size(); i++) calls.known.given(buffer.given().getLong(i), buffer.sizeGiven(i), created);
         switch (buffer.opcode()) {
-            case GETATTR, STATX -> calls.known.attributesGiven(buffer.node());
+            case GETATTR, STATX -> calls.known.attributesGiven(buffer.node(), buffer.sizeGiven(0));
+            case SETATTR -> {
+                if (outcome == Outcome.AGAIN || !calls.settings.cache().shared()) break;
+                calls.known.truncated(buffer.node(), buffer.sizeGiven(0));
+                if (kind == OperationKind.TRUNCATE && buffer.sizeGiven(0) > 0) runner.grew(buffer.node(), buffer.sizeGiven(0));
+            }
+            case OPEN -> calls.countOpen(buffer.node(), buffer.argU32(OPEN_FLAGS), 1);
+            case CREATE, TMPFILE -> {
+                if (outcome == Outcome.AGAIN) break;
+                calls.known.namesGiven(buffer.node());
+                calls.countOpen(buffer.given().getLong(0), buffer.argU32(CREATE_FLAGS), 1);
+            }
             case READDIR -> calls.known.pagesGiven(buffer.node());
             case READDIRPLUS -> calls.known.listingGiven(buffer.node());
-            case LOOKUP, SYMLINK, MKNOD, MKDIR, LINK, CREATE -> calls.known.namesGiven(buffer.node());
+            case LOOKUP, SYMLINK, MKNOD, MKDIR, LINK -> calls.known.namesGiven(buffer.node());
             case UNLINK, RMDIR -> {
                 calls.known.namesGiven(buffer.node());
                 calls.reclaimer.nameRemoved();

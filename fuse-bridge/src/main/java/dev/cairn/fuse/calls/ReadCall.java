@@ -18,6 +18,8 @@ import org.slf4j.LoggerFactory;
 final class ReadCall extends Call {
     private static final Logger log = LoggerFactory.getLogger(ReadCall.class);
 
+    private boolean cached, planned, beyondEnd;
+
     ReadCall(Runner runner) {
         super(runner);
     }
@@ -25,7 +27,13 @@ final class ReadCall extends Call {
     @Override
     Next begin() {
         if (!buffer.has(IO_BYTES)) return runner.malformed();
-        notePages();
+        cached = runner.locksPages();
+        if (cached) {
+            // The kernel has the pages locked, and whoever drops those of a lock has to wait for them.
+            calls.known.pagesGiven(buffer.node());
+            runner.pageRead.begin(buffer.node(), buffer.argU64(IO_OFFSET));
+        }
+        planned = false;
         return Next.SUBMIT;
     }
 
@@ -38,24 +46,28 @@ final class ReadCall extends Call {
     void attempt(Tx tx) {
         calls.fileSystem.planRead(tx, buffer.node(), buffer.argU64(IO_OFFSET),
                 Math.min(Integer.toUnsignedLong(buffer.argU32(IO_SIZE)), InitNegotiation.IO_BYTES_MAX), runner.plan);
+        planned = true;
     }
 
     @Override
     void done() {
-        notePages();
-    }
-
-    // When the request comes: the kernel has the pages locked, and whoever drops those of a lock has to wait for them. And when it has
-    // the lock: since it came, that may have gone and come back.
-    private void notePages() {
-        boolean direct = (buffer.argU32(IO_FLAGS) & IO_LOCK_OWNER) != 0;
-        if (!direct) calls.known.pagesGiven(buffer.node());
+        // The operation may have been the one that moves the access time.
+        if (!planned) return;
+        var plan = runner.plan;
+        // Again: the lock may have gone and come back since the request came.
+        if (cached) calls.known.pagesRead(buffer.node(), plan.fileBytes(), plan.bytes() > 0 && plan.pin() == null);
+        beyondEnd = cached && plan.offset() > plan.fileBytes() && calls.settings.cache().shared();
     }
 
     @Override
     Next after(On thread) {
         if (runner.error != null) return runner.answer(runner.error);
         var plan = runner.plan;
+        if (beyondEnd) {
+            // The kernel takes the file's size from the first short reply only.
+            beyondEnd = false;
+            return runner.awaiting(then -> calls.coherence.afterReadsWithin(buffer.node(), plan.fileBytes(), then));
+        }
         long bytes = plan.bytes(), sent = 0;
         if (bytes > 0) {
             if (thread == On.COORDINATOR) return Next.ELSEWHERE;

@@ -47,7 +47,8 @@ final class Runner extends Operation implements Server.Request, WriteGate.Writer
     final RequestBuffer buffer;
     final ReplyLine line;
     final DataPlan plan = new DataPlan();
-    private final Call read, write, copy, allocate, sync, locks, archiveCall, look, plain, atOnce;
+    final PageReads.Slot pageRead;
+    private final Call read, write, copy, allocate, seek, sync, locks, archiveCall, look, plain, atOnce;
     private final AccessNote access = new AccessNote(this);
     private final ArchiveWait archive = new ArchiveWait(this);
     private final WriteGate.Place place = new WriteGate.Place(this);
@@ -64,15 +65,20 @@ final class Runner extends Operation implements Server.Request, WriteGate.Writer
     /// Where [#goOn] takes up: true after an operation, false before one.
     private boolean afterOperation;
     private boolean committing, answered, inGate, privilegesTaken;
+    /// To be sent before the answer; null: none.
+    private Growth.Notice growth;
+    private boolean sendingGrowth;
 
     Runner(Calls calls, ReplyLine line) {
         this.calls = calls;
         this.line = line;
-        buffer = new RequestBuffer(calls.settings.cache());
+        buffer = new RequestBuffer(calls.settings.cache(), calls.known::mayHaveHolePages);
+        pageRead = calls.coherence.reads.newSlot();
         read = new ReadCall(this);
         write = new WriteCall(this);
         copy = new CopyCall(this);
         allocate = new AllocateCall(this);
+        seek = new SeekCall(this);
         sync = new SyncCall(this);
         locks = new LockCall(this);
         archiveCall = new ArchiveCall(this);
@@ -121,6 +127,7 @@ final class Runner extends Operation implements Server.Request, WriteGate.Writer
             case WRITE -> write;
             case COPY_FILE_RANGE, COPY_FILE_RANGE_64 -> copy;
             case FALLOCATE -> allocate;
+            case LSEEK -> seek;
             case FSYNC, FSYNCDIR, SYNCFS -> sync;
             case OPEN -> calls.settings.negotiated().zeroMessageOpen() ? atOnce : plain;
             case FORGET, BATCH_FORGET, INTERRUPT, NOTIFY_REPLY, OPENDIR, RELEASEDIR, DESTROY -> atOnce;
@@ -188,12 +195,13 @@ final class Runner extends Operation implements Server.Request, WriteGate.Writer
     private Next after(On thread) {
         Next next;
         try {
-            next = archive.after(thread);
+            next = sendingGrowth ? answer(error) : archive.after(thread);
             if (next == null) next = access.after(thread);
             if (next == null) next = call.after(thread);
         } catch (RuntimeException | Error e) {
             unexpected(e);
             plan.release();
+            growth = null;
             if (!answered) answer(Errno.EIO);
             next = Next.ENDED;
         }
@@ -385,8 +393,21 @@ final class Runner extends Operation implements Server.Request, WriteGate.Writer
 
     // ---- the end
 
+    /// From [Call#done]: the file has at least this size now, and may have been shorter.
+    void grew(long ino, long size) {
+        if (calls.settings.cache().shared() && calls.known.grew(ino, size)) growth = calls.coherence.growth.notice(ino, size);
+    }
+
     /// Answers: with an error, or with the body as it stands.
     Next answer(Errno with) {
+        sendingGrowth = growth != null;
+        if (sendingGrowth) {
+            var notice = growth;
+            growth = null;
+            error = with;
+            leaveGate();
+            return awaiting(notice::send);
+        }
         if (privilegesTaken && call.changes() != 0) calls.kernelCache.attributesChanged(call.changes());
         return sent(line.send(buffer, buffer.finish(with)));
     }
@@ -394,6 +415,7 @@ final class Runner extends Operation implements Server.Request, WriteGate.Writer
     /// The answer was sent, with this result.
     Next sent(long result) {
         answered = true;
+        if (call == read) pageRead.end();
         if (result < 0) {
             // When nobody waits any more the connection was aborted or unmounted.
             if (!ReplyLine.isGone(-result))

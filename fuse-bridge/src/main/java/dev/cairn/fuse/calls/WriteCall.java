@@ -37,7 +37,7 @@ final class WriteCall extends Call {
         durable = direct && (calls.durability.all() || (buffer.argU32(IO_OPEN_FLAGS) & O_DSYNC) != 0);
         if (size == 0) return answerWritten(0, null);
         if (calls.coherence.takeLost(ino)) return runner.answer(Errno.EIO);
-        done();
+        notePages();
         step = Step.WRITE;
         boolean killPriv = (buffer.argU32(IO_FLAGS) & WRITE_KILL_SUIDGID) != 0;
         if (appends()) {
@@ -63,9 +63,19 @@ final class WriteCall extends Call {
         writing.attempt(tx);
     }
 
-    /// As for [ReadCall].
     @Override
     void done() {
+        notePages();
+        long size = writing.grewTo();
+        if (size == 0) return;
+        // A log that is read elsewhere costs a message for each page, not for each line: page faults check whole pages.
+        boolean samePage = Math.ceilDiv(size, FileSystem.BLOCK_BYTES) == Math.ceilDiv(runner.plan.fileBytes(), FileSystem.BLOCK_BYTES);
+        if (samePage && appends()) calls.known.grew(buffer.node(), size);
+        else runner.grew(buffer.node(), size);
+    }
+
+    /// As for [ReadCall].
+    private void notePages() {
         if (!direct) calls.known.pagesGiven(buffer.node());
     }
 

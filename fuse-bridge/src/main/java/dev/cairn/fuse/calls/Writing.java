@@ -89,6 +89,12 @@ final class Writing {
         return failure;
     }
 
+    /// The file's new size if the operation that has just run made it longer; otherwise 0.
+    long grewTo() {
+        long end = runner.plan.offset() + runner.plan.bytes();
+        return step == Step.FINISH && outcome == Outcome.DONE && runner.plan.bytes() > 0 && end > runner.plan.fileBytes() ? end : 0;
+    }
+
     OperationKind kind() {
         return step == Step.PLAN && zeroes() ? OperationKind.PLAN_ZERO : step.kind;
     }

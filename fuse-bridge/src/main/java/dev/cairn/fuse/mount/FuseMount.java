@@ -7,6 +7,7 @@ import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Optional;
 import java.util.Set;
@@ -14,6 +15,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.locks.LockSupport;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -21,6 +23,8 @@ import org.slf4j.LoggerFactory;
 final class FuseMount {
     static final String SUBTYPE = "cairn", TYPE = "fuse." + SUBTYPE;
     private static final Logger log = LoggerFactory.getLogger(FuseMount.class);
+
+    private static final Duration BUSY_MAX = Duration.ofSeconds(1), BUSY_PAUSE = Duration.ofMillis(50);
 
     private final Path point;
     private final int fd;
@@ -184,10 +188,29 @@ final class FuseMount {
 
     // ---- unmounting
 
+    /// Whether the mount is still there although its connection has ended. A newer mount at the same place answers.
+    boolean isLeftDead() {
+        return MountTable.read().cairnAt(point) && statfs(point) == -Libc.ENOTCONN;
+    }
+
     /// Takes the mount away if nobody uses it. The readers of the connection then see its end.
     ///
     /// @throws IOException when it is in use, or is not there
     void unmount() throws IOException {
+        // Any call in progress makes a mount busy, such as the statfs of a program that watches for new mounts.
+        long deadline = System.nanoTime() + BUSY_MAX.toNanos();
+        while (true) {
+            try {
+                unmountOnce();
+                return;
+            } catch (IOException e) {
+                if (System.nanoTime() - deadline > 0 || !MountTable.read().cairnAt(point)) throw e;
+                LockSupport.parkNanos(BUSY_PAUSE.toNanos());
+            }
+        }
+    }
+
+    private void unmountOnce() throws IOException {
         if (fusermount != null) {
             run(fusermount, "-u", "--", point.toString());
             return;
@@ -197,11 +220,12 @@ final class FuseMount {
     }
 
     /// Takes the mount away whoever uses it: their calls fail from now on.
-    void abort() {
+    synchronized void abort() {
+        // A second call must not take away the file system below.
+        if (!MountTable.read().cairnAt(point)) return;
         if (fusermount == null) {
             // FORCE aborts the connection even when it answers EBUSY; DETACH then removes the name.
-            MountCalls.umount2(point.toString(), MountCalls.MNT_FORCE);
-            MountCalls.umount2(point.toString(), MountCalls.MNT_DETACH);
+            if (MountCalls.umount2(point.toString(), MountCalls.MNT_FORCE) < 0) MountCalls.umount2(point.toString(), MountCalls.MNT_DETACH);
             return;
         }
         try {

@@ -158,7 +158,7 @@ public final class FuseSession {
         cpuLatency = asking(settings.cpuLatency());
         var options = settings.mount();
         calls = new Calls(new Calls.Settings(mount.point().toString(), options.texts(), options.parallelDirectWrites(), settings.cache().with(negotiated), negotiated,
-                transport(), settings.fsid(), settings.rid()), fileSystem, submitter, mount::options, new KernelCache(mount.fd()), cpuLatency, registry);
+                transport(), settings.fsid(), settings.rid()), fileSystem, submitter, mount::options, new KernelCache(mount.fd(), negotiated.minor()), cpuLatency, registry);
         if (settings.locks() != null) settings.locks().listener.serves(calls.coherence);
         readers = new DeviceReaders(mount.point().toString(), mount.fd(), calls, rings != null, this::lost);
         // Each reader is the server of one client at a time. Beside rings, one is enough for what does not go over them.
@@ -303,6 +303,8 @@ public final class FuseSession {
     private void drain() {
         if (cpuLatency != null) cpuLatency.stop();
         try {
+            // After `umount -f` or a request timeout the readers see the same errno as after an unmount.
+            if (end == End.UNMOUNTED && mount.isLeftDead()) end = End.ABORTED;
             // Unless the mount itself has gone, whoever uses it would wait for ever.
             if (end != End.UNMOUNTED) mount.abort();
             boolean all = calls.awaitAnswered(DRAIN_MAX) & (rings == null || rings.awaitEnded(DRAIN_MAX));

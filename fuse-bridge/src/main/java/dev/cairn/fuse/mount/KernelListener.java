@@ -3,6 +3,7 @@ package dev.cairn.fuse.mount;
 import dev.cairn.fuse.calls.Coherence;
 import dev.cairn.transaction.Key;
 import dev.cairn.transaction.MountListener;
+import java.util.function.Consumer;
 
 /// What a mount says of its locks and lease, passed on to the kernel that it serves. Made before both: as long as no session has
 /// begun the kernel remembers nothing.
@@ -35,6 +36,12 @@ public abstract class KernelListener implements MountListener {
     @Override
     public final long[] inUse(long[] inos) {
         return kernel == null ? NONE : kernel.inUse(inos);
+    }
+
+    @Override
+    public final void grew(long ino, long size, Consumer<long[]> then) {
+        if (kernel == null) then.accept(NONE);
+        else kernel.grew(ino, size, then);
     }
 
     @Override

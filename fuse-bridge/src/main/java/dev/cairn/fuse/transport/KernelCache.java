@@ -13,14 +13,17 @@ import org.slf4j.LoggerFactory;
 /// caches does it here, where each method says for whom it waits.
 public final class KernelCache {
     private static final Logger log = LoggerFactory.getLogger(KernelCache.class);
+    private static final int EFAULT = 14;
 
-    private final int fd;
+    private final int fd, minor;
     /// A direct write tells the kernel something, and there are many.
     private final ThreadLocal<MemorySegment> notices =
             ThreadLocal.withInitial(() -> Arena.ofAuto().allocate(OUT_HEADER_BYTES + NOTIFY_INVAL_INODE_BYTES, 8));
 
-    /// @param fd the connection
-    public KernelCache(int fd) {
+    /// @param fd    the connection
+    /// @param minor the negotiated version: a kernel refuses notices that are newer
+    public KernelCache(int fd, int minor) {
+        this.minor = minor;
         this.fd = fd;
     }
 
@@ -35,12 +38,14 @@ public final class KernelCache {
 
     /// No cached name counts any more, also of what is not there: each is looked up when it is next used. Waits for nobody.
     public void namesChanged() {
+        // Such a kernel caches no names of a shared volume.
+        if (minor < MINOR_EPOCH) return;
         var out = notices.get();
         out.set(U32, OUT_LEN, OUT_HEADER_BYTES);
         out.set(U32, OUT_ERROR, NOTIFY_INC_EPOCH);
         out.set(U64, OUT_UNIQUE, 0);
         long result = Libc.write(fd, out, OUT_HEADER_BYTES);
-        if (result < 0 && !ReplyLine.isGone(-result)) log.error("names have changed; what the kernel has cached stays wrong until it asks again: {}",
+        if (result < 0 && !isGone(-result)) log.error("names have changed; what the kernel has cached stays wrong until it asks again: {}",
                 Libc.reason((int) -result));
     }
 
@@ -56,14 +61,44 @@ public final class KernelCache {
             out.set(U32, OUT_HEADER_BYTES + NOTIFY_INVAL_ENTRY_LENGTH, name.length);
             MemorySegment.copy(name, 0, out, ValueLayout.JAVA_BYTE, OUT_HEADER_BYTES + NOTIFY_INVAL_ENTRY_NAME, name.length);
             long result = Libc.write(fd, out, bytes);
-            if (result < 0 && result != -Libc.ENOENT && !ReplyLine.isGone(-result))
+            if (result < 0 && result != -Libc.ENOENT && !isGone(-result))
                 log.error("directory {} has a new name; the kernel may go on saying that it is missing: {}", dir, Libc.reason((int) -result));
         }
         attributesChanged(dir);
     }
 
-    /// An inode has no name any more. The kernel forgets it now if nobody has it open; before Linux 6.18 only when it needs the memory.
-    public void unlinked(long ino) {
+    /// Raises the kernel's size of a file. Only storing a byte at the end does that, and without the file's lock no byte is known to be
+    /// right. So the byte's address is null: the kernel sets the size, waits for the last page, copies nothing and answers EFAULT.
+    public void grew(long ino, long size) {
+        var out = notices.get().fill((byte) 0);
+        out.set(U32, OUT_LEN, (int) out.byteSize() + 1);
+        out.set(U32, OUT_ERROR, NOTIFY_STORE);
+        out.set(U64, OUT_HEADER_BYTES + NOTIFY_STORE_NODE, ino);
+        out.set(U64, OUT_HEADER_BYTES + NOTIFY_STORE_OFFSET, size - 1);
+        out.set(U32, OUT_HEADER_BYTES + NOTIFY_STORE_SIZE, 1);
+        try (var arena = Arena.ofConfined()) {
+            var vectors = arena.allocate(32, 8);
+            vectors.set(U64, 0, out.address());
+            vectors.set(U64, 8, out.byteSize());
+            vectors.set(U64, 24, 1);
+            long result = Libc.writev(fd, vectors, 2);
+            if (result < 0 && result != -EFAULT && !isGone(-result))
+                log.error("inode {} has grown to {} bytes, but the kernel refuses the size: {}", ino, size, Libc.reason((int) -result));
+        }
+    }
+
+    /// Whether the error says that nobody is left to tell. Newer kernels answer every notice with EINVAL after the unmount, even a harmless one.
+    private boolean isGone(long errno) {
+        return ReplyLine.isGone(errno) || errno == Libc.EINVAL && sendInvalidation(0, -1, 0) == -Libc.EINVAL;
+    }
+
+    /// Whether [#prune] works. Before Linux 6.18 the kernel forgets inodes only when it needs the memory.
+    public boolean prunes() {
+        return minor >= MINOR_PRUNE;
+    }
+
+    /// The kernel forgets an inode now if nobody has it open.
+    public void prune(long ino) {
         var out = notices.get();
         out.set(U32, OUT_LEN, OUT_HEADER_BYTES + NOTIFY_PRUNE_ONE_BYTES);
         out.set(U32, OUT_ERROR, NOTIFY_PRUNE);
@@ -102,6 +137,11 @@ public final class KernelCache {
     /// @param length how much of them; 0: to the end
     /// @return an errno, ENOENT when the kernel does not know the inode; or 0, also when the connection has ended
     private int invalidate(long ino, long offset, long length) {
+        long result = sendInvalidation(ino, offset, length);
+        return result >= 0 || result != -Libc.ENOENT && isGone(-result) ? 0 : (int) -result;
+    }
+
+    private long sendInvalidation(long ino, long offset, long length) {
         var out = notices.get();
         out.set(U32, OUT_LEN, (int) out.byteSize());
         out.set(U32, OUT_ERROR, NOTIFY_INVAL_INODE);
@@ -109,7 +149,6 @@ public final class KernelCache {
         out.set(U64, OUT_HEADER_BYTES + NOTIFY_INVAL_INODE_NODE, ino);
         out.set(U64, OUT_HEADER_BYTES + NOTIFY_INVAL_INODE_OFFSET, offset);
         out.set(U64, OUT_HEADER_BYTES + NOTIFY_INVAL_INODE_LENGTH, length);
-        long result = Libc.write(fd, out, out.byteSize());
-        return result >= 0 || result != -Libc.ENOENT && ReplyLine.isGone(-result) ? 0 : (int) -result;
+        return Libc.write(fd, out, out.byteSize());
     }
 }

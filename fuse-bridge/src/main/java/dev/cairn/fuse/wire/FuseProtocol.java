@@ -31,7 +31,8 @@ public final class FuseProtocol {
     /// A message that answers nothing: its header has the code as its error, and no unique number.
     public static final int NOTIFY_INVAL_INODE = 2, NOTIFY_INVAL_ENTRY = 3, NOTIFY_INC_EPOCH = 8, NOTIFY_PRUNE = 9;
     /// Since this minor names can be invalidated by an epoch.
-    public static final int MINOR_EPOCH = 44;
+    public static final int MINOR_EPOCH = 44, MINOR_PRUNE = 45;
+    public static final int NOTIFY_STORE = 4, NOTIFY_STORE_NODE = 0, NOTIFY_STORE_OFFSET = 8, NOTIFY_STORE_SIZE = 16;
     public static final int NOTIFY_INVAL_INODE_NODE = 0, NOTIFY_INVAL_INODE_OFFSET = 8, NOTIFY_INVAL_INODE_LENGTH = 16,
             NOTIFY_INVAL_INODE_BYTES = 24;
     public static final int NOTIFY_INVAL_ENTRY_PARENT = 0, NOTIFY_INVAL_ENTRY_LENGTH = 8, NOTIFY_INVAL_ENTRY_NAME = 16;
@@ -139,13 +140,13 @@ public final class FuseProtocol {
 
     public static final int FSYNC_BYTES = 16;
     // struct fuse_lk_in { u64 fh, owner; struct fuse_file_lock { u64 start, end; u32 type, pid; }; u32 lk_flags, padding; }
-    public static final int LOCK_OWNER = 8, LOCK_START = 16, LOCK_END = 24, LOCK_TYPE = 32, LOCK_PID = 36, LOCK_FLAGS = 40, LOCK_BYTES = 48;
+    public static final int LOCK_HANDLE = 0, LOCK_OWNER = 8, LOCK_START = 16, LOCK_END = 24, LOCK_TYPE = 32, LOCK_PID = 36, LOCK_FLAGS = 40, LOCK_BYTES = 48;
     public static final int LOCK_FLOCK = 1, F_RDLCK = 0, F_WRLCK = 1, F_UNLCK = 2;
     // struct fuse_lk_out { struct fuse_file_lock; }
     public static final int LOCK_OUT_END = 8, LOCK_OUT_TYPE = 16, LOCK_OUT_PID = 20, LOCK_OUT_BYTES = 24;
     // struct fuse_release_in { u64 fh; u32 flags, release_flags; u64 lock_owner; }, and fuse_flush_in with padding instead of flags
-    public static final int RELEASE_FLAGS = 12, CLOSE_LOCK_OWNER = 16, CLOSE_BYTES = 24;
-    public static final int RELEASE_FLOCK_UNLOCK = 1 << 1;
+    public static final int CLOSE_HANDLE = 0, RELEASE_OPEN_FLAGS = 8, CLOSE_LOCK_OWNER = 16, CLOSE_BYTES = 24;
+    public static final int O_ACCMODE = 3, O_RDONLY = 0, O_WRONLY = 1;
     // struct fuse_interrupt_in { u64 unique; }
     public static final int INTERRUPT_BYTES = 8;
     public static final int SETXATTR_SIZE = 0, SETXATTR_FLAGS = 4, SETXATTR_EXT_FLAGS = 8, SETXATTR_BYTES = 16,

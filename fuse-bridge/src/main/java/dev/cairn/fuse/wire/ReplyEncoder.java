@@ -8,6 +8,7 @@ import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
+import java.util.function.LongPredicate;
 
 /// Writes the structs that replies are made of. Each method returns how many bytes it wrote, and writes all of them:
 /// buffers are reused.
@@ -17,8 +18,10 @@ final class ReplyEncoder {
     private static final long METADATA_BYTES_PER_FILE = 1024;
 
     private final CachePolicy cache;
+    private final LongPredicate mayHaveDirtyPages;
 
-    ReplyEncoder(CachePolicy cache) {
+    ReplyEncoder(CachePolicy cache, LongPredicate mayHaveDirtyPages) {
+        this.mayHaveDirtyPages = mayHaveDirtyPages;
         this.cache = cache;
     }
 
@@ -58,10 +61,16 @@ final class ReplyEncoder {
         out.set(U32, nanosAt, (int) (nanos % 1_000_000_000));
     }
 
-    private static void attributes(MemorySegment out, long at, Inode inode) {
+    /// `tar -S` does not read a file without blocks, so it would miss what a mapping has stored.
+    private long sectors(Inode inode) {
+        long sectors = inode.sectors();
+        return sectors == 0 && inode.size > 0 && inode.isRegular() && mayHaveDirtyPages.test(inode.ino) ? 1 : sectors;
+    }
+
+    private void attributes(MemorySegment out, long at, Inode inode) {
         out.set(U64, at + ATTR_INO, inode.ino);
         out.set(U64, at + ATTR_SIZE, inode.size);
-        out.set(U64, at + ATTR_BLOCKS, inode.sectors());
+        out.set(U64, at + ATTR_BLOCKS, sectors(inode));
         out.set(U64, at + ATTR_ATIME, inode.atimeSec);
         out.set(U64, at + ATTR_MTIME, inode.mtimeSec);
         out.set(U64, at + ATTR_CTIME, inode.ctimeSec);
@@ -89,7 +98,7 @@ final class ReplyEncoder {
         out.set(U16, to + STX_MODE, (short) inode.mode);
         out.set(U64, to + STX_INO, inode.ino);
         out.set(U64, to + STX_SIZE, inode.size);
-        out.set(U64, to + STX_BLOCKS, inode.sectors());
+        out.set(U64, to + STX_BLOCKS, sectors(inode));
         time(out, to + STX_ATIME, inode.atimeSec, inode.atimeNsec);
         time(out, to + STX_BTIME, inode.crtimeSec, inode.crtimeNsec);
         time(out, to + STX_CTIME, inode.ctimeSec, inode.ctimeNsec);

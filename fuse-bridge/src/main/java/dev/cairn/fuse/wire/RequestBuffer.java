@@ -10,6 +10,7 @@ import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
 import dev.cairn.linux.Libc;
+import java.util.function.LongPredicate;
 import org.agrona.collections.LongArrayList;
 
 /// The memory of one request and its reply, and what is read from the one and written into the other. Allocated once, used again
@@ -40,7 +41,7 @@ public final class RequestBuffer implements DirectorySink {
     private long inAt = IN_AT, argumentsAt, end;
 
     private int bodyBytes;
-    private final LongArrayList given = new LongArrayList();
+    private final LongArrayList given = new LongArrayList(), sizes = new LongArrayList();
     // The directory listing being written; see [#entry].
     private boolean readdirPlus;
     private int readdirBytesMax;
@@ -54,8 +55,8 @@ public final class RequestBuffer implements DirectorySink {
         }
     }
 
-    public RequestBuffer(CachePolicy cache) {
-        encoder = new ReplyEncoder(cache);
+    public RequestBuffer(CachePolicy cache, LongPredicate mayHaveDirtyPages) {
+        encoder = new ReplyEncoder(cache, mayHaveDirtyPages);
     }
 
     public void close() {
@@ -175,6 +176,7 @@ public final class RequestBuffer implements DirectorySink {
     public void clearReply() {
         bodyBytes = 0;
         given.clear();
+        sizes.clear();
     }
 
     /// The inodes that the kernel learns of by this reply, each as often as it is there.
@@ -182,14 +184,28 @@ public final class RequestBuffer implements DirectorySink {
         return given;
     }
 
-    public void replyEntry(Inode inode) {
+    /// The size that the reply states for its `index`th inode; 0 unless that is a regular file.
+    public long sizeGiven(int index) {
+        return sizes.getLong(index);
+    }
+
+    private void give(Inode inode) {
         given.addLong(inode.ino);
+        giveSize(inode);
+    }
+
+    private void giveSize(Inode inode) {
+        sizes.addLong(inode.isRegular() ? inode.size : 0);
+    }
+
+    public void replyEntry(Inode inode) {
+        give(inode);
         bodyBytes = encoder.entry(out, BODY_AT, inode, false);
     }
 
     /// As [#replyEntry], in the reply to a change, of an inode that was there before it.
     public void replyEntryOfOld(Inode inode) {
-        given.addLong(inode.ino);
+        give(inode);
         bodyBytes = encoder.entry(out, BODY_AT, inode, true);
     }
 
@@ -200,10 +216,12 @@ public final class RequestBuffer implements DirectorySink {
 
     /// @param changed by the request
     public void replyAttributes(Inode inode, boolean changed) {
+        giveSize(inode);
         bodyBytes = encoder.attributesReply(out, BODY_AT, inode, changed);
     }
 
     public void replyStatx(Inode inode) {
+        giveSize(inode);
         bodyBytes = encoder.statxReply(out, BODY_AT, inode);
     }
 
@@ -234,7 +252,7 @@ public final class RequestBuffer implements DirectorySink {
     ///
     /// @param openedAs flags that are FOPEN_…
     public void replyOpened(int openedAs) {
-        out.set(U64, BODY_AT + bodyBytes, 0);
+        out.set(U64, BODY_AT + bodyBytes, unique);      // the handle: no other open file has this number
         out.set(U64, BODY_AT + bodyBytes + OPEN_OUT_FLAGS, openedAs);
         bodyBytes += OPEN_OUT_BYTES;
     }
@@ -263,7 +281,7 @@ public final class RequestBuffer implements DirectorySink {
             if (inode == null) at += encoder.noEntry(out, at);
             else {
                 at += encoder.entry(out, at, inode, false);
-                given.addLong(inode.ino);
+                give(inode);
             }
         }
         ReplyEncoder.dirent(out, at, ino, type, cookie, name);

@@ -59,7 +59,7 @@ final class KnownInodesTest {
         assertThat(cached.pages.toLongArray()).containsExactly(1024);
         assertThat(cached.attributes.toLongArray()).hasSize(1023).contains(1025, 2047).doesNotContain(1024);
         assertThat(cached.names).isTrue();
-        known.attributesGiven(1030);
+        known.attributesGiven(1030, 0);
         var again = known.takeCached(1024, 2047);
         assertThat(again.attributes.toLongArray()).containsExactly(1030);
         assertThat(again.names || !again.pages.isEmpty()).isFalse();

@@ -14,6 +14,7 @@ import dev.cairn.fuse.transport.CpuLatencyTest;
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountCalls;
+import dev.cairn.linux.MountTable;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.InoPath;
 import dev.cairn.proto.InodeIndex;
@@ -51,6 +52,7 @@ import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
+import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -514,6 +516,30 @@ class FuseMountTest {
         assertThat(end.get(1, TimeUnit.SECONDS)).isIn(FuseSession.End.ABORTED, FuseSession.End.UNMOUNTED);
         session = start();
         assertThat(Files.size(at.resolve("file"))).isEqualTo(10);
+    }
+
+    @Test
+    void a_forced_umount_of_a_busy_mount_leaves_no_dead_one() throws Exception {
+        int user = Libc.open(at.toString(), Libc.O_RDONLY | Libc.O_CLOEXEC);
+        try {
+            assertThat(MountCalls.umount2(at.toString(), MountCalls.MNT_FORCE)).isNegative();
+            assertThat(end.get(30, TimeUnit.SECONDS)).isEqualTo(FuseSession.End.ABORTED);
+            assertThat(MountTable.read().cairnAt(at)).isFalse();
+        } finally {
+            Libc.close(user);
+        }
+    }
+
+    @Test
+    void the_kernel_forgets_inodes_when_it_knows_too_many() throws Exception {
+        var release = System.getProperty("os.version").split("\\D");
+        assumeTrue(Integer.parseInt(release[0]) * 100 + Integer.parseInt(release[1]) >= 618, "needs Linux 6.18");
+        for (int i = 0; i < 40; i++) Files.createFile(Files.createDirectory(at.resolve("dir" + i)).resolve("file"));
+        Awaitility.await().atMost(Duration.ofSeconds(30)).pollInterval(Duration.ofMillis(10)).until(() -> {
+            session.calls.coherence.pruneAbove(20);
+            return registry.get("cairn_fuse_known_inodes").gauge().value() <= 20;
+        });
+        for (int i = 0; i < 40; i++) assertThat(at.resolve("dir" + i).resolve("file")).exists();
     }
 
     @Test

@@ -36,6 +36,7 @@ final class ProtocolTest {
     private int kernel;
     private FuseSession session;
     private long unique = 100;
+    private long uid;
 
     @BeforeEach
     void connect() throws IOException {
@@ -70,7 +71,7 @@ final class ProtocolTest {
         buffer.set(U32, IN_OPCODE, opcode);
         buffer.set(U64, IN_UNIQUE, ++unique);
         buffer.set(U64, IN_NODE, node);
-        buffer.set(U64, IN_UID, 0);
+        buffer.set(U64, IN_UID, uid);
         buffer.set(U64, IN_PID, 0);
         assertThat(Libc.write(kernel, buffer, IN_HEADER_BYTES + arguments)).isEqualTo(IN_HEADER_BYTES + arguments);
     }
@@ -127,6 +128,33 @@ final class ProtocolTest {
         assertThat(buffer.get(U32, OUT_LEN)).isEqualTo(OUT_HEADER_BYTES + 13);
         assertThat(buffer.asSlice(OUT_HEADER_BYTES, 13).toArray(ValueLayout.JAVA_BYTE))
                 .isEqualTo(new byte[] {0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 1, 2, 3});
+    }
+
+    @Test
+    void a_create_that_meets_a_file_needs_permission_and_truncates() {
+        int truncating = O_WRONLY | 01000;
+        long ino = create("file");
+        buffer.asSlice(0, 200).fill((byte) 0);
+        buffer.set(U32, IN_HEADER_BYTES + IO_SIZE, 3);
+        assertThat(call(WRITE, ino, IO_BYTES + 3)).isZero();
+        assertThat(createAgain(0, truncating)).as("a file that the kernel knows").isEqualTo(Errno.ESTALE.number());
+        buffer.set(U64, IN_HEADER_BYTES + FORGET_COUNT, 1);
+        send(FORGET, ino, 8);
+        Awaitility.await().until(() -> knownInodes() == 0);
+        for (int flags : new int[] {O_WRONLY, truncating, truncating & ~O_ACCMODE})
+            assertThat(createAgain(65534, flags)).as("a stranger").isEqualTo(Errno.ESTALE.number());
+        assertThat(createAgain(0, truncating)).isZero();
+        assertThat(buffer.get(U64, OUT_HEADER_BYTES + ENTRY_NODE)).isEqualTo(ino);
+        assertThat(buffer.get(U64, OUT_HEADER_BYTES + ENTRY_ATTR + ATTR_SIZE)).isZero();
+        assertThat(createAgain(65534, O_RDONLY)).isZero();
+    }
+
+    private int createAgain(int user, int flags) {
+        uid = user;
+        buffer.asSlice(0, 200).fill((byte) 0);
+        buffer.set(U32, IN_HEADER_BYTES + CREATE_FLAGS, flags);
+        buffer.set(U32, IN_HEADER_BYTES + CREATE_MODE, 0100666);
+        return call(CREATE, ROOT, argumentName(CREATE_BYTES, "file"));
     }
 
     @Test

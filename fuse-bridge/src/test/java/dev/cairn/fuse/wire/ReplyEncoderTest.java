@@ -19,7 +19,7 @@ class ReplyEncoderTest {
             inode = volume.calling(tx -> volume.fileSystem.getattr(tx, 1));
             space = volume.space();
         }
-        var encoder = new ReplyEncoder(CachePolicy.exclusive());
+        var encoder = new ReplyEncoder(CachePolicy.exclusive(), _ -> false);
         out.fill((byte) 0x55);
         assertThat(encoder.entry(out, 0, inode, false)).isEqualTo(128);
         assertThat(out.get(U64, 128)).as("nothing behind it").isEqualTo(0x5555555555555555L);

@@ -1,0 +1,25 @@
+package dev.cairn.it;
+
+import java.time.Duration;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
+
+/// Lock files, locks and mappings on two mounts. The cases are in `coherence.py`: this JVM serves the mounts, so it must not wait on them.
+@Tag("slow")
+class CoherenceTest extends OnTwoMounts {
+    private static final boolean LONG = System.getProperty("cairn.long") != null;
+
+    static Stream<String> cases() {
+        var always = Stream.of("removed_names", "lock_files", "open_file_locks", "copies_of_mappings", "growing_mappings");
+        // This case depends on scheduling: see "Limits of FUSE" in docs/sharing.md.
+        return LONG ? Stream.concat(always, Stream.of("rewritten_files")) : always;
+    }
+
+    @ParameterizedTest
+    @MethodSource("cases")
+    void programs_see_one_file_system(String name) {
+        TestVolume.python(Duration.ofSeconds(LONG ? 600 : 90), "coherence.py", name, a, b, LONG ? 1500 : 100).orFail();
+    }
+}
