@@ -111,7 +111,7 @@ public final class Coherence {
             var stored = new CompletableFuture<Void>().completeOnTimeout(null, SIZE_TAKEN_WITHIN.toMillis(), TimeUnit.MILLISECONDS);
             stored.thenRun(() -> {
                 // The writer may cut the file next.
-                if (reads.pending(ino, size)) afterReadsWithin(ino, size, answer);
+                if (reads.pending(ino, size)) afterReadsUpTo(ino, size, answer);
                 else answer.run();
             });
             kernelCache.grew(ino, size);
@@ -119,10 +119,10 @@ public final class Coherence {
         })) answer.run();
     }
 
-    /// Runs `then` when the READs of a file that start within `size` have been answered.
-    void afterReadsWithin(long ino, long size, Runnable then) {
+    /// Runs `then` when the READs of a file that start at or before `offset` have been answered.
+    void afterReadsUpTo(long ino, long offset, Runnable then) {
         if (!tell(() -> {
-            reads.awaitQuiet(ino, size, READS_QUIET);
+            reads.awaitQuiet(ino, offset, READS_QUIET);
             then.run();
         })) then.run();
     }

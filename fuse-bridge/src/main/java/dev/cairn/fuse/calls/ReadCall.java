@@ -64,9 +64,9 @@ final class ReadCall extends Call {
         if (runner.error != null) return runner.answer(runner.error);
         var plan = runner.plan;
         if (beyondEnd) {
-            // The kernel takes the file's size from the first short reply only.
+            // The kernel takes the file's size from the first short reply only, so these go in order.
             beyondEnd = false;
-            return runner.awaiting(then -> calls.coherence.afterReadsWithin(buffer.node(), plan.fileBytes(), then));
+            return runner.awaiting(then -> calls.coherence.afterReadsUpTo(buffer.node(), plan.offset() - 1, then));
         }
         long bytes = plan.bytes(), sent = 0;
         if (bytes > 0) {
