@@ -10,6 +10,7 @@ import static dev.cairn.transaction.Errno.ESTALE;
 import dev.cairn.filesystem.Extents.Mapping;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
+import java.util.Arrays;
 import java.util.List;
 
 /// Files whose contents are elsewhere. An extent that is offline keeps the data_version that its contents had, and takes contents
@@ -21,6 +22,8 @@ final class Archive {
     /// Extents moved or released by one operation.
     private static final int EXTENTS_PER_STEP = 256;
     private static final long BLOCK = FileSystem.BLOCK_BYTES;
+    /// Parts are staged in any order, and between those of other files. Each 128 MiB of a file still get one place on the device.
+    private static final Preallocation STAGED = new Preallocation(32_768, false);
 
     private static Inode loadRegular(Tx tx, long ino) {
         var inode = Inodes.load(tx, ino);
@@ -75,7 +78,7 @@ final class Archive {
         checkRange(offset, length);
         tx.lockInode(ino, LockMode.WRITE);
         var inode = loadRegular(tx, ino);
-        if (!endsWell(inode, offset + length)) throw EINVAL.failure();
+        if (length % BLOCK != 0 && offset + length != inode.size) throw EINVAL.failure();
         Retention.requireChangeable(tx, inode);
         long extentsBefore = inode.extents;
         var taken = Extents.take(tx, inode, offset / BLOCK, Extents.blocks(offset + length), EXTENTS_PER_STEP, mapping -> {
@@ -93,6 +96,23 @@ final class Archive {
     }
 
     // ---- from one file to another
+
+    static void prepareStage(Tx tx, long from, long fromOffset, long ino, long offset, long length) {
+        var move = new Move(tx, from, fromOffset, ino, offset, length);
+        long at = offset / BLOCK, end = Extents.blocks(Math.min(offset + length, move.target.size));
+        if (end <= at || move.source.truncating() || Extents.atOrAfter(tx, move.source, fromOffset / BLOCK) != null) return;
+        Mapping before = null, after = Mapping.offline(Extents.blocks(move.target.size), 1, 0);
+        var walk = new Extents.Walk(tx, move.target, Math.max(0, at - at % STAGED.blocks() - 1));
+        for (Mapping mapping; move.room-- > 0 && (mapping = walk.next()) != null && mapping.first() < after.first(); ) {
+            if (mapping.mapped() && mapping.end() <= at) before = mapping;
+            else if (mapping.mapped() && mapping.first() >= end) after = mapping;
+        }
+        var wish = STAGED.of(end, before, at, end, after);
+        var fresh = tx.reserveData(end - at, wish.goal(), wish.lead(), wish.room());
+        tx.referData(fresh);
+        Extents.add(tx, move.source, new Mapping(fromOffset / BLOCK, fresh.count(), fresh.start(), Extents.UNWRITTEN));
+        Inodes.store(tx, move.source);
+    }
 
     static long stage(Tx tx, long from, long fromOffset, long ino, long offset, long length, long version, Time now) {
         var move = new Move(tx, from, fromOffset, ino, offset, length);
@@ -216,7 +236,8 @@ final class Archive {
     private static void restoreContents(Tx tx, Inode inode, Restored attributes) {
         long version = attributes.dataVersion() == null ? 0 : attributes.dataVersion(), size = attributes.size() == null ? 0 : attributes.size();
         // Without a version there is nothing that could be staged by it.
-        boolean possible = inode.isRegular() && inode.dataVersion == 0 && inode.extents == 0 && version > 0 && size >= 0 && (size > 0 || !attributes.offline());
+        boolean possible = inode.isRegular() && inode.dataVersion == 0 && inode.extents == 0 && size >= 0
+                && (version > 0 || attributes.dataVersion() == null && size == 0) && (size > 0 || !attributes.offline());
         if (!possible) throw EINVAL.failure();
         if (size > FileSystem.FILE_BYTES_MAX) throw EFBIG.failure();
         inode.dataVersion = version;
@@ -224,7 +245,7 @@ final class Archive {
         if (attributes.offline()) Extents.add(tx, inode, Mapping.offline(0, Extents.blocks(size), version));
     }
 
-    static void note(Tx tx, long ino, long version, long whileExists, List<FileSystem.Note> notes, Time now) {
+    static void note(Tx tx, long ino, long version, long whileExists, List<FileSystem.Note> expected, List<FileSystem.Note> notes, Time now) {
         if (whileExists != 0 && whileExists < ino) tx.lockInode(whileExists, LockMode.READ);
         tx.lockInode(ino, LockMode.WRITE);
         if (whileExists != 0) {
@@ -233,6 +254,8 @@ final class Archive {
             if (other == null || other.nlink == 0) throw ESTALE.failure();
         }
         if (loadRegular(tx, ino).dataVersion != version) throw ESTALE.failure();
+        for (var note : expected)
+            if (!Arrays.equals(Xattrs.valueOrNull(tx, Inodes.load(tx, ino), note.name()), note.value())) throw ESTALE.failure();
         for (var note : notes) {
             var tags = Tags.of(note.name());
             if (tags == null || !tags.hidden()) throw EINVAL.failure();

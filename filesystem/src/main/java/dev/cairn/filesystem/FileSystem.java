@@ -252,7 +252,17 @@ public final class FileSystem {
     ///
     /// @param whileExists another inode that has to be there, or ESTALE; 0: none
     public void note(Tx tx, long ino, long version, long whileExists, List<Note> notes, Time now) {
-        Archive.note(tx, ino, version, whileExists, notes, now);
+        note(tx, ino, version, whileExists, List.of(), notes, now);
+    }
+
+    /// The same as a compare-and-set: ESTALE unless the `expected` attributes have these values.
+    public void note(Tx tx, long ino, long version, long whileExists, List<Note> expected, List<Note> notes, Time now) {
+        Archive.note(tx, ino, version, whileExists, expected, notes, now);
+    }
+
+    /// Allocates a range at the end of `from` beside the blocks of `ino` that it will join by [#stage]. It may allocate less.
+    public void prepareStage(Tx tx, long from, long fromOffset, long ino, long offset, long length) {
+        Archive.prepareStage(tx, from, fromOffset, ino, offset, length);
     }
 
     /// Delivers the inodes that have an attribute of this name, from one on, in their order. EINVAL when it is not tagged `srch.`.

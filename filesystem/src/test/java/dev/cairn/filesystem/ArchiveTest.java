@@ -46,6 +46,16 @@ class ArchiveTest {
     }
 
     @Test
+    void a_slow_agent_does_not_replace_a_copy_that_it_has_not_seen() {
+        long file = file("f", 100), version = volume.inode(file).dataVersion;
+        var none = List.of(new FileSystem.Note(CallsTest.n("cairn.hide.copy.a"), null));
+        var copy = List.of(new FileSystem.Note(CallsTest.n("cairn.hide.copy.a"), new byte[] {1}));
+        volume.doing(tx -> fs.note(tx, file, version, 0, none, copy, volume.now()));
+        fails(Errno.ESTALE, () -> volume.doing(tx -> fs.note(tx, file, version, 0, none, copy, volume.now())));
+        volume.doing(tx -> fs.note(tx, file, version, 0, copy, none, volume.now()));
+    }
+
+    @Test
     void released_blocks_are_free_and_the_file_is_what_it_was() {
         long file = file("f", 10 * BLOCK + 100);
         volume.commit();

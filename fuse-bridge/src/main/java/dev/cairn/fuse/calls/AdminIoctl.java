@@ -81,7 +81,7 @@ public final class AdminIoctl {
             case SET_PROJECT, SET_LIMITS, SET_RETENTION, FORGET_NAMES -> ORDER;
             case LIST_CHANGES, FIND, LIST_DELETED, SUM_TREE -> LOOK;
             case RELEASE, MOVE_BLOCKS, PUNCH_OFFLINE, RESTORE, WRITE_NOTES, BRING_CONTENTS, LIST_WAITS, TAKE_WAITS, FAIL_WAITS, AWAIT_FULL, UNDELETE,
-                    FORGET_DELETED -> ARCHIVE;
+                    FORGET_DELETED, PREPARE_STAGE -> ARCHIVE;
             default -> QUESTION;
         };
     }

@@ -20,7 +20,7 @@ import dev.cairn.transaction.Coordinator;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Operation.Hold;
 import dev.cairn.transaction.Tx;
-import java.util.ArrayList;
+import java.util.List;
 
 /// IOCTL: what archives and their agents ask through [AdminIoctl].
 ///
@@ -73,6 +73,7 @@ final class ArchiveCall extends Call {
             case RELEASE -> OperationKind.RELEASE;
             case MOVE_BLOCKS -> stages() ? OperationKind.STAGE : OperationKind.MOVE_BLOCKS;
             case PUNCH_OFFLINE -> OperationKind.PUNCH_OFFLINE;
+            case PREPARE_STAGE -> OperationKind.FALLOCATE;
             case RESTORE -> OperationKind.RESTORE;
             // Who releases takes notes away, and that makes room.
             case WRITE_NOTES -> request.getWriteNotes().getNotesList().stream().anyMatch(Note::hasValue) ? OperationKind.SETXATTR : OperationKind.REMOVEXATTR;
@@ -101,11 +102,13 @@ final class ArchiveCall extends Call {
                 stepBytes = fs.punchOffline(tx, node, punch.getDataVersion(), punch.getOffset() + done, punch.getLength() - done);
             }
             case RESTORE -> fs.restore(tx, node, restored(request.getRestore()));
+            case PREPARE_STAGE -> {
+                var move = request.getPrepareStage();
+                fs.prepareStage(tx, move.getFromIno(), move.getFromOffset(), node, move.getOffset(), move.getLength());
+            }
             case WRITE_NOTES -> {
-                var notes = new ArrayList<FileSystem.Note>();
-                for (var note : request.getWriteNotes().getNotesList())
-                    notes.add(new FileSystem.Note(note.getName().toByteArray(), note.hasValue() ? note.getValue().toByteArray() : null));
-                fs.note(tx, node, request.getWriteNotes().getDataVersion(), request.getWriteNotes().getWhileExists(), notes, Calls.now());
+                var write = request.getWriteNotes();
+                fs.note(tx, node, write.getDataVersion(), write.getWhileExists(), notes(write.getExpectedList()), notes(write.getNotesList()), Calls.now());
             }
             case UNDELETE -> fs.undelete(tx, request.getUndelete().getIno(), node, request.getUndelete().getName().toByteArray(), Calls.now());
             case FORGET_DELETED -> {
@@ -114,6 +117,10 @@ final class ArchiveCall extends Call {
             }
             default -> fs.requireContents(tx, node, request.getBringContents().getOffset(), request.getBringContents().getLength());
         }
+    }
+
+    private static List<FileSystem.Note> notes(List<Note> notes) {
+        return notes.stream().map(note -> new FileSystem.Note(note.getName().toByteArray(), note.hasValue() ? note.getValue().toByteArray() : null)).toList();
     }
 
     private static Restored restored(Restore from) {
@@ -143,7 +150,7 @@ final class ArchiveCall extends Call {
         if (kind().hold() == Hold.READ) return answer(reply());
         switch (request.getBodyCase()) {
             case RESTORE -> calls.kernelCache.attributesChanged(node);
-            case WRITE_NOTES, FORGET_DELETED -> {}
+            case WRITE_NOTES, FORGET_DELETED, PREPARE_STAGE -> {}
             case UNDELETE -> {
                 if (thread != On.IO) return Next.ELSEWHERE;
                 calls.kernelCache.nameCame(node, request.getUndelete().getName().toByteArray());

@@ -1,6 +1,7 @@
 package dev.cairn.node.cli;
 
 import dev.cairn.proto.Restore;
+import dev.cairn.transaction.Errno;
 import java.nio.file.Path;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -21,6 +22,12 @@ abstract class RestoreCommand extends ArchiveCommand {
 
     @Parameters(paramLabel = "FILE", description = "A file or directory on a mounted volume.")
     Path file;
+
+    @Override
+    String reason(Errno errno) {
+        return errno != Errno.EINVAL ? super.reason(errno)
+                : "refused: a size needs a data_version above 0, --offline needs a size, and these need a regular file that was never written; retention needs a regular file";
+    }
 
     final int restore(Long version, String ctime, Long project, String retention) {
         var restore = Restore.newBuilder().setOffline(offline);

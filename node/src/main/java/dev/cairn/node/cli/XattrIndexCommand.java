@@ -4,6 +4,7 @@ import dev.cairn.node.Json;
 import dev.cairn.node.Numbers;
 import dev.cairn.proto.WalkXattrIndex;
 import dev.cairn.proto.XattrPosition;
+import java.util.Arrays;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
@@ -33,6 +34,8 @@ final class XattrIndexCommand extends VolumeCommand.AtPath {
     public Integer call() {
         var mount = mount(null);
         XattrPosition from = position(first, 0), to = position(last, -1);
+        if (Arrays.compareUnsigned(new long[] {from.getMajor(), from.getMinor(), from.getIno()}, new long[] {to.getMajor(), to.getMinor(), to.getIno()}) > 0)
+            throw new CommandFailure("the first position, " + first + ", comes after the last, " + last + ": swap them");
         while (true) {
             var question = WalkXattrIndex.newBuilder().setFirst(from).setLast(to);
             var found = ask(mount, request -> request.setWalkXattrIndex(question)).getWalkXattrIndex();
