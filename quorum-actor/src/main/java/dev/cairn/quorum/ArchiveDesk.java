@@ -37,6 +37,7 @@ final class ArchiveDesk {
     static final Duration TAKEN_FOR = Duration.ofSeconds(30);
     /// Who has not asked again by then has found its contents, or has gone.
     static final Duration LOOKS_FOR = Duration.ofSeconds(10);
+    static final Duration POSTPONED_FOR = Duration.ofSeconds(10);
     /// An answer to an agent goes through the ioctl of its mount.
     private static final int WAITS_BYTES_MAX = 6500, HELD_MAX = 128;
 
@@ -59,6 +60,8 @@ final class ArchiveDesk {
         final Set<Long> notOf = new HashSet<>();
         /// Who brings its contents, by which request it was taken, and when that was last confirmed.
         long agent, takenBy, takenNanos;
+        /// Its object is thawing. No agent gets it for a while after `takenNanos`, so other waits get their turn.
+        boolean postponed;
 
         Waiter(Caller caller, ContentsWait wanted, long nowNanos) {
             this.caller = caller;
@@ -121,11 +124,12 @@ final class ArchiveDesk {
         boolean older = agent != null && agent.rid == rid && agent.nr > nr;
         if (asked.hasReport() && !older && agent != null) add(asked.getReport(), agent.report);
         if (asked.hasReport() && !older) agents.put(asked.getAgent(), new Agent(rid, nr, asked.getReport().toBuilder().setNode(nodes.apply(rid)).build(), nowNanos));
-        for (var waiter : waiters.values())
-            if (waiter.agent == asked.getAgent() && asked.getNotMineList().contains(waiter.wanted.getNr())) {
-                waiter.notOf.add(waiter.agent);
-                waiter.agent = 0;
-            }
+        for (var waiter : waiters.values()) {
+            if (waiter.agent != asked.getAgent()) continue;
+            waiter.postponed = asked.getPostponedList().contains(waiter.wanted.getNr());
+            if (asked.getNotMineList().contains(waiter.wanted.getNr())) waiter.notOf.add(waiter.agent);
+            if (waiter.postponed || waiter.notOf.contains(waiter.agent)) waiter.agent = 0;
+        }
     }
 
     private void add(AgentReport now, AgentReport before) {
@@ -173,6 +177,7 @@ final class ArchiveDesk {
         waiter.errno = errno;
         waiter.asks = 0;
         waiter.came = false;
+        waiter.postponed = false;
         // Its agent has room for another wait. If something is missing still, it waits anew.
         waiter.agent = 0;
         reply(step, waiter, waiter.answered);
@@ -287,7 +292,9 @@ final class ArchiveDesk {
         var given = new ArrayList<>(own);
         given.removeIf(waiter -> waiter.takenBy != nr);
         free.removeIf(waiter -> !waiter.waits() || waiter.notOf.contains(asked.getAgent()));
-        free.sort(Comparator.comparingInt(waiter -> waiter.wanted.getNice()));
+        free.removeIf(waiter -> waiter.postponed && nowNanos - waiter.takenNanos < POSTPONED_FOR.toNanos());
+        free.sort(Comparator.<Waiter>comparingInt(waiter -> waiter.wanted.getNice())
+                .thenComparingLong(waiter -> waiter.postponed ? waiter.takenNanos - nowNanos : Long.MIN_VALUE));
         int bytes = 0;
         for (var waiter : free) {
             if (given.size() >= asked.getMore() || own.size() >= HELD_MAX || bytes > WAITS_BYTES_MAX) break;

@@ -20,6 +20,7 @@ final class FreeingDesk {
         /// Null when it has been answered.
         ServerRequest asks;
         boolean canFree;
+        boolean copies;
         long answeredNanos;
     }
 
@@ -35,8 +36,9 @@ final class FreeingDesk {
 
     void heard(ServerRequest request, long nowNanos) {
         var agent = agents.computeIfAbsent(request.getAwaitFull().getAgent(), _ -> new Agent());
-        // It has had no time yet.
-        if (request.getAwaitFull().getCanFree() && !agent.canFree) freed(nowNanos);
+        agent.copies = request.getAwaitFull().getCopies();
+        // It has had no time yet, or it is still copying what it will free.
+        if (request.getAwaitFull().getCanFree() && (!agent.canFree || agent.copies)) freed(nowNanos);
         agent.asks = request;
         agent.canFree = request.getAwaitFull().getCanFree();
     }
@@ -59,7 +61,10 @@ final class FreeingDesk {
     private void look(long nowNanos) {
         boolean was = full;
         full = state.mounts().keySet().stream().anyMatch(rid -> state.pools().dataLow(HolderId.mount(rid)));
-        if (full && !was) freedNanos = nowNanos;
+        if (!full || was) return;
+        freedNanos = nowNanos;
+        // An agent that gave up last time has new files to copy now.
+        for (var agent : agents.values()) agent.canFree |= agent.copies;
     }
 
     /// Agents hear of it here alone, so that one that can do little does not ask all the time.

@@ -73,6 +73,21 @@ class ArchiveDeskTest {
     }
 
     @Test
+    void waits_for_thawing_objects_let_all_others_pass_and_come_again() {
+        for (int i = 0; i < 500; i++) waits(A, i, i, 1, 0);
+        var seen = new ArrayList<Long>();
+        for (int round = 0; round < 10; round++) {
+            var answers = take(AGENT, 50);
+            seen.addAll(firstBlocks(answers));
+            var held = answers.getFirst().reply.getWaitsTaken().getHeldList();
+            send(A, ++requests, ServerRequest.newBuilder().setTakeWaits(TakeWaits.newBuilder().setAgent(AGENT).addAllPostponed(held)));
+            now += 3 * SECOND;
+        }
+        assertThat(seen).hasSize(500).doesNotHaveDuplicates();
+        assertThat(firstBlocks(take(AGENT, 1))).containsExactly(0L);
+    }
+
+    @Test
     void who_waits_looks_again_when_some_of_its_blocks_have_come() {
         waits(A, 1, 0, 10, 0);
         waits(B, 1, 20, 10, 0);

@@ -40,6 +40,18 @@ class FreeingDeskTest {
     }
 
     @Test
+    void as_long_as_an_agent_copies_what_it_will_free() {
+        var copying = AwaitFull.newBuilder().setAgent(5).setCanFree(true).setCopies(true);
+        for (int i = 0; i < 10; i++) {
+            desk.heard(ServerRequest.newBuilder().setRid(MOUNT).setAwaitFull(copying).build(), now);
+            passes(Duration.ofSeconds(9));
+            assertThat(desk.comes(now)).isTrue();
+        }
+        passes(Duration.ofSeconds(2));
+        assertThat(desk.comes(now)).isFalse();
+    }
+
+    @Test
     void as_long_as_an_agent_frees_blocks() {
         assertThat(desk.comes(now)).isFalse();
         asks(false);

@@ -25,11 +25,16 @@ public final class FullVolume {
     /// @param canFree whether anything could be released. Nobody waits for an agent that has nothing
     /// @throws IOException when the mount has ended, or a signal came
     public void await(boolean canFree) throws IOException {
+        await(canFree, false);
+    }
+
+    /// @param copies the agent copies files before it frees them: writers wait for ten seconds after each call with `canFree`
+    public void await(boolean canFree, boolean copies) throws IOException {
         // What has been released is free when it is committed.
         try (var directory = FileChannel.open(dir)) {
             directory.force(true);
         }
-        var request = AdminRequest.newBuilder().setAwaitFull(AwaitFull.newBuilder().setAgent(agent).setCanFree(canFree)).build();
+        var request = AdminRequest.newBuilder().setAwaitFull(AwaitFull.newBuilder().setAgent(agent).setCanFree(canFree).setCopies(copies)).build();
         while (true) {
             var reply = AdminIoctl.call(dir, request);
             if (reply.getErrno() == 0) return;
