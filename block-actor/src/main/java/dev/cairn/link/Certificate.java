@@ -7,11 +7,13 @@ import java.nio.charset.StandardCharsets;
 import java.security.GeneralSecurityException;
 import java.security.KeyPairGenerator;
 import java.security.PrivateKey;
+import java.security.PublicKey;
 import java.security.SecureRandom;
 import java.security.Signature;
 import java.security.cert.CertificateFactory;
 import java.security.cert.X509Certificate;
 import java.security.spec.ECGenParameterSpec;
+import java.util.function.Function;
 
 /// A certificate that says nothing: TLS wants one. It is new at each start; who is who is told by the [Secret].
 ///
@@ -24,6 +26,10 @@ record Certificate(X509Certificate certificate, PrivateKey key) {
     private static final byte[] COMMON_NAME = {0x55, 4, 3};
 
     static Certificate make() {
+        return make(_ -> new BigInteger(64, new SecureRandom()));
+    }
+
+    static Certificate make(Function<PublicKey, BigInteger> serialNumber) {
         try {
             var pairs = KeyPairGenerator.getInstance("EC");
             pairs.initialize(new ECGenParameterSpec("secp256r1"));
@@ -31,7 +37,7 @@ record Certificate(X509Certificate certificate, PrivateKey key) {
             var algorithm = der(SEQUENCE, der(OID, ECDSA_WITH_SHA256));
             var name = der(SEQUENCE, der(SET, der(SEQUENCE, der(OID, COMMON_NAME), der(UTF8, ascii("cairn")))));
             var validity = der(SEQUENCE, der(UTC_TIME, ascii("200101000000Z")), der(UTC_TIME, ascii("491231235959Z")));
-            var serial = der(INTEGER, new BigInteger(64, new SecureRandom()).toByteArray());
+            var serial = der(INTEGER, serialNumber.apply(pair.getPublic()).toByteArray());
             var signed = der(SEQUENCE, serial, algorithm, name, validity, name, pair.getPublic().getEncoded());
             var signature = Signature.getInstance("SHA256withECDSA");
             signature.initSign(pair.getPrivate());

@@ -1,8 +1,10 @@
 package dev.cairn.link;
 
+import java.math.BigInteger;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.security.GeneralSecurityException;
+import java.security.PublicKey;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 
@@ -14,6 +16,8 @@ import javax.crypto.spec.SecretKeySpec;
 public final class Secret {
     /// Shorter ones could be guessed from a proof.
     public static final int BYTES_MIN = 16;
+    /// X.509 allows 20, including the sign.
+    private static final int SERIAL_BYTES = 19;
 
     /// Who proves it. Otherwise a proof could be sent back as one's own.
     enum Side { CLIENT, SERVER }
@@ -26,15 +30,22 @@ public final class Secret {
     }
 
     byte[] proof(Side side, long fsid, byte[] clientNonce, byte[] serverNonce, byte[] certificate) {
+        // The nonces have a fixed length, checked before: nothing can move from one to the other.
+        return hmac("cairn link, " + side, ByteBuffer.allocate(8).putLong(0, fsid).array(), clientNonce, serverNonce, certificate);
+    }
+
+    /// The serial number for a certificate of this key: see [SlotTls].
+    BigInteger endorse(PublicKey publicKey) {
+        return new BigInteger(1, hmac("cairn slot key", publicKey.getEncoded()), 0, SERIAL_BYTES);
+    }
+
+    private byte[] hmac(String purpose, byte[]... parts) {
         try {
             var mac = Mac.getInstance("HmacSHA256");
             mac.init(key);
-            mac.update(("cairn link, " + side).getBytes(StandardCharsets.US_ASCII));
-            mac.update(ByteBuffer.allocate(8).putLong(0, fsid));
-            // Of fixed length, checked before: nothing can move from one to the other.
-            mac.update(clientNonce);
-            mac.update(serverNonce);
-            return mac.doFinal(certificate);
+            mac.update(purpose.getBytes(StandardCharsets.US_ASCII));
+            for (var part : parts) mac.update(part);
+            return mac.doFinal();
         } catch (GeneralSecurityException e) {
             throw new IllegalStateException("every JDK has HmacSHA256", e);
         }

@@ -4,8 +4,11 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.SlotMark;
 import dev.cairn.block.SlotTable;
 import dev.cairn.block.VolumeDevices;
+import dev.cairn.link.Secret;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.DeviceSizes;
 import dev.cairn.quorum.FencingCommand;
@@ -143,6 +146,28 @@ final class LocalDevices extends NodeDevices implements DeviceSizes, SlotLabels 
         } catch (DeviceException e) {
             throw new UncheckedIOException(e.getMessage(), e);
         }
+    }
+
+    @Override
+    public Secret secret() {
+        return VolumeSecret.of(label()).key();
+    }
+
+    @Override
+    public Optional<SlotMark> readMark(QuorumSlot slot) throws IOException {
+        return SlotMark.read(files.metadata(), label().fsid(), slot);
+    }
+
+    @Override
+    public void writeMark(QuorumSlot slot, SlotMark mark) throws IOException {
+        mark.write(files.metadata(), label().fsid(), slot);
+        // A slot's first mark must be durable before it votes. Later ones go with the device's next flush.
+        if (mark.equals(SlotMark.STARTED)) files.metadata().flush();
+    }
+
+    @Override
+    public boolean journalBorn() {
+        return label().journalBorn();
     }
 
     void markJournalBorn() {

@@ -9,7 +9,6 @@ import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.ServerStatus.Phase;
 import dev.cairn.quorum.journal.Journal;
 import dev.cairn.quorum.journal.JournalExtension;
-import dev.cairn.transaction.ServerProtocol;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.channels.ServerSocketChannel;
@@ -30,8 +29,9 @@ import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
+import org.apache.pekko.actor.BootstrapSetup;
 import org.apache.pekko.actor.CoordinatedShutdown;
-import org.apache.pekko.actor.typed.ActorRef;
+import org.apache.pekko.actor.setup.ActorSystemSetup;
 import org.apache.pekko.actor.typed.ActorSystem;
 import org.apache.pekko.actor.typed.Behavior;
 import org.apache.pekko.actor.typed.ChildFailed;
@@ -41,9 +41,9 @@ import org.apache.pekko.actor.typed.SupervisorStrategy;
 import org.apache.pekko.actor.typed.Terminated;
 import org.apache.pekko.actor.typed.javadsl.Adapter;
 import org.apache.pekko.actor.typed.javadsl.Behaviors;
-import org.apache.pekko.actor.typed.receptionist.Receptionist;
 import org.apache.pekko.cluster.sharding.typed.ShardedDaemonProcessSettings;
 import org.apache.pekko.cluster.sharding.typed.javadsl.ShardedDaemonProcess;
+import org.apache.pekko.remote.artery.tcp.SSLEngineProviderSetup;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -57,7 +57,7 @@ public final class QuorumNode implements ServerAccess {
     private static final Logger LOG = LoggerFactory.getLogger(QuorumNode.class);
     private static final Duration JOURNAL_TIMEOUT = Duration.ofSeconds(10), SERVER_AGAIN = Duration.ofMillis(500),
             FOLLOW_AGAIN = Duration.ofMillis(500), LOOK_AGAIN = Duration.ofMillis(50);
-    private static final long JOIN_AGAIN_MILLIS = 500, ENDED_WITHIN_SECONDS = 10;
+    private static final Duration JOIN_AGAIN = Duration.ofMillis(500), LEFT_WITHIN = Duration.ofSeconds(10);
 
     /// @param geometry        as the labels have it; `devices` hears what the journal says
     /// @param slots           of the volume, as its labels say at the start
@@ -95,6 +95,9 @@ public final class QuorumNode implements ServerAccess {
     private final CompletableFuture<ServerStatus> serving = new CompletableFuture<>();
     /// Of the slots. Null: the only slot has nobody to meet.
     private volatile ActorSystem<SlotGuardian.Command> system;
+    /// Done when that system has begun to terminate.
+    private volatile CompletableFuture<Void> ending;
+    private volatile boolean speaksTls;
     private volatile ServerStatus latest;
     private volatile QuorumStatus quorum;
     /// Null until the journal is open.
@@ -108,7 +111,7 @@ public final class QuorumNode implements ServerAccess {
         this.journal = journal;
         latest = ServerStatus.of(Phase.STARTING, Optional.empty(), settings.self);
         var alone = settings.single() ? OptionalInt.of(settings.self) : OptionalInt.empty();
-        quorum = new QuorumStatus(settings.slots.all().stream().map(slot -> new QuorumStatus.Slot(slot, slot.nr() == settings.self, true, 0)).toList(), alone, alone, 0);
+        quorum = new QuorumStatus(settings.slots.all().stream().map(slot -> new QuorumStatus.Slot(slot, slot.nr() == settings.self, true, 0)).toList(), alone, alone, 0, List.of());
         this.mounts = mounts;
     }
 
@@ -140,7 +143,10 @@ public final class QuorumNode implements ServerAccess {
         try {
             node = new QuorumNode(settings, opening, mounts);
             if (settings.single()) node.host();
-            else node.join();
+            else {
+                node.join();
+                Thread.ofPlatform().daemon().name("cairn-join").start(node::stayJoined);
+            }
             node.lookAfterSlots(opening.join());
             return node;
         } catch (Exception | LinkageError e) {
@@ -220,7 +226,8 @@ public final class QuorumNode implements ServerAccess {
     public SlotsChanged change(SlotChange change, Duration within) {
         var opened = journal.join();
         var next = change.of(opened.slots(), opened.voters().stream().map(QuorumSlot::nr).collect(Collectors.toSet()),
-                quorum().slots().stream().filter(QuorumStatus.Slot::up).map(slot -> slot.slot().nr()).collect(Collectors.toSet()), settings.single());
+                quorum().slots().stream().filter(QuorumStatus.Slot::up).map(slot -> slot.slot().nr()).filter(nr -> !quorum.isOut(nr))
+                        .collect(Collectors.toSet()), settings.single());
         // An only slot that gives itself an address it does not have could not be started again, and nobody else could change it.
         if (settings.single()) next.slot(settings.self).filter(slot -> !slot.address().equals(settings.slot().address()))
                 .ifPresent(slot -> checkAddress(slot));
@@ -245,35 +252,73 @@ public final class QuorumNode implements ServerAccess {
         }
     }
 
-    private synchronized void join() {
+    private void join() {
+        // Not under the lock: it may wait for a device.
+        join(settings.labels.wantTls());
+    }
+
+    private synchronized void join(boolean tls) {
         if (stopping) return;
+        var setup = ActorSystemSetup.create(BootstrapSetup.create(config(settings, tls)),
+                SSLEngineProviderSetup.create(_ -> new ArteryTls(settings.labels.secret())));
+        var stopped = new CompletableFuture<Void>();
         ActorSystem<SlotGuardian.Command> joining = ActorSystem.create(SlotGuardian.create(settings, journal, mounts, seen -> quorum = seen),
-                systemName(settings.fsid), config(settings));
+                systemName(settings.fsid), setup);
+        speaksTls = tls;
+        ending = stopped;
         system = joining;
         journal.thenAccept(JournalExtension.of(Adapter.toClassic(joining))::provide);
         ShardedDaemonProcess.get(joining).init(ServerEntity.Command.class, "cairn-server", 1,
                 _ -> hosted(new JournalLease(journal, settings.fsid, () -> quorum().term() > 0)),
                 ShardedDaemonProcessSettings.create(joining).withRole("quorum"), Optional.of(ServerEntity.Stop.STOP));
-        joining.getWhenTerminated().whenComplete((_, _) -> joinAgain());
+        Termination.watch(joining, stopped);
     }
 
-    private void joinAgain() {
-        synchronized (this) {
-            if (stopping) return;
-        }
-        LOG.warn("slot {} was declared dead or left its cluster; it joins again", settings.self);
-        CompletableFuture.delayedExecutor(JOIN_AGAIN_MILLIS, TimeUnit.MILLISECONDS,
-                task -> Thread.ofPlatform().daemon().name("cairn-join").start(task)).execute(() -> {
+    /// Replaces the actor system whenever it ends or has to end.
+    private void stayJoined() {
+        String trouble = null;
+        while (!isStopping()) {
             try {
-                join();
+                if (Termination.await(ending, FOLLOW_AGAIN)) {
+                    if (isStopping()) return;
+                    if (trouble == null) LOG.warn("slot {} was declared dead or left its cluster; it joins again", settings.self);
+                } else if (!speaksTls && settings.labels.wantTls()) {
+                    LOG.info("slot {} restarts its ports with TLS", settings.self);
+                } else if (blocksServer()) {
+                    LOG.warn("slot {} cannot start the server without its journal; it leaves that to another slot", settings.self);
+                    leaveCluster();
+                } else continue;
+                Termination.finish(system);
+                LockSupport.parkNanos(JOIN_AGAIN.toNanos());
+                joinOrGiveUp();
+                trouble = null;
             } catch (Exception | LinkageError e) {     // Scala throws checked exceptions that nobody declares
-                LOG.error("slot {} cannot join the cluster and tries again: {}", settings.self, e.getMessage());
-                // What has come about has the port.
-                system.terminate();
-                awaitEnd(system);
-                joinAgain();
+                if (!e.toString().equals(trouble)) LOG.error("slot {} cannot join the cluster and tries again: {}", settings.self, e.getMessage());
+                trouble = e.toString();
             }
-        });
+        }
+    }
+
+    private void joinOrGiveUp() {
+        try {
+            join();
+        } catch (Exception | LinkageError e) {
+            // A system that has half started holds the port.
+            ending.complete(null);
+            throw e;
+        }
+    }
+
+    /// Sharding has put the server here, where it cannot read the journal, although the others could serve.
+    private boolean blocksServer() {
+        var seen = quorum;
+        return latest.phase() == Phase.STARTING && latest.problem().isPresent() && seen.isOut(settings.self) && seen.waitsFor().isEmpty();
+    }
+
+    private void leaveCluster() {
+        if (ending.isDone()) return;
+        CoordinatedShutdown.get(system).runAll(CoordinatedShutdown.clusterLeavingReason());
+        Termination.await(ending, LEFT_WITHIN);
     }
 
     /// What sharding starts only passes on: it knows no dispatcher for the server, which has to run on the commits' threads.
@@ -297,7 +342,7 @@ public final class QuorumNode implements ServerAccess {
 
     private static Journal openJournal(Settings settings) {
         return Journal.open(new Journal.Settings(settings.journalDirectory, settings.fsid, settings.self,
-                settings.slots, JOURNAL_TIMEOUT));
+                settings.slots, JOURNAL_TIMEOUT, settings.labels));
     }
 
     private static String systemName(long fsid) {
@@ -327,11 +372,12 @@ public final class QuorumNode implements ServerAccess {
         }
     }
 
-    static Config config(Settings settings) {
+    static Config config(Settings settings, boolean tls) {
         var slot = settings.slot();
         var ours = new HashMap<String, Object>();
         ours.put("pekko.remote.artery.canonical.hostname", slot.address());
         ours.put("pekko.remote.artery.canonical.port", slot.port());
+        ours.put("pekko.remote.artery.transport", tls ? "tls-tcp" : "tcp");
         ours.put("pekko.cluster.roles", List.of("quorum"));
         return settings.overrides.withFallback(ConfigFactory.parseMap(ours)).withFallback(defaults()).resolve();
     }
@@ -360,7 +406,7 @@ public final class QuorumNode implements ServerAccess {
     /// Who of the slots is there, who leads, and where the server is.
     public QuorumStatus quorum() {
         var seen = quorum;
-        return new QuorumStatus(seen.slots(), seen.leader(), seen.server(), Math.max(seen.term(), latest.term()));
+        return new QuorumStatus(seen.slots(), seen.leader(), seen.server(), Math.max(seen.term(), latest.term()), seen.troubles());
     }
 
     @Override
@@ -416,24 +462,12 @@ public final class QuorumNode implements ServerAccess {
             stopping = true;
         }
         if (system == null) return;
-        if (leaving) CoordinatedShutdown.get(system).runAll(CoordinatedShutdown.clusterLeavingReason());
-        else system.terminate();
-        awaitEnd(system);
+        if (leaving) leaveCluster();
+        Termination.finish(system);
     }
 
     private void end(boolean leaving) {
         endCluster(leaving);
-        mounts.terminate();
-        awaitEnd(mounts);
-    }
-
-    static void awaitEnd(ActorSystem<?> ending) {
-        try {
-            ending.getWhenTerminated().toCompletableFuture().get(ENDED_WITHIN_SECONDS, TimeUnit.SECONDS);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        } catch (ExecutionException | TimeoutException e) {
-            LOG.warn("the actor system did not end in time; the journal is closed under it, which loses nothing", e);
-        }
+        Termination.finish(mounts);
     }
 }

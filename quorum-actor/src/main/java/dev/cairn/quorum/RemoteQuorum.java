@@ -136,7 +136,6 @@ public final class RemoteQuorum implements ServerAccess {
     public void stop() {
         looking.cancel();
         client.close();
-        system.terminate();
-        QuorumNode.awaitEnd(system);
+        Termination.finish(system);
     }
 }

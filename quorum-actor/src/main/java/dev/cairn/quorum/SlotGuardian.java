@@ -267,7 +267,8 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
         var voters = voters();
         var behind = opened() ? journal.join().behind() : Map.<Integer, Long>of();
         listener.accept(new QuorumStatus(slots().all().stream().map(slot -> new QuorumStatus.Slot(slot, slot.nr() == settings.self() || reachable.contains(address(slot)),
-                voters.isEmpty() || voters.contains(slot), behind.getOrDefault(slot.nr(), 0L))).toList(), leadership().leader(), server, term));
+                voters.isEmpty() || voters.contains(slot), behind.getOrDefault(slot.nr(), 0L))).toList(), leadership().leader(), server, term,
+                opened() ? journal.join().slotTroubles() : List.of()));
         return this;
     }
 

@@ -1,13 +1,13 @@
 package dev.cairn.quorum;
 
 import com.typesafe.config.ConfigFactory;
-import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeGeometry;
+import dev.cairn.quorum.journal.MemoryLabels;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.ServerProtocol.FromMount;
 import dev.cairn.transaction.ServerProtocol.ToMount;
@@ -50,28 +50,9 @@ final class TestNode implements AutoCloseable {
     }
 
     /// Of devices that all nodes have.
-    static final class Labels implements SlotLabels {
-        volatile int format = Formats.NEWEST;
-
-        @Override
-        public int format() {
-            return format;
-        }
-
-        private SlotTable slots;
-
+    static final class Labels extends MemoryLabels implements SlotLabels {
         Labels(SlotTable slots) {
-            this.slots = slots;
-        }
-
-        @Override
-        public synchronized SlotTable read() {
-            return slots;
-        }
-
-        @Override
-        public synchronized void write(SlotTable next) {
-            if (next.version() > slots.version()) slots = next;
+            super(slots);
         }
     }
 

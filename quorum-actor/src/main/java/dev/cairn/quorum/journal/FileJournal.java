@@ -56,7 +56,7 @@ final class FileJournal extends Journal {
         try {
             if (!RaftFiles.directories(top).isEmpty() || Files.exists(leaving(top))) throw new JournalException(("the journal in %s "
                     + "belongs to a volume with several quorum slots, and this start knows of one. Start it with all of them").formatted(top));
-            Files.createDirectories(journal.directory);
+            FileTree.create(journal.directory);
             journal.recover();
             return journal;
         } catch (IOException e) {
@@ -154,7 +154,7 @@ final class FileJournal extends Journal {
         Files.createDirectory(directory);
         FileLog.create(log(directory, 1)).close();
         SnapshotFile.write(directory, 0, 1, state.image());
-        SnapshotFile.syncDirectory(top);
+        FileTree.sync(top);
     }
 
     /// What the files hold; nothing is written.
@@ -175,7 +175,7 @@ final class FileJournal extends Journal {
     static Optional<JournalImage> leave(Path top) throws IOException {
         if (Files.isDirectory(directory(top))) {
             Files.move(directory(top), leaving(top), StandardCopyOption.ATOMIC_MOVE);
-            SnapshotFile.syncDirectory(top);
+            FileTree.sync(top);
         }
         return Files.isDirectory(leaving(top)) ? Optional.of(read(top).image()) : Optional.empty();
     }

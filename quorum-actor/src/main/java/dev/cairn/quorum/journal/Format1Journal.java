@@ -81,7 +81,7 @@ public final class Format1Journal {
         }
         for (var name : FILES) {
             FileTree.delete(directory.resolve(name));
-            SnapshotFile.syncDirectory(directory);
+            FileTree.sync(directory);
         }
     }
 

@@ -37,7 +37,8 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
     /// @param self the slot of this process
     /// @param slots   of the volume, as its labels say
     /// @param timeout after which an entry that no majority has acknowledged counts as failed (its fate is unknown)
-    public record Settings(Path directory, long fsid, int self, SlotTable slots, Duration timeout) {
+    /// @param labels  not used by the only slot of a volume
+    public record Settings(Path directory, long fsid, int self, SlotTable slots, Duration timeout, JournalLabels labels) {
         QuorumSlot slot() {
             return slots.slot(self).orElseThrow();
         }
@@ -129,6 +130,11 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
 
     /// What is wrong, in words for an operator.
     public abstract Optional<String> trouble();
+
+    /// The slots that do not take full part, as far as this one knows. A slot that has stopped may still be listed.
+    public List<SlotTrouble> slotTroubles() {
+        return List.of();
+    }
 
     /// What a writer begins with: nobody else may write to the stream from then on.
     CompletableFuture<JournalReply> claim(String persistenceId) {

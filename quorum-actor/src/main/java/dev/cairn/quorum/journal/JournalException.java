@@ -20,4 +20,15 @@ public sealed class JournalException extends RuntimeException {
             super(message);
         }
     }
+
+    /// A file is damaged. The message has the advice for a volume's only slot; a slot among several gives other advice.
+    static final class Damaged extends JournalException {
+        private static final long serialVersionUID = 1;
+        final String finding;
+
+        Damaged(String finding) {
+            super(finding + ". Restore it from a backup");
+            this.finding = finding;
+        }
+    }
 }

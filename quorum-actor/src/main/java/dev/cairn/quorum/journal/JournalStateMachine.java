@@ -13,6 +13,8 @@ import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftGroupMemberId;
+import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.storage.FileInfo;
@@ -36,7 +38,15 @@ final class JournalStateMachine extends BaseStateMachine {
 
         void imageFailed(IOException cause);
 
+        boolean hasFailed();
+
         void imageWritten();
+
+        /// The leader's image must be durable when this returns.
+        void imageReceived();
+
+        /// This slot leads, and has not told anybody yet.
+        void elected();
 
         /// So much log has been applied since the latest image.
         void logGrown(long entries, long bytes);
@@ -80,7 +90,14 @@ final class JournalStateMachine extends BaseStateMachine {
     }
 
     @Override
+    public void notifyLeaderChanged(RaftGroupMemberId self, RaftPeerId leader) {
+        if (self.getPeerId().equals(leader)) listener.elected();
+    }
+
+    /// Ratis has received the leader's image, and is about to put it in place of the old image and the log.
+    @Override
     public void pause() {
+        listener.imageReceived();
         getLifeCycle().transition(LifeCycle.State.PAUSING);
         getLifeCycle().transition(LifeCycle.State.PAUSED);
     }
@@ -88,6 +105,7 @@ final class JournalStateMachine extends BaseStateMachine {
     /// A follower was too far behind and has been sent the leader's image.
     @Override
     public void reinitialize() throws IOException {
+        listener.imageReceived();
         load();
         getLifeCycle().transition(LifeCycle.State.STARTING);
         getLifeCycle().transition(LifeCycle.State.RUNNING);
@@ -132,7 +150,7 @@ final class JournalStateMachine extends BaseStateMachine {
     @Override
     public long takeSnapshot() throws IOException {
         var applied = getLastAppliedTermIndex();
-        if (applied == null || applied.getIndex() < 0) return -1;
+        if (applied == null || applied.getIndex() < 0 || listener.hasFailed()) return -1;
         var latest = storage.latest();
         if (latest != null && latest.index() == applied.getIndex()) return applied.getIndex();
         try {

@@ -1,11 +1,17 @@
 package dev.cairn.quorum.journal;
 
+import dev.cairn.link.Secret;
+import dev.cairn.link.SlotTls;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.TimeUnit;
 import org.apache.ratis.client.RaftClientConfigKeys;
+import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.grpc.GrpcTlsConfig;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslProvider;
 import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
 
@@ -13,7 +19,7 @@ import org.apache.ratis.util.TimeDuration;
 final class JournalTuning {
     private JournalTuning() {}
 
-    static RaftProperties properties(Journal.Settings settings) {
+    static RaftProperties properties(Journal.Settings settings, boolean mayStandForElection) {
         var properties = new RaftProperties();
         RaftServerConfigKeys.setStorageDir(properties, List.of(RaftFiles.directory(settings.directory(), settings.slot()).toFile()));
 
@@ -22,8 +28,8 @@ final class JournalTuning {
         GrpcConfigKeys.Server.setHost(properties, self.address());
         GrpcConfigKeys.Server.setPort(properties, self.journalPort());
         // A leader's death hides behind the cluster's own detection, which is slower; lower values suspect busy peers.
-        RaftServerConfigKeys.Rpc.setFirstElectionTimeoutMin(properties, millis(50));
-        RaftServerConfigKeys.Rpc.setFirstElectionTimeoutMax(properties, millis(300));
+        RaftServerConfigKeys.Rpc.setFirstElectionTimeoutMin(properties, mayStandForElection ? millis(50) : days(10));
+        RaftServerConfigKeys.Rpc.setFirstElectionTimeoutMax(properties, mayStandForElection ? millis(300) : days(11));
         RaftServerConfigKeys.Rpc.setTimeoutMin(properties, millis(500));
         RaftServerConfigKeys.Rpc.setTimeoutMax(properties, millis(1000));
         // A leader that has lost the others for a moment, or was paused for so long, steps down, and by default it stays away from elections for
@@ -62,6 +68,19 @@ final class JournalTuning {
         RaftServerConfigKeys.Log.setWriteBufferSize(properties,
                 SizeInBytes.valueOf(RatisJournal.ENTRY_BYTES_MAX + (128L << 10)));
         return properties;
+    }
+
+    /// The JDK's TLS, as on the other ports. Ratis would unpack and load a native library.
+    static GrpcTlsConfig tls(Secret secret) {
+        var tls = SlotTls.of(secret);
+        return GrpcTlsConfig.newBuilder().setKeyManager(tls.keys()).setTrustManager(tls.trust()).setMutualTls(true)
+                .setSslProvider(SslProvider.JDK).setProtocols(SlotTls.PROTOCOL).build();
+    }
+
+    static Parameters parameters(Optional<GrpcTlsConfig> tls) {
+        var parameters = new Parameters();
+        tls.ifPresent(config -> GrpcConfigKeys.TLS.setConf(parameters, config));
+        return parameters;
     }
 
     static RaftProperties client() {

@@ -64,6 +64,6 @@ final class RaftAddresses {
             written.force(true);
         }
         Files.move(fresh, file, StandardCopyOption.ATOMIC_MOVE);
-        SnapshotFile.syncDirectory(file.getParent());
+        FileTree.sync(file.getParent());
     }
 }

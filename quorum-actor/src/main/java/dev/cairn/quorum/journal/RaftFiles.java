@@ -3,21 +3,28 @@ package dev.cairn.quorum.journal;
 import com.google.protobuf.CodedInputStream;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.proto.JournalEntry;
+import dev.cairn.quorum.journal.JournalException.Damaged;
+import dev.cairn.quorum.journal.SlotCore.Holding;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Optional;
 import java.util.UUID;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import java.util.regex.Pattern;
 import java.util.zip.CRC32C;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
+import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.com.google.protobuf.InvalidProtocolBufferException;
 import org.slf4j.Logger;
@@ -74,39 +81,102 @@ record RaftFiles(Path group) {
         return new RaftFiles(directory(settings.directory(), settings.slot()).resolve(groupId(settings.fsid()).toString()));
     }
 
-    /// Checks everything, and cuts off what a crash has torn.
+    /// Checks everything, cuts off what a crash has torn, and makes the rest durable.
     ///
+    /// @return empty if the slot has no directory
     /// @throws JournalException naming the damaged file
-    void mend() throws IOException {
-        read(true);
+    Optional<Holding> mend() throws IOException {
+        if (!Files.isDirectory(group.getParent())) return Optional.empty();
+        undoImageSwap();
+        var last = read(new JournalState(), true);
+        FileTree.syncAll(group.getParent());
+        return Optional.of(new Holding(term(), last, false));
+    }
+
+    // Ratis installs the leader's image by two renames: sm to sm.tmpDATE, then a directory in tmp to sm.
+    private void undoImageSwap() throws IOException {
+        if (!Files.isDirectory(group)) return;
+        try (var entries = Files.list(group)) {
+            for (var former : entries.filter(path -> path.getFileName().toString().startsWith("sm.tmp")).sorted().toList().reversed()) {
+                if (Files.exists(group.resolve("sm"))) FileTree.delete(former);
+                else Files.move(former, group.resolve("sm"));
+            }
+        }
+        FileTree.delete(group.resolve("tmp"));
+    }
+
+    /// Ratis renames the file with term and vote into place, and does not fsync the directory.
+    ///
+    /// @return the term that is durable now
+    long syncTerm() throws IOException {
+        long term = term();
+        FileTree.sync(group.resolve("current"));
+        return term;
+    }
+
+    /// Records a vote for this slot itself, so that it casts no other up to this term. Ratis must not be running.
+    void spendVote(long term, RaftPeerId self) throws IOException {
+        if (term() > term) return;
+        var temporary = Files.writeString(meta().resolveSibling("raft-meta.tmp"), "term=" + term + "\nvotedFor=" + self + "\n");
+        FileTree.sync(temporary);
+        Files.move(temporary, meta(), StandardCopyOption.ATOMIC_MOVE);
+        syncTerm();
+    }
+
+    /// Ratis truncates, renames and deletes segments without fsync.
+    void syncLog() throws IOException {
+        FileTree.syncAll(group.resolve("current"));
+    }
+
+    /// Ratis does not fsync an image that it receives, nor the renames that install it, nor the voters that come with it.
+    void syncImages() throws IOException {
+        FileTree.syncAll(group.resolve("tmp"));
+        FileTree.syncAll(group.resolve("sm"));
+        FileTree.sync(group.resolve("current"));
+        FileTree.sync(group);
     }
 
     /// What the files hold, with the entries that no majority may have heard of; nothing is written.
     JournalState read() throws IOException {
-        return read(false);
+        var state = new JournalState();
+        read(state, false);
+        return state;
     }
 
-    private JournalState read(boolean cutTorn) throws IOException {
-        var state = new JournalState();
+    private LogPosition read(JournalState state, boolean cutTorn) throws IOException {
+        try {
+            return replay(state, cutTorn);
+        } catch (Damaged e) {
+            throw new JournalException(("%s. Move %s away and start the node again: the other slots then give it their journal. "
+                    + "Do not copy files from another slot").formatted(e.finding, group.getParent()), e);
+        }
+    }
+
+    /// @return the last entry
+    private LogPosition replay(JournalState state, boolean cutTorn) throws IOException {
         var current = group.resolve("current");
-        if (!Files.isDirectory(current)) return state;
+        var last = new AtomicReference<>(LogPosition.NONE);
+        if (!Files.isDirectory(current)) return last.get();
         var images = SnapshotFile.list(group.resolve("sm"));
         long imaged = -1;
         if (!images.isEmpty()) {
             state.replaceBy(images.getLast().read());
             imaged = images.getLast().index();
+            last.set(new LogPosition(images.getLast().term(), imaged));
         }
         var segments = segments(current);
-        checkMeta(current, !segments.isEmpty() || imaged >= 0);
+        // Without its vote a slot could vote twice in one term, so the file is never made up.
+        if (term() == 0 && !Files.exists(meta()) && (!segments.isEmpty() || imaged >= 0))
+            throw new Damaged(meta() + " is missing beside the journal's log");
         long reached = imaged, from = imaged + 1, end = -1;
         for (var segment : segments) {
             // Ends before the image: waiting to be deleted, and nobody will read it.
             if (!segment.open && segment.last <= imaged) continue;
             if (segment.first > reached + 1)
-                throw new JournalException(("the journal's log in %s has no entries %d to %d: the file before %s is missing. "
-                        + "Restore it from another slot or a backup").formatted(current, reached + 1, segment.first - 1,
-                        segment.path.getFileName()));
+                throw new Damaged("the journal's log in %s has no entries %d to %d: the file before %s is missing"
+                        .formatted(current, reached + 1, segment.first - 1, segment.path.getFileName()));
             end = read(segment, cutTorn, entry -> {
+                if (entry.getIndex() >= from) last.set(new LogPosition(entry.getTerm(), entry.getIndex()));
                 if (entry.getIndex() >= from && entry.hasStateMachineLogEntry())
                     state.apply(parse(entry.getIndex(), entry.getStateMachineLogEntry().getLogData()));
             });
@@ -115,7 +185,7 @@ record RaftFiles(Path group) {
         // The others had fsynced an entry, and the image with it was written before this slot's log was. Ratis would find a gap
         // between the log's end and what comes next.
         if (cutTorn && end < imaged) for (var segment : segments) Files.delete(segment.path);
-        return state;
+        return last.get();
     }
 
     /// Hands over each file of the log with its entries, oldest first.
@@ -158,17 +228,16 @@ record RaftFiles(Path group) {
         return found;
     }
 
-    /// Raft's vote: without it a peer could vote twice in one term, so it is not made up.
-    private static void checkMeta(Path current, boolean expected) throws IOException {
-        var meta = current.resolve("raft-meta");
-        if (!Files.exists(meta)) {
-            if (expected) throw new JournalException(
-                    "%s is missing beside the journal's log. Restore it from a backup".formatted(meta));
-            return;
-        }
-        boolean whole = new String(Files.readAllBytes(meta), StandardCharsets.ISO_8859_1).lines()
-                .anyMatch(line -> line.matches("term=\\d{1,19}"));
-        if (!whole) throw new JournalException("%s is damaged: it names no term. Restore it from a backup".formatted(meta));
+    Path meta() {
+        return group.resolve("current/raft-meta");
+    }
+
+    /// 0 if there is no file yet.
+    private long term() throws IOException {
+        if (!Files.exists(meta())) return 0;
+        return Files.readString(meta(), StandardCharsets.ISO_8859_1).lines().filter(line -> line.matches("term=\\d{1,18}"))
+                .mapToLong(line -> Long.parseLong(line.substring("term=".length()))).findFirst()
+                .orElseThrow(() -> new Damaged(meta() + " is damaged: it names no term"));
     }
 
     /// @return the index of its last entry
@@ -183,6 +252,8 @@ record RaftFiles(Path group) {
                 throw damaged(segment, scan.end, "it ends with entry %d and not %d".formatted(scan.last, segment.last));
             return scan.last;
         }
+        // After a failed fsync Linux keeps the pages but calls them clean. Only writing them again brings them to the disk.
+        if (cutTorn) Files.write(segment.path, Arrays.copyOf(bytes, scan.end), StandardOpenOption.WRITE);
         if (scan.trouble == null) return scan.last;
         // Entries may have been written together, so one behind it proves nothing about this one's fsync: but a follower that
         // forgets what it has acknowledged can lose it for everybody, and one that refuses to start cannot.
@@ -200,8 +271,7 @@ record RaftFiles(Path group) {
     }
 
     private static JournalException damaged(Segment segment, int at, String how) {
-        return new JournalException(("journal log %s is damaged at byte %d: %s. Restore it from another slot or a backup")
-                .formatted(segment.path, at, how));
+        return new Damaged("journal log %s is damaged at byte %d: %s".formatted(segment.path, at, how));
     }
 
     private sealed interface Frame {}

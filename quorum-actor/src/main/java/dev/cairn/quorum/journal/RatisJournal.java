@@ -18,7 +18,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
-import java.util.Set;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
@@ -26,14 +25,18 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Predicate;
+import java.util.logging.Level;
 import java.util.stream.Stream;
 import org.apache.ratis.client.RaftClient;
+import org.apache.ratis.client.RaftClientRpc;
 import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
 import org.apache.ratis.proto.RaftProtos.RaftGroupIdProto;
 import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.proto.RaftProtos.StartLeaderElectionRequestProto;
+import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.Message;
 import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftClientRequest;
@@ -43,6 +46,7 @@ import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.SetConfigurationRequest;
 import org.apache.ratis.retry.RetryPolicies;
+import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.util.ExitUtils;
 import org.apache.ratis.util.NetUtils;
 import org.slf4j.Logger;
@@ -54,10 +58,12 @@ import org.slf4j.LoggerFactory;
 /// An entry is sent again until it is answered or its time is over. It may so arrive twice, or late: [JournalState] takes
 /// care of that.
 ///
-/// A log that could not be written (a full disk, an I/O error) stops the peer: every entry under way fails with the reason,
-/// and so does every later one, until a claim has opened the log anew. Nothing that was acknowledged depends on that.
+/// A log that cannot be written takes this slot out until [PeerKeeper] has started a new peer. Entries go to the other slots
+/// meanwhile, so a server that runs here goes on.
 final class RatisJournal extends Journal {
     private static final Logger LOG = LoggerFactory.getLogger(RatisJournal.class);
+    /// gRPC logs each broken connection with a stack trace. The field keeps the logger, and with it the level, from being collected.
+    private static final java.util.logging.Logger GRPC_LOG = java.util.logging.Logger.getLogger("org.apache.ratis.thirdparty.io.grpc");
     /// One Raft entry; what is larger is a bug of the caller, since snapshots are cut into parts.
     static final int ENTRY_BYTES_MAX = 4 << 20;
     private static final int PART_BYTES = 1 << 20;
@@ -69,14 +75,19 @@ final class RatisJournal extends Journal {
     private final RaftGroup group;
     private final RaftPeerId self;
     private final AtomicLong callIds = new AtomicLong();
-    private final Set<CompletableFuture<RaftClientReply>> underWay = ConcurrentHashMap.newKeySet();
-    /// For its connections to the other peers.
-    private final RaftClient client;
+    private final Map<CompletableFuture<RaftClientReply>, Message> underWay = new ConcurrentHashMap<>();
+    /// For its connections to the other peers; null until it is needed.
+    private RaftClient client;
+    private boolean clientHasTls;
+    private final ClientId clientId = ClientId.randomId();
+    /// Which voter to try while this slot is out and hears of no leader.
+    private final AtomicInteger leaderGuess = new AtomicInteger();
     /// Done when the group has what this slot's journal held when it was the only one.
     private final CompletableFuture<Void> carriedOver = new CompletableFuture<>();
     private final Map<String, Long> confirmed = new ConcurrentHashMap<>();
-    private volatile SlotPeer peer;
-    private volatile JournalException failure;
+    private final PeerKeeper keeper;
+    /// The peer whose state is read. A new peer starts from its image, and a server that replays must not see the state go back.
+    private SlotPeer readable;
     private volatile boolean closed;
 
     /// @param alone this slot has been the only one, and has the journal
@@ -89,12 +100,42 @@ final class RatisJournal extends Journal {
         // The slots of mkfs found the group together, and one that was alone founds it by itself. Whoever comes later says nothing
         // before the leader has told him who votes: several who know nothing could take themselves for a majority.
         group = alone ? RaftGroup.valueOf(id, peer(settings.slot())) : settings.slots().version() == 0 ? RaftGroup.valueOf(id, all) : RaftGroup.valueOf(id);
-        client = RaftClient.newBuilder().setRaftGroup(RaftGroup.valueOf(id, all)).setProperties(JournalTuning.client())
-                .setRetryPolicy(RetryPolicies.noRetry()).build();
+        keeper = new PeerKeeper(settings, group, () -> later(0, () -> underWay.forEach((answer, message) -> attempt(message, answer))));
+    }
+
+    private synchronized RaftClientRpc connections() throws IOException {
+        if (closed) throw new IOException("the journal is closed");
+        var tls = keeper.peer().tls;
+        if (client == null || clientHasTls != tls.isPresent()) {
+            closeClient();
+            clientHasTls = tls.isPresent();
+            client = RaftClient.newBuilder().setClientId(clientId).setRaftGroup(RaftGroup.valueOf(group.getGroupId(), peers(slots())))
+                    .setProperties(JournalTuning.client()).setParameters(JournalTuning.parameters(tls))
+                    .setRetryPolicy(RetryPolicies.noRetry()).build();
+        }
+        return client.getClientRpc();
+    }
+
+    // Nobody waits for it: gRPC takes seconds to close a connection to a silent machine.
+    private synchronized void closeClient() {
+        var former = client;
+        if (former != null) Thread.ofPlatform().daemon().name("journal-close").start(() -> {
+            try {
+                former.close();
+            } catch (IOException e) {
+                LOG.debug("closing the connections to other slots", e);
+            }
+        });
+    }
+
+    private RaftServer server() throws IOException {
+        var peer = keeper.peer();
+        if (!peer.isOpen()) throw new IOException("this slot is out");
+        return peer.server;
     }
 
     /// Another one for each slot that takes a number: one that was replaced and comes back must not vote in the new one's name.
-    private static RaftPeerId peerId(QuorumSlot slot) {
+    static RaftPeerId peerId(QuorumSlot slot) {
         return RaftPeerId.valueOf("slot-" + slot.nr() + (slot.since() == 0 ? "" : "-" + slot.since()));
     }
 
@@ -113,6 +154,7 @@ final class RatisJournal extends Journal {
         ExitUtils.disableSystemExit();
         ExitUtils.setTerminateOnUncaughtException(false);
         Thread.setDefaultUncaughtExceptionHandler(handler);
+        GRPC_LOG.setLevel(Level.SEVERE);
         Optional<JournalImage> before;
         try {
             before = FileJournal.leave(settings.directory());
@@ -122,26 +164,10 @@ final class RatisJournal extends Journal {
             throw new JournalException("the journal in %s cannot be read: %s".formatted(settings.directory(), e.getMessage()), e);
         }
         var journal = new RatisJournal(settings, before.isPresent());
-        journal.start();
+        journal.keeper.start(before.isPresent());
         if (before.isPresent()) journal.carryOver(before.get());
         else journal.carriedOver.complete(null);
         return journal;
-    }
-
-    private void start() {
-        SlotPeer starting = null;
-        try {
-            starting = new SlotPeer(settings, group, self, this::fail);
-            peer = starting;
-            starting.start();
-            failure = null;
-        } catch (JournalException e) {
-            throw e;
-        } catch (IOException | RuntimeException e) {
-            if (starting != null) starting.close();
-            throw new JournalException("the journal in %s cannot start: %s. Free space or repair the disk"
-                    .formatted(settings.directory(), reason(e)), e);
-        }
     }
 
     // The group is this slot alone until it is done. The files stay until the group has everything, and the group
@@ -180,7 +206,7 @@ final class RatisJournal extends Journal {
     @Override
     public Leadership leadership() {
         try {
-            var info = peer.server.getDivision(group.getGroupId()).getInfo();
+            var info = server().getDivision(group.getGroupId()).getInfo();
             if (!info.isLeader()) return new Leadership(slotOf(info.getLeaderId()), Map.of());
             var silent = new HashMap<Integer, Duration>();
             for (var follower : info.getRoleInfoProto().getLeaderInfo().getFollowerInfoList())
@@ -196,7 +222,7 @@ final class RatisJournal extends Journal {
     @Override
     public Map<Integer, Long> behind() {
         try {
-            var heard = peer.server.getDivision(group.getGroupId()).getCommitInfos();
+            var heard = server().getDivision(group.getGroupId()).getCommitInfos();
             long latest = heard.stream().mapToLong(CommitInfoProto::getCommitIndex).max().orElse(0);
             var behind = new HashMap<Integer, Long>();
             for (var one : heard) slotOf(RaftPeerId.valueOf(one.getServer().getId())).ifPresent(slot -> behind.put(slot, latest - one.getCommitIndex()));
@@ -210,15 +236,18 @@ final class RatisJournal extends Journal {
     // each other's votes. If it is not there, or behind, the timeout does it.
     @Override
     public void processEnded(int slot) {
+        if (!keeper.peer().core.mayStandForElection()) return;
         if (voters().stream().mapToInt(QuorumSlot::nr).filter(other -> other != slot).min().orElse(-1) != settings.self()) return;
         try {
-            var division = peer.server.getDivision(group.getGroupId());
+            var division = server().getDivision(group.getGroupId());
             var leader = division.getInfo().getLeaderId();
             if (leader == null || !slotOf(leader).equals(OptionalInt.of(slot))) return;
-            peer.server.startLeaderElection(StartLeaderElectionRequestProto.newBuilder()
+            var last = division.getRaftLog().getLastEntryTermIndex();
+            if (last == null) return;
+            server().startLeaderElection(StartLeaderElectionRequestProto.newBuilder()
                     .setServerRequest(RaftRpcRequestProto.newBuilder().setRequestorId(leader.toByteString()).setReplyId(self.toByteString())
                             .setRaftGroupId(RaftGroupIdProto.newBuilder().setId(group.getGroupId().toByteString())))
-                    .setLeaderLastEntry(division.getRaftLog().getLastEntryTermIndex().toProto()).build());
+                    .setLeaderLastEntry(last.toProto()).build());
         } catch (IOException e) {
             LOG.debug("no early election", e);
         }
@@ -228,25 +257,21 @@ final class RatisJournal extends Journal {
         return slots().all().stream().filter(slot -> peerId(slot).equals(id)).mapToInt(QuorumSlot::nr).findFirst();
     }
 
-    private List<RaftPeer> votingPeers() throws IOException {
-        return List.copyOf(peer.server.getDivision(group.getGroupId()).getRaftConf().getCurrentPeers());
+    private List<RaftPeer> votingPeers() {
+        return List.copyOf(keeper.peer().configuration().getCurrentPeers());
     }
 
     @Override
     public List<QuorumSlot> voters() {
-        try {
-            var voting = votingPeers().stream().map(RaftPeer::getId).toList();
-            return slots().all().stream().filter(slot -> voting.contains(peerId(slot))).toList();
-        } catch (IOException e) {
-            return List.of();
-        }
+        var voting = votingPeers().stream().map(RaftPeer::getId).toList();
+        return slots().all().stream().filter(slot -> voting.contains(peerId(slot))).toList();
     }
 
     @Override
     public boolean settled() {
         try {
             // While a change is under way those before it count as well.
-            var voting = peer.server.getDivision(group.getGroupId()).getRaftConf().getAllPeers();
+            var voting = server().getDivision(group.getGroupId()).getRaftConf().getAllPeers();
             return !voting.isEmpty() && peers(slots()).containsAll(voting);
         } catch (IOException e) {
             return false;
@@ -263,7 +288,7 @@ final class RatisJournal extends Journal {
             if (next.equals(now)) return;
             var change = SetConfigurationRequest.Arguments.newBuilder().setMode(SetConfigurationRequest.Mode.COMPARE_AND_SET)
                     .setServersInCurrentConf(now).setServersInNewConf(next).build();
-            var reply = peer.server.setConfigurationAsync(new SetConfigurationRequest(client.getId(), self, group.getGroupId(), callIds.incrementAndGet(), change))
+            var reply = server().setConfigurationAsync(new SetConfigurationRequest(clientId, self, group.getGroupId(), callIds.incrementAndGet(), change))
                     .get(settings.timeout().toMillis(), TimeUnit.MILLISECONDS);
             if (!reply.isSuccess()) throw reply.getException();
             LOG.info("these slots vote now: {}", voters());
@@ -298,13 +323,19 @@ final class RatisJournal extends Journal {
 
     @Override
     public Optional<String> trouble() {
-        var failed = failure;
-        return Optional.ofNullable(failed != null ? failed.getMessage() : peer.imageTrouble());
+        return Optional.ofNullable(keeper.peer().imageTrouble());
     }
 
     @Override
-    JournalState state() {
-        return peer.state;
+    public List<SlotTrouble> slotTroubles() {
+        return keeper.troubles();
+    }
+
+    @Override
+    synchronized JournalState state() {
+        var peer = keeper.peer();
+        if (readable == null || !peer.applied().isBefore(readable.applied())) readable = peer;
+        return readable.state;
     }
 
     @Override
@@ -327,15 +358,15 @@ final class RatisJournal extends Journal {
 
     @Override
     public Duration sinceFormerWriter() {
-        return peer.sinceFormerWriter();
+        return keeper.peer().sinceFormerWriter();
     }
 
-    /// Opens the log anew when it has failed before: this is what a restarted server begins with.
     @Override
     CompletableFuture<JournalReply> submitAndFollow(JournalEntry entry) {
-        var open = failure == null ? CompletableFuture.<Void>completedFuture(null)
-                : CompletableFuture.runAsync(this::reopen, task -> Thread.ofPlatform().daemon().name("journal-open").start(task));
-        return open.thenCompose(_ -> carriedOver.copy().orTimeout(settings.timeout().toMillis(), TimeUnit.MILLISECONDS))
+        // A claim that this slot cannot follow up would only depose a server that works.
+        var failure = keeper.failure();
+        if (failure.isPresent()) return CompletableFuture.failedFuture(failure.get());
+        return carriedOver.copy().orTimeout(settings.timeout().toMillis(), TimeUnit.MILLISECONDS)
                 .exceptionallyCompose(this::named).thenCompose(_ -> send(entry))
                 .thenCompose(reply -> {
                     // A follower hears with the next entry that this one counts, else with a heartbeat: half a second that a new server would wait.
@@ -344,20 +375,14 @@ final class RatisJournal extends Journal {
                 });
     }
 
-    private synchronized void reopen() {
-        if (failure == null || closed) return;
-        LOG.info("opening the journal in {} again", settings.directory());
-        peer.close();
-        start();
-    }
-
     private CompletableFuture<RaftClientReply> send(JournalEntry entry) {
         if (entry.getSerializedSize() > ENTRY_BYTES_MAX) return CompletableFuture.failedFuture(new JournalException(
                 "a journal entry of %d bytes is larger than %d".formatted(entry.getSerializedSize(), ENTRY_BYTES_MAX)));
         var answer = new CompletableFuture<RaftClientReply>();
-        underWay.add(answer);
+        var message = JournalStateMachine.message(entry);
+        underWay.put(answer, message);
         answer.orTimeout(settings.timeout().toMillis(), TimeUnit.MILLISECONDS).whenComplete((_, _) -> underWay.remove(answer));
-        attempt(JournalStateMachine.message(entry), answer);
+        attempt(message, answer);
         return answer.exceptionallyCompose(this::named);
     }
 
@@ -369,9 +394,8 @@ final class RatisJournal extends Journal {
 
     private void attempt(Message message, CompletableFuture<RaftClientReply> answer) {
         if (answer.isDone()) return;
-        var failed = failure;
-        if (failed != null || closed) {
-            answer.completeExceptionally(failed != null ? failed : new JournalException("the journal is closed"));
+        if (closed) {
+            answer.completeExceptionally(new JournalException("the journal is closed"));
             return;
         }
         CompletableFuture<RaftClientReply> reply;
@@ -385,55 +409,46 @@ final class RatisJournal extends Journal {
                 answer.complete(got);
                 return;
             }
-            var why = e != null ? cause(e) : got.getException();
-            if (got != null && got.getStateMachineException() != null) {
-                answer.completeExceptionally(why);
+            if (got != null && got.getStateMachineException() != null && keeper.peer().isOpen()) {
+                answer.completeExceptionally(got.getException());
                 return;
             }
-            if (!peer.alive() && !closed) fail(peer, why);
             // No leader, a leader that is not ready, a lost connection: all pass, and all are bounded by the timeout.
             later(RETRY_MILLIS, () -> attempt(message, answer));
         });
     }
 
     private CompletableFuture<RaftClientReply> toLeader(Message message) throws IOException {
-        var known = peer.server.getDivision(group.getGroupId()).getInfo().getLeaderId();
-        var leader = known == null ? self : known;
-        var request = RaftClientRequest.newBuilder().setClientId(client.getId()).setServerId(leader)
+        int guess = leaderGuess.get();
+        var leader = leader(guess);
+        var request = RaftClientRequest.newBuilder().setClientId(clientId).setServerId(leader)
                 .setGroupId(group.getGroupId()).setCallId(callIds.incrementAndGet()).setMessage(message)
                 .setType(RaftClientRequest.writeRequestType()).build();
-        if (leader.equals(self)) return peer.server.submitClientRequestAsync(request);
+        if (leader.equals(self)) return server().submitClientRequestAsync(request);
         // Past the client's own queue, which one failure closes for good; entries may overtake each other.
-        var connections = client.getClientRpc();
+        var connections = connections();
         connections.addRaftPeers(votingPeers());
-        return connections.sendRequestAsyncUnordered(request).whenComplete((_, e) -> {
+        return connections.sendRequestAsyncUnordered(request).whenComplete((reply, e) -> {
+            if (e != null || !reply.isSuccess()) leaderGuess.compareAndSet(guess, guess + 1);
             if (e != null) connections.handleException(leader, cause(e), true);
         });
     }
 
+    private RaftPeerId leader(int guess) throws IOException {
+        boolean open = keeper.peer().isOpen();
+        var known = open ? server().getDivision(group.getGroupId()).getInfo().getLeaderId() : null;
+        if (known != null) return known;
+        if (open && keeper.isSound()) return self;
+        var others = votingPeers().stream().map(RaftPeer::getId).filter(id -> !id.equals(self)).toList();
+        return others.isEmpty() ? self : others.get(Math.floorMod(guess, others.size()));
+    }
+
     private CompletableFuture<Void> applied(long index, long deadline) {
-        try {
-            if (peer.server.getDivision(group.getGroupId()).getInfo().getLastAppliedIndex() >= index)
-                return CompletableFuture.completedFuture(null);
-        } catch (IOException e) {
-            return CompletableFuture.failedFuture(e);
-        }
+        if (keeper.peer().isOpen() && keeper.peer().applied().index() >= index) return CompletableFuture.completedFuture(null);
         if (System.nanoTime() > deadline) return CompletableFuture.failedFuture(
                 new JournalException("this slot's journal has not caught up with the group in time"));
         return CompletableFuture.supplyAsync(() -> null, CompletableFuture.delayedExecutor(5, TimeUnit.MILLISECONDS))
                 .thenCompose(_ -> applied(index, deadline));
-    }
-
-    private void fail(SlotPeer failed, Throwable cause) {
-        if (failed != peer || closed) return;
-        synchronized (underWay) {
-            if (failure != null) return;
-            failure = cause(cause) instanceof JournalException said ? said
-                    : new JournalException("the journal in %s cannot be written: %s. Free space or repair the disk; the server "
-                            .formatted(settings.directory(), reason(cause)) + "tries again by itself", cause);
-        }
-        LOG.error(failure.getMessage());
-        List.copyOf(underWay).forEach(answer -> answer.completeExceptionally(failure));
     }
 
     private static JournalReply parse(RaftClientReply reply) {
@@ -445,29 +460,25 @@ final class RatisJournal extends Journal {
         }
     }
 
-    private static Throwable cause(Throwable e) {
+    static Throwable cause(Throwable e) {
         while ((e instanceof CompletionException || e instanceof ExecutionException)
                 && e.getCause() != null) e = e.getCause();
         return e;
     }
 
     /// The innermost message: Ratis wraps "No space left on device" several times.
-    private static String reason(Throwable e) {
+    static String reason(Throwable e) {
         if (e == null) return "unknown";
         while (e.getCause() != null && e.getCause() != e) e = e.getCause();
         return e.getMessage() == null ? e.toString() : e.getMessage();
     }
 
     @Override
-    public synchronized void close() {
+    public void close() {
         if (closed) return;
         closed = true;
-        try {
-            client.close();
-        } catch (IOException e) {
-            LOG.debug("closing the connections to other slots", e);
-        }
-        peer.close();
-        List.copyOf(underWay).forEach(answer -> answer.completeExceptionally(new JournalException("the journal is closed")));
+        closeClient();
+        keeper.close();
+        underWay.keySet().forEach(answer -> answer.completeExceptionally(new JournalException("the journal is closed")));
     }
 }

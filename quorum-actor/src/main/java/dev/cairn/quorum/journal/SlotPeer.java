@@ -1,13 +1,17 @@
 package dev.cairn.quorum.journal;
 
+import dev.cairn.block.SlotTable;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
+import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -15,22 +19,27 @@ import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
-import java.util.function.BiConsumer;
-import org.apache.ratis.conf.Parameters;
+import java.util.function.Consumer;
 import org.apache.ratis.grpc.GrpcConfigKeys;
+import org.apache.ratis.grpc.GrpcTlsConfig;
+import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
+import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.protocol.ClientId;
+import org.apache.ratis.protocol.LeaderElectionManagementRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.SnapshotManagementRequest;
+import org.apache.ratis.server.RaftConfiguration;
 import org.apache.ratis.server.RaftServer;
+import org.apache.ratis.server.protocol.TermIndex;
 import org.apache.ratis.server.storage.RaftStorage;
 import org.apache.ratis.util.LifeCycle;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/// One start of this slot's Raft peer, with what belongs to it alone: the files' check, the state, images.
-/// It ends for good when its log cannot be written; [RatisJournal] then starts another.
+/// One start of this slot's Raft peer, with what belongs to it alone: its rules, the state, images.
+/// It ends for good when its log cannot be written; [PeerKeeper] then starts another.
 final class SlotPeer implements JournalStateMachine.Listener {
     private static final Logger LOG = LoggerFactory.getLogger(SlotPeer.class);
     /// So much log may be applied before the state's image replaces it.
@@ -43,15 +52,26 @@ final class SlotPeer implements JournalStateMachine.Listener {
     private static final int CLOSED_AT = 2, CLOSED_EVERY = 10;
     /// What must be free to begin: the segment that Ratis preallocates, and a little.
     private static final int PROBE_BYTES = 1_100_000;
+    private static final int CHECKS_WITHOUT_TERM_MAX = 10;
 
     private final Journal.Settings settings;
     private final RaftPeerId self;
     private final RaftGroupId groupId;
-    private final BiConsumer<SlotPeer, Throwable> onFailure;
+    private final Consumer<Throwable> onFailure;
     private final ClientId imageClient = ClientId.randomId();
     private final AtomicLong imageCalls = new AtomicLong();
     private volatile String imageTrouble;
-    private volatile boolean failed;
+    final SlotCore core;
+    final RaftFiles files;
+    final Optional<GrpcTlsConfig> tls;
+    private final PeerGate gate;
+    private final JournalStateMachine machine;
+    private final RaftServer.Division division;
+    private final AtomicLong fsyncedTerm = new AtomicLong();
+    private final Thread closer = Thread.ofPlatform().daemon().name("journal-close").unstarted(this::closeServer);
+    private volatile boolean started;
+    private int checksWithoutTerm;
+    private long catchUpIndex = Long.MAX_VALUE;
     final JournalState state = new JournalState();
     final RaftServer server;
     private final AtomicBoolean imaging = new AtomicBoolean();
@@ -60,20 +80,23 @@ final class SlotPeer implements JournalStateMachine.Listener {
     private final Map<RaftPeerId, Integer> silentTimes = new HashMap<>();
     private volatile long confirmedNanos = System.nanoTime(), formerNanos = confirmedNanos;
 
-    /// @param onFailure hears, perhaps more than once, why this peer can write nothing any more
-    SlotPeer(Journal.Settings settings, RaftGroup group, RaftPeerId self, BiConsumer<SlotPeer, Throwable> onFailure) throws IOException {
+    /// @param onFailure hears why this peer can write nothing any more
+    SlotPeer(Journal.Settings settings, RaftGroup group, SlotCore core, Consumer<Throwable> onFailure) throws IOException {
         this.settings = settings;
-        this.self = self;
+        this.core = core;
+        self = RatisJournal.peerId(settings.slot());
         this.onFailure = onFailure;
         groupId = group.getGroupId();
-        Files.createDirectories(settings.directory());
-        probe();
-        RaftFiles.of(settings).mend();
+        files = RaftFiles.of(settings);
         RaftAddresses.follow(RaftFiles.of(settings), RatisJournal.peers(settings.slots()));
-        var parameters = new Parameters();
-        GrpcConfigKeys.Server.setServicesCustomizer(parameters, (services, _) -> services.executor(listener()));
+        tls = settings.labels().wantTls() ? Optional.of(JournalTuning.tls(settings.labels().secret())) : Optional.empty();
+        gate = new PeerGate(this, core);
+        machine = new JournalStateMachine(state, this);
+        var parameters = JournalTuning.parameters(tls);
+        GrpcConfigKeys.Server.setServicesCustomizer(parameters, (services, _) -> services.executor(listener()).intercept(gate));
         server = RaftServer.newBuilder().setServerId(self).setParameters(parameters).setGroup(group).setOption(RaftStorage.StartupOption.RECOVER)
-                .setProperties(JournalTuning.properties(settings)).setStateMachineRegistry(_ -> new JournalStateMachine(state, this)).build();
+                .setProperties(JournalTuning.properties(settings, core.mayStandForElection())).setStateMachineRegistry(_ -> machine).build();
+        division = server.getDivision(groupId);
     }
 
     // One thread hears what the other slots say. Ratis looks at who speaks first, and writes what he says later: with several threads, entries
@@ -85,8 +108,8 @@ final class SlotPeer implements JournalStateMachine.Listener {
     }
 
     /// Ratis that cannot write its vote at start neither fails nor tries again: it just never leads.
-    private void probe() throws IOException {
-        var probe = settings.directory().resolve("probe");
+    static void probe(Path directory) throws IOException {
+        var probe = directory.resolve("probe");
         try (var file = FileChannel.open(probe, StandardOpenOption.CREATE, StandardOpenOption.TRUNCATE_EXISTING,
                 StandardOpenOption.WRITE)) {
             var buffer = ByteBuffer.allocate(PROBE_BYTES);
@@ -97,18 +120,127 @@ final class SlotPeer implements JournalStateMachine.Listener {
         }
     }
 
-    private void fail(Throwable cause) {
-        failed = true;
-        onFailure.accept(this, cause);
+    /// Takes the slot out at once: Ratis would go on with the entries in its cache.
+    void fail(Throwable cause) {
+        if (closing) return;
+        core.diskFailed();
+        if (started) close(Duration.ZERO);
+        onFailure.accept(cause);
+    }
+
+    @Override
+    public boolean hasFailed() {
+        return core.phase() == SlotCore.Phase.FAILED;
+    }
+
+    boolean isOpen() {
+        return started && !closing && !hasFailed();
+    }
+
+    /// Whether this term is durable. Ratis raises its term before it writes it, and keeps it when the write fails.
+    boolean hasTerm(long term) throws IOException {
+        return term <= fsyncedTerm.get() || term <= fsyncedTerm.accumulateAndGet(files.syncTerm(), Math::max);
+    }
+
+    /// Finds the failures that Ratis does not report.
+    void checkFiles() throws IOException {
+        if (!Files.exists(files.meta())) throw new IOException(files.meta() + " has disappeared");
+        long term = division.getInfo().getCurrentTerm();
+        checksWithoutTerm = hasTerm(term) ? 0 : checksWithoutTerm + 1;
+        // The probe fails with the disk's own words.
+        if (checksWithoutTerm > 1) probe(settings.directory());
+        if (checksWithoutTerm > CHECKS_WITHOUT_TERM_MAX) throw new IOException("term %d is not in %s".formatted(term, files.meta()));
+        if (!alive()) throw new JournalException("its Raft peer has stopped");
+    }
+
+    long fsyncedTerm() {
+        return fsyncedTerm.get();
+    }
+
+    long fsyncedIndex() {
+        return Math.max(division.getRaftLog().getFlushIndex(), division.getRaftLog().getSnapshotIndex());
+    }
+
+    long nextIndex() {
+        return division.getRaftLog().getNextIndex();
+    }
+
+    boolean conflictsWith(LogEntryProto entry) {
+        var own = division.getRaftLog().getTermIndex(entry.getIndex());
+        return own != null && own.getTerm() != entry.getTerm();
+    }
+
+    LogPosition applied() {
+        return position(machine.getLastAppliedTermIndex());
+    }
+
+    /// The latest committed entry that this slot has fsynced; NONE at moments when that is not certain.
+    LogPosition committed() {
+        var applied = applied();
+        return !gate.isRewriting() && applied.index() <= fsyncedIndex() ? applied : LogPosition.NONE;
+    }
+
+    SlotCore.Holding holding() {
+        var image = machine.getLatestSnapshot();
+        var last = position(division.getRaftLog().getLastEntryTermIndex()).max(position(image == null ? null : image.getTermIndex()));
+        return new SlotCore.Holding(division.getInfo().getCurrentTerm(), last, !core.mayStandForElection());
+    }
+
+    private static LogPosition position(TermIndex entry) {
+        return entry == null ? LogPosition.NONE : Survey.position(entry.toProto());
+    }
+
+    /// Whether this slot has applied what the group had committed at the previous call.
+    boolean hasCaughtUp() {
+        if (applied().index() >= catchUpIndex) return true;
+        if (division.getInfo().getLeaderId() != null)
+            catchUpIndex = division.getCommitInfos().stream().mapToLong(CommitInfoProto::getCommitIndex).max().orElse(Long.MAX_VALUE);
+        return false;
+    }
+
+    SlotTable knownSlots() {
+        return state.slots().version() > settings.slots().version() ? state.slots() : settings.slots();
+    }
+
+    /// Still answers when the peer has ended.
+    RaftConfiguration configuration() {
+        return division.getRaftConf();
+    }
+
+    @Override
+    public void imageReceived() {
+        try {
+            files.syncImages();
+        } catch (IOException e) {
+            fail(e);
+            throw new UncheckedIOException(e);
+        }
+    }
+
+    @Override
+    public void elected() {
+        try {
+            files.syncTerm();
+        } catch (IOException e) {
+            fail(e);
+            throw new UncheckedIOException(e);
+        }
     }
 
     /// What is wrong with its images, in words for an operator; null when nothing is.
     String imageTrouble() {
-        return imageTrouble;
+        return hasFailed() ? null : imageTrouble;
     }
 
     void start() throws IOException {
         server.start();
+        // Ratis takes this order only after its start; the first election timeout covers the time until here (JournalTuning).
+        if (!core.mayStandForElection())
+            server.leaderElectionManagement(LeaderElectionManagementRequest.newPause(ClientId.randomId(), self, groupId, 0));
+        FileTree.sync(files.group());
+        FileTree.sync(files.group().getParent());
+        fsyncedTerm.accumulateAndGet(files.syncTerm(), Math::max);
+        started = true;
         connectLater();
     }
 
@@ -121,7 +253,7 @@ final class SlotPeer implements JournalStateMachine.Listener {
 
     private void connectLater() {
         later(CONNECT_AGAIN, () -> {
-            if (closing || failed) return;
+            if (closing) return;
             connectAgain();
             connectLater();
         });
@@ -193,9 +325,9 @@ final class SlotPeer implements JournalStateMachine.Listener {
     // there is room, because it logs every failure at length.
     private void imageLater() {
         later(IMAGE_RETRY, () -> {
-            if (closing || failed) return;
+            if (closing) return;
             try {
-                probe();
+                probe(settings.directory());
             } catch (IOException e) {
                 imageFailed(e);
                 imageLater();
@@ -221,12 +353,28 @@ final class SlotPeer implements JournalStateMachine.Listener {
 
     @Override
     public void shutDown() {
-        if (!closing) fail(new IOException("the Raft peer has stopped"));
+        if (!closing) fail(new JournalException("its Raft peer has stopped"));
     }
 
     /// Takes up to a second: Ratis' log looks no more often whether it is to stop.
-    void close() {
-        closing = true;
+    ///
+    /// @return whether it has closed in time; closing goes on otherwise
+    boolean close(Duration within) {
+        synchronized (this) {
+            if (!closing) {
+                closing = true;
+                closer.start();
+            }
+        }
+        try {
+            return closer.join(within);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return false;
+        }
+    }
+
+    private void closeServer() {
         try {
             server.close();
         } catch (IOException e) {

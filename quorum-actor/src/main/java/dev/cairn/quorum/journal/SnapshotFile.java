@@ -64,14 +64,8 @@ record SnapshotFile(Path path, long term, long index) {
             throw e;
         }
         Files.move(temporary, path, StandardCopyOption.ATOMIC_MOVE);
-        syncDirectory(directory);
+        FileTree.sync(directory);
         return new SnapshotFile(path, term, index);
-    }
-
-    static void syncDirectory(Path directory) throws IOException {
-        try (var opened = FileChannel.open(directory, StandardOpenOption.READ)) {
-            opened.force(true);
-        }
     }
 
     /// @throws JournalException naming the file, when it is damaged
@@ -97,8 +91,7 @@ record SnapshotFile(Path path, long term, long index) {
     }
 
     private JournalException damaged(String how) {
-        return new JournalException(("journal image %s is damaged: %s. The server's state cannot be rebuilt without it: "
-                + "restore the state directory's journal from another slot or a backup").formatted(path, how));
+        return new JournalException.Damaged("journal image %s is damaged: %s".formatted(path, how));
     }
 
     private static int crc32c(byte[] bytes, int from, int length) {

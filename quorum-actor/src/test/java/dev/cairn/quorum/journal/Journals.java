@@ -22,25 +22,39 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.IntStream;
 
 /// What the tests of this package do with journals.
-final class Journals {
+public final class Journals {
     static final String ID = "server|1";
     static final long FSID = 0x5eed;
+    private static final AtomicInteger NEXT_PORT = new AtomicInteger(24_000 + (int) (ProcessHandle.current().pid() % 16) * 500);
 
     private Journals() {}
 
     /// Of the only slot.
     static Journal open(Path directory) {
-        return Journal.open(new Journal.Settings(directory, FSID, 0, SlotTable.of(List.of(new QuorumSlot(0, "127.0.0.1", 1))), Duration.ofSeconds(5)));
+        return Journal.open(new Journal.Settings(directory, FSID, 0, SlotTable.of(List.of(new QuorumSlot(0, "127.0.0.1", 1))), Duration.ofSeconds(5), null));
     }
 
+    public static List<QuorumSlot> slots(int count) {
+        return IntStream.range(0, count).mapToObj(slot -> new QuorumSlot(slot, "127.0.0.1", freePort())).toList();
+    }
+
+    /// The next port is free, too. Both lie below the ports of outgoing connections, which could take them while a slot restarts.
     static int freePort() {
-        try (var socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            return socket.getLocalPort();
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
+        IOException taken = null;
+        for (int attempt = 0; attempt < 100; attempt++) {
+            int port = NEXT_PORT.getAndAdd(3);
+            try (var _ = new ServerSocket(port, 1, InetAddress.getLoopbackAddress());
+                    var _ = new ServerSocket(port + 1, 1, InetAddress.getLoopbackAddress())) {
+                return port;
+            } catch (IOException e) {
+                taken = e;
+            }
         }
+        throw new UncheckedIOException(taken);
     }
 
     static JournalEntry append(long epoch, long first, int count, int bytes) {

@@ -28,6 +28,7 @@ class RatisJournalTest {
     @TempDir
     Path temporary;
     private SlotTable table = SlotTable.of(IntStream.range(0, 3).mapToObj(slot -> new QuorumSlot(slot, "127.0.0.1", Journals.freePort())).toList());
+    private final MemoryLabels labels = new MemoryLabels(table);
     private final Journal[] slots = new Journal[3];
 
     private Path directory(int slot) {
@@ -35,8 +36,9 @@ class RatisJournalTest {
     }
 
     private void start(int... which) {
+        labels.write(table);
         for (int slot : which)
-            slots[slot] = Journal.open(new Journal.Settings(directory(slot), Journals.FSID, slot, table, Duration.ofSeconds(10)));
+            slots[slot] = Journal.open(new Journal.Settings(directory(slot), Journals.FSID, slot, table, Duration.ofSeconds(10), labels));
     }
 
     private void stop(int slot) {
@@ -68,6 +70,7 @@ class RatisJournalTest {
         submit(slots[next], snapshot(5, 0, 1, 100));
         FileTree.delete(directory(leader));
         start(leader);
+        await().atMost(Duration.ofSeconds(60)).until(() -> slots[leader].slotTroubles().isEmpty());
         await().untilAsserted(() -> assertThat(slots[leader].state().image()).isEqualTo(slots[next].state().image()));
 
         // It counts now: with it, another one may be missing.
@@ -77,14 +80,15 @@ class RatisJournalTest {
 
     @Test
     void a_minority_says_that_nobody_answers() {
-        slots[0] = Journal.open(new Journal.Settings(directory(0), Journals.FSID, 0, table, Duration.ofMillis(500)));
+        slots[0] = Journal.open(new Journal.Settings(directory(0), Journals.FSID, 0, table, Duration.ofMillis(500), labels));
         assertThatThrownBy(() -> claim(slots[0])).hasMessageContaining("no majority of the quorum slots answers");
     }
 
     @Test
     void what_one_slot_kept_alone_is_the_beginning_of_the_journal_of_two() throws Exception {
         var two = SlotTable.of(List.of(table.all().get(0))).with(table.all().get(1));
-        try (var alone = Journals.open(directory(0))) {
+        try (var alone = Journal.open(new Journal.Settings(directory(0), Journals.FSID, 0, SlotTable.of(table.all().subList(0, 1)),
+                Duration.ofSeconds(10), labels))) {
             long epoch = claim(alone).getEpoch();
             submit(alone, append(epoch, 1, 4, 600_000));
             assertThat(alone.change(two).toCompletableFuture().get()).isTrue();
@@ -128,7 +132,7 @@ class RatisJournalTest {
         start(2);
         awaitVoters(slots[2], 0, 1, 2);
         assertThat(slots[2].slots()).isEqualTo(table);
-        try (var returned = Journal.open(new Journal.Settings(temporary.resolve("old"), Journals.FSID, 2, old, Duration.ofSeconds(10)))) {
+        try (var returned = Journal.open(new Journal.Settings(temporary.resolve("old"), Journals.FSID, 2, old, Duration.ofSeconds(10), new MemoryLabels(old)))) {
             stop(0);
             assertThat(claim(slots[1]).getHighestSequenceNr()).isEqualTo(3);
             assertThat(returned.leadership().leader()).isEmpty();

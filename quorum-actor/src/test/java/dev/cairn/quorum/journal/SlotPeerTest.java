@@ -16,6 +16,7 @@ import java.time.Duration;
 import java.util.Collections;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.TimeUnit;
@@ -38,7 +39,6 @@ import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.statemachine.impl.BaseStateMachine;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
-import org.apache.ratis.thirdparty.io.grpc.netty.NettyChannelBuilder;
 import org.apache.ratis.thirdparty.io.grpc.stub.StreamObserver;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -71,7 +71,7 @@ class SlotPeerTest {
     /// Another slot, with a connection of its own.
     private final class Leader implements StreamObserver<AppendEntriesReplyProto>, AutoCloseable {
         private final RaftPeerId id;
-        private final ManagedChannel channel = NettyChannelBuilder.forAddress(slots.getFirst().address(), slots.getFirst().journalPort()).usePlaintext().build();
+        private final ManagedChannel channel = Survey.connect(slots.getFirst(), peer.tls);
         private final StreamObserver<AppendEntriesRequestProto> stream = RaftServerProtocolServiceGrpc.newStub(channel).appendEntries(this);
         private final Map<Long, CompletableFuture<AppendResult>> asked = new ConcurrentHashMap<>();
 
@@ -116,7 +116,8 @@ class SlotPeerTest {
 
     @BeforeEach
     void start(@TempDir Path directory) throws Exception {
-        peer = new SlotPeer(new Journal.Settings(directory, Journals.FSID, 0, SlotTable.of(slots), Duration.ofSeconds(10)), group, SELF, (_, why) -> failed.complete(why));
+        var settings = new Journal.Settings(directory, Journals.FSID, 0, SlotTable.of(slots), Duration.ofSeconds(10), new MemoryLabels(SlotTable.of(slots)));
+        peer = new SlotPeer(settings, group, new SlotCore(Optional.empty(), Optional.empty()), failed::complete);
         peer.start();
         one = new Leader("slot-1");
         other = new Leader("slot-2");
@@ -128,7 +129,7 @@ class SlotPeerTest {
     void stop() {
         one.close();
         other.close();
-        peer.close();
+        assertThat(peer.close(Duration.ofSeconds(60))).isTrue();
     }
 
     private RaftServer.Division division() throws Exception {

@@ -1,0 +1,68 @@
+package dev.cairn.quorum;
+
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import org.apache.pekko.actor.ActorRef;
+import org.apache.pekko.actor.ExtendedActorSystem;
+import org.apache.pekko.actor.PoisonPill;
+import org.apache.pekko.actor.typed.ActorSystem;
+import org.apache.pekko.actor.typed.Props;
+import org.apache.pekko.actor.typed.javadsl.Adapter;
+import org.apache.pekko.actor.typed.javadsl.Behaviors;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// Sees an actor system to its end, in bounded time.
+///
+/// Pekko 1.7.0's remoting waits for all its streams without a limit, and a TLS stream may stay open for ever when the other side is
+/// silent. So the streams that are left after a short grace are aborted.
+final class Termination {
+    private static final Logger LOG = LoggerFactory.getLogger(Termination.class);
+    /// Remoting takes up to a second to flush its last messages.
+    private static final Duration GRACE = Duration.ofMillis(1_500);
+    private static final int ABORTS_MAX = 8;
+
+    private Termination() {}
+
+    /// Completes `begun` when the system's user guardian has stopped. That is the first step of a termination, whoever asked for it.
+    static void watch(ActorSystem<?> system, CompletableFuture<Void> begun) {
+        var guardian = Adapter.toTyped(((ExtendedActorSystem) system.classicSystem()).guardian());
+        system.systemActorOf(Behaviors.<String>setup(context -> {
+            context.watchWith(guardian, "stopped");
+            return Behaviors.receiveMessage(_ -> {
+                begun.complete(null);
+                return Behaviors.stopped();
+            });
+        }), "termination-watch", Props.empty());
+        system.getWhenTerminated().whenComplete((_, _) -> begun.complete(null));
+    }
+
+    /// Terminates the system, unless that has begun, and waits for its end.
+    static void finish(ActorSystem<?> system) {
+        system.terminate();
+        var ended = system.getWhenTerminated().toCompletableFuture();
+        for (int aborts = 0; !await(ended, GRACE); aborts++) {
+            if (aborts == ABORTS_MAX) {
+                LOG.warn("actor system {} did not end in time; the node goes on without it, and nothing is lost", system.name());
+                return;
+            }
+            LOG.debug("aborting the streams of actor system {}", system.name());
+            system.classicSystem().actorSelection("/system/Materializers/*/*").tell(PoisonPill.getInstance(), ActorRef.noSender());
+        }
+    }
+
+    /// Whether it has completed in time, in whatever way.
+    static boolean await(CompletableFuture<?> event, Duration within) {
+        try {
+            event.get(within.toMillis(), TimeUnit.MILLISECONDS);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        } catch (ExecutionException | TimeoutException e) {
+            LOG.trace("no orderly end yet", e);
+        }
+        return event.isDone();
+    }
+}

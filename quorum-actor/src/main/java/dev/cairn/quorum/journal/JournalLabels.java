@@ -1,0 +1,32 @@
+package dev.cairn.quorum.journal;
+
+import dev.cairn.block.Formats;
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.SlotMark;
+import dev.cairn.block.SlotTable;
+import dev.cairn.link.Secret;
+import java.io.IOException;
+import java.util.Optional;
+
+/// What a journal of several slots needs from the label area of the volume's devices. Every call may block on a device.
+public interface JournalLabels {
+    /// What the labels say now; other nodes write them, too.
+    SlotTable read();
+
+    /// The volume's format as the labels have it now. `cairn upgrade` raises it while the slots run.
+    int format();
+
+    /// Whether a server has ever written to the journal.
+    boolean journalBorn();
+
+    Secret secret();
+
+    /// A volume of format 2 may have slots whose program speaks no TLS on the ports of cluster and journal.
+    default boolean wantTls() {
+        return format() >= Formats.V3;
+    }
+
+    Optional<SlotMark> readMark(QuorumSlot slot) throws IOException;
+
+    void writeMark(QuorumSlot slot, SlotMark mark) throws IOException;
+}

@@ -1,0 +1,214 @@
+package dev.cairn.quorum.journal;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto.AppendResult;
+import org.apache.ratis.proto.RaftProtos.AppendEntriesRequestProto;
+import org.apache.ratis.proto.RaftProtos.InstallSnapshotReplyProto;
+import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
+import org.apache.ratis.proto.RaftProtos.RequestVoteReplyProto;
+import org.apache.ratis.proto.RaftProtos.RequestVoteRequestProto;
+import org.apache.ratis.proto.RaftProtos.TermIndexProto;
+import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
+import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
+import org.apache.ratis.thirdparty.io.grpc.Metadata;
+import org.apache.ratis.thirdparty.io.grpc.ServerCall;
+import org.apache.ratis.thirdparty.io.grpc.ServerCallHandler;
+import org.apache.ratis.thirdparty.io.grpc.ServerInterceptor;
+import org.apache.ratis.thirdparty.io.grpc.Status;
+
+/// Stands between the other slots and this slot's Ratis. A request gets in only if [SlotCore] allows it, and a yes gets out only
+/// when the disk has what it promises. A refusal ends the call; the other slot tries again as after a lost connection.
+final class PeerGate implements ServerInterceptor {
+    private static final Duration WRITTEN_WITHIN = Duration.ofSeconds(30);
+    private static final Duration POLL = Duration.ofMillis(1);
+
+    private final SlotPeer peer;
+    private final SlotCore core;
+    private volatile boolean rewriting;
+
+    PeerGate(SlotPeer peer, SlotCore core) {
+        this.peer = peer;
+        this.core = core;
+    }
+
+    /// While true, Ratis' index of fsynced entries may refer to entries that it is about to replace.
+    boolean isRewriting() {
+        return rewriting;
+    }
+
+    @Override
+    public <Q, R> ServerCall.Listener<Q> interceptCall(ServerCall<Q, R> call, Metadata headers, ServerCallHandler<Q, R> next) {
+        var gated = new GatedCall<>(call);
+        return new SimpleForwardingServerCallListener<>(next.startCall(gated, headers)) {
+            @Override
+            public void onMessage(Q request) {
+                gated.receive(request, delegate());
+            }
+        };
+    }
+
+    // gRPC's type parameters hide the message classes; each caller has just matched the class.
+    @SuppressWarnings({"unchecked", "TypeParameterUnusedInFormals"})
+    private static <T> T typed(Object message) {
+        return (T) message;
+    }
+
+    private final class GatedCall<Q, R> extends SimpleForwardingServerCall<Q, R> {
+        private volatile boolean closed;
+        /// The request whose reply [#rewrite] waits for, or null.
+        private volatile AppendEntriesRequestProto awaited;
+        private volatile AppendEntriesReplyProto heldReply;
+
+        GatedCall(ServerCall<Q, R> call) {
+            super(call);
+        }
+
+        void receive(Q request, Listener<Q> ratis) {
+            if (closed || !peer.isOpen() || !admits(request)) {
+                refuse();
+                return;
+            }
+            switch (request) {
+                case RequestVoteRequestProto vote when Survey.isQuestion(vote) -> {
+                    sendHeaders(new Metadata());
+                    send(Survey.answer(peer.holding()));
+                    close(Status.OK, new Metadata());
+                }
+                case AppendEntriesRequestProto append -> append(append, ratis);
+                default -> ratis.onMessage(request);
+            }
+        }
+
+        private boolean admits(Q request) {
+            return switch (request) {
+                case AppendEntriesRequestProto append -> core.mayFollow(append.getLeaderTerm());
+                case InstallSnapshotRequestProto image -> core.mayFollow(image.getLeaderTerm());
+                // A pre-vote names the term before the one that it asks about.
+                case RequestVoteRequestProto vote -> Survey.isQuestion(vote)
+                        || core.mayVote(vote.getCandidateTerm() + (vote.getPreVote() ? 1 : 0),
+                                Survey.position(vote.getCandidateLastEntry()));
+                default -> core.mayStandForElection();
+            };
+        }
+
+        private void append(AppendEntriesRequestProto sent, Listener<Q> ratis) {
+            var request = sent.hasPreviousLog() ? sent : sent.toBuilder()
+                    .setLeaderCommit(SlotCore.provenCommitIndex(sent.getLeaderCommit(), -1, sent.getEntriesCount())).build();
+            if (request.getEntriesCount() > 0 && request.getEntries(0).getIndex() < peer.nextIndex()) {
+                rewrite(request, ratis);
+            } else {
+                ratis.onMessage(typed(request));
+            }
+        }
+
+        // Ratis confirms repeated entries, and entries that replace others, before their fsync. Both are rare, so the only
+        // listener thread waits here. No later request can then overtake the truncation.
+        private void rewrite(AppendEntriesRequestProto request, Listener<Q> ratis) {
+            rewriting = true;
+            heldReply = null;
+            awaited = request;
+            try {
+                boolean truncates = request.getEntriesList().stream().anyMatch(peer::conflictsWith);
+                ratis.onMessage(typed(request));
+                await(() -> heldReply == null ? closed : isDurable(heldReply));
+                if (truncates) {
+                    peer.files.syncLog();
+                }
+                awaited = null;
+                if (heldReply != null) {
+                    sendMessage(typed(heldReply));
+                }
+            } catch (IOException e) {
+                peer.fail(e);
+                refuse();
+            } finally {
+                rewriting = false;
+            }
+        }
+
+        private void await(BooleanSupplier written) throws IOException {
+            long deadline = System.nanoTime() + WRITTEN_WITHIN.toNanos();
+            while (!written.getAsBoolean()) {
+                if (!peer.isOpen() || System.nanoTime() - deadline > 0) {
+                    throw new IOException("a write has not finished within %d s".formatted(WRITTEN_WITHIN.toSeconds()));
+                }
+                LockSupport.parkNanos(POLL.toNanos());
+            }
+        }
+
+        private boolean isDurable(AppendEntriesReplyProto reply) {
+            return reply.getResult() != AppendResult.SUCCESS || core.mayAcknowledge(reply.getMatchIndex(), peer.fsyncedIndex());
+        }
+
+        @Override
+        public void sendMessage(R reply) {
+            try {
+                switch (reply) {
+                    case AppendEntriesReplyProto append -> acknowledge(append);
+                    case RequestVoteReplyProto vote when vote.getServerReply().getSuccess() -> grant(vote);
+                    case InstallSnapshotReplyProto image -> {
+                        peer.files.syncImages();
+                        sendIf(peer.hasTerm(image.getTerm()), image);
+                    }
+                    default -> send(reply);
+                }
+            } catch (IOException e) {
+                peer.fail(e);
+                refuse();
+            }
+        }
+
+        private void acknowledge(AppendEntriesReplyProto reply) throws IOException {
+            var request = awaited;
+            if (request != null && request.getServerRequest().getCallId() == reply.getServerReply().getCallId()) {
+                heldReply = reply;
+            } else {
+                sendIf(reply.getResult() != AppendResult.SUCCESS || (isDurable(reply) && peer.hasTerm(reply.getTerm())), reply);
+            }
+        }
+
+        private void sendIf(boolean durable, Object reply) {
+            if (durable) {
+                send(reply);
+            } else {
+                refuse();
+            }
+        }
+
+        private void grant(RequestVoteReplyProto vote) throws IOException {
+            peer.files.syncTerm();
+            // Ratis ignores the vote of a slot with an empty log. A recovering slot has judged by the surveyed log instead.
+            var last = Survey.position(vote.getLastEntry()).max(core.target());
+            send(vote.toBuilder().setLastEntry(TermIndexProto.newBuilder().setTerm(last.term()).setIndex(last.index())).build());
+        }
+
+        private synchronized void send(Object reply) {
+            if (!closed) {
+                super.sendMessage(typed(reply));
+            }
+        }
+
+        private void refuse() {
+            close(Status.UNAVAILABLE.withDescription("this slot cannot take part in the journal now"), new Metadata());
+        }
+
+        @Override
+        public synchronized void sendHeaders(Metadata headers) {
+            if (!closed) {
+                super.sendHeaders(headers);
+            }
+        }
+
+        @Override
+        public synchronized void close(Status status, Metadata trailers) {
+            if (!closed) {
+                closed = true;
+                super.close(status, trailers);
+            }
+        }
+    }
+}

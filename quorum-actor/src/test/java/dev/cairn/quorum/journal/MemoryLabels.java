@@ -1,0 +1,59 @@
+package dev.cairn.quorum.journal;
+
+import dev.cairn.block.Formats;
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.SlotMark;
+import dev.cairn.block.SlotTable;
+import dev.cairn.link.Secret;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.ConcurrentHashMap;
+
+/// The label area of devices that all slots of a test share.
+public class MemoryLabels implements JournalLabels {
+    public volatile int format = Formats.NEWEST;
+    volatile boolean journalBorn;
+
+    private record Sector(long since, SlotMark mark) {}
+
+    private final Map<Integer, Sector> sectors = new ConcurrentHashMap<>();
+    private SlotTable slots;
+
+    public MemoryLabels(SlotTable slots) {
+        this.slots = slots;
+    }
+
+    @Override
+    public synchronized SlotTable read() {
+        return slots;
+    }
+
+    public synchronized void write(SlotTable next) {
+        if (next.version() > slots.version()) slots = next;
+    }
+
+    @Override
+    public int format() {
+        return format;
+    }
+
+    @Override
+    public boolean journalBorn() {
+        return journalBorn;
+    }
+
+    @Override
+    public Secret secret() {
+        return new Secret(new byte[Secret.BYTES_MIN]);
+    }
+
+    @Override
+    public Optional<SlotMark> readMark(QuorumSlot slot) {
+        return Optional.ofNullable(sectors.get(slot.nr())).filter(sector -> sector.since == slot.since()).map(Sector::mark);
+    }
+
+    @Override
+    public void writeMark(QuorumSlot slot, SlotMark mark) {
+        sectors.put(slot.nr(), new Sector(slot.since(), mark));
+    }
+}
