@@ -13,6 +13,7 @@ import org.slf4j.LoggerFactory;
 ///          0  nothing of Cairn's: boot loaders and partition tables may have it
 ///     64 KiB  label, place 0: 4 KiB
 ///    128 KiB  label, place 1: 4 KiB
+///    192 KiB  metadata device only: a [SlotMark] of 4 KiB for each quorum slot
 ///    256 KiB  the first usable block
 ///
 /// One place, little-endian:

@@ -1,6 +1,7 @@
 package dev.cairn.node;
 
 import dev.cairn.proto.ConditionReport;
+import dev.cairn.quorum.journal.SlotTrouble;
 
 /// One thing that is wrong with a node: a stable name for alert rules, what was found, and what to do about it.
 public record Condition(Name name, String what) {
@@ -23,6 +24,8 @@ public record Condition(Name name, String what) {
         WAITING(Severity.CRITICAL, "everything goes on by itself once that is there; if no other condition says why it is not, look at the log"),
         STARTING(Severity.WARNING, "wait: it says what it waits for when that takes long; its log has more"),
         SLOT_DOWN(Severity.WARNING, "start the node that it names: the next one that is lost may stop everything"),
+        SLOT_OUT(Severity.WARNING, "free space on that slot's disk, or repair it or the file named; the slot then comes back by itself"),
+        SLOT_RECOVERING(Severity.WARNING, "keep all other slots running; it votes again when they have given it their journal"),
         SLOT_BEHIND(Severity.WARNING, "it catches up by itself; if the number grows, start its node again: the next slot that is lost may stop everything"),
         METADATA_LOW(Severity.WARNING, "creating files fails with ENOSPC until something is deleted"),
         DATA_LOW(Severity.WARNING, "writing new data fails with ENOSPC until something is deleted"),
@@ -42,6 +45,14 @@ public record Condition(Name name, String what) {
         public String text() {
             return name().toLowerCase(java.util.Locale.ROOT).replace('_', '-');
         }
+    }
+
+    static Condition of(SlotTrouble trouble) {
+        return new Condition(switch (trouble.health()) {
+            case DISK_FAILED -> Name.SLOT_OUT;
+            case FILES_LOST -> Name.SLOT_RECOVERING;
+            case CATCHING_UP, SOUND -> Name.SLOT_BEHIND;
+        }, trouble.what());
     }
 
     public ConditionReport report() {

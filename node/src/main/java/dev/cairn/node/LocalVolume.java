@@ -17,8 +17,8 @@ import dev.cairn.proto.Resized;
 import dev.cairn.proto.SlotsChanged;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.quorum.ArchiveStatus;
-import dev.cairn.quorum.FencingCommand;
 import dev.cairn.quorum.Fencing;
+import dev.cairn.quorum.FencingCommand;
 import dev.cairn.quorum.Neighbours;
 import dev.cairn.quorum.NodeFencing;
 import dev.cairn.quorum.NodeIdentity;
@@ -288,7 +288,7 @@ final class LocalVolume implements Volume {
         server.slots().ifPresent(quorum -> quorum.slots().forEach(slot -> report.addSlotsBuilder().setNr(slot.slot().nr())
                 .setAddress(slot.slot().address() + ":" + slot.slot().port()).setUp(slot.up())
                 .setLeadsJournal(quorum.leader().equals(OptionalInt.of(slot.slot().nr()))).setHasServer(quorum.server().equals(OptionalInt.of(slot.slot().nr())))
-                .setVotes(slot.votes()).setBehind(slot.behind())));
+                .setVotes(slot.votes() && !quorum.isOut(slot.slot().nr())).setBehind(slot.behind())));
         try {
             var seen = question.mounts(DESCRIBED_WITHIN).toCompletableFuture().get(2 * DESCRIBED_WITHIN.toMillis(), TimeUnit.MILLISECONDS);
             report.addAllAgents(seen.getAgentsList());
@@ -317,6 +317,7 @@ final class LocalVolume implements Volume {
         var conditions = new ArrayList<Condition>();
         server.waitsFor().ifPresentOrElse(why -> conditions.add(new Condition(Condition.Name.SLOTS_MISSING, why)), () ->
                 server.slots().flatMap(QuorumStatus::missing).ifPresent(why -> conditions.add(new Condition(Condition.Name.SLOT_DOWN, why))));
+        server.slots().ifPresent(quorum -> quorum.troubles().forEach(trouble -> conditions.add(Condition.of(trouble))));
         server.slots().flatMap(QuorumStatus::behind).ifPresent(why -> conditions.add(new Condition(Condition.Name.SLOT_BEHIND, why)));
         if (server instanceof RemoteQuorum)
             slot.ifPresent(lost -> conditions.add(new Condition(Condition.Name.SLOT_REMOVED, "slot %d has been removed from the volume, or replaced".formatted(lost.nr()))));
