@@ -166,8 +166,15 @@ final class PeerGate implements ServerInterceptor {
             var request = awaited;
             if (request != null && request.getServerRequest().getCallId() == reply.getServerReply().getCallId()) {
                 heldReply = reply;
+                return;
+            }
+            boolean durable = reply.getResult() != AppendResult.SUCCESS || (isDurable(reply) && peer.hasTerm(reply.getTerm()));
+            if (reply.getTerm() < peer.term()) {
+                // A later leader may have replaced these entries since.
+                send(reply.toBuilder().setResult(AppendResult.NOT_LEADER).setTerm(peer.term())
+                        .setServerReply(reply.getServerReply().toBuilder().setSuccess(false)).build());
             } else {
-                sendIf(reply.getResult() != AppendResult.SUCCESS || (isDurable(reply) && peer.hasTerm(reply.getTerm())), reply);
+                sendIf(durable, reply);
             }
         }
 

@@ -145,12 +145,16 @@ final class SlotPeer implements JournalStateMachine.Listener {
     /// Finds the failures that Ratis does not report.
     void checkFiles() throws IOException {
         if (!Files.exists(files.meta())) throw new IOException(files.meta() + " has disappeared");
-        long term = division.getInfo().getCurrentTerm();
+        long term = term();
         checksWithoutTerm = hasTerm(term) ? 0 : checksWithoutTerm + 1;
         // The probe fails with the disk's own words.
         if (checksWithoutTerm > 1) probe(settings.directory());
         if (checksWithoutTerm > CHECKS_WITHOUT_TERM_MAX) throw new IOException("term %d is not in %s".formatted(term, files.meta()));
         if (!alive()) throw new JournalException("its Raft peer has stopped");
+    }
+
+    long term() {
+        return division.getInfo().getCurrentTerm();
     }
 
     long fsyncedTerm() {
@@ -183,7 +187,7 @@ final class SlotPeer implements JournalStateMachine.Listener {
     SlotCore.Holding holding() {
         var image = machine.getLatestSnapshot();
         var last = position(division.getRaftLog().getLastEntryTermIndex()).max(position(image == null ? null : image.getTermIndex()));
-        return new SlotCore.Holding(division.getInfo().getCurrentTerm(), last, !core.mayStandForElection());
+        return new SlotCore.Holding(term(), last, !core.mayStandForElection());
     }
 
     private static LogPosition position(TermIndex entry) {

@@ -121,6 +121,9 @@ class SlotPeerTest {
         peer.start();
         one = new Leader("slot-1");
         other = new Leader("slot-2");
+    }
+
+    private void claim() {
         var claim = JournalEntry.newBuilder().setPersistenceId(ID).setClaim(JournalClaim.newBuilder().setClaimId(1)).build();
         assertThat(one.say(1, new Place(0, -1), 0, List.of(claim)).join()).isEqualTo(AppendResult.SUCCESS);
     }
@@ -138,6 +141,7 @@ class SlotPeerTest {
 
     @Test
     void what_only_a_former_leader_said_is_never_applied() throws Exception {
+        claim();
         var agreed = new Place(1, 0);
         for (int round = 0; round < ROUNDS; round++) {
             long term = 2 + 2 * round, last = agreed.index + ENTRIES;
@@ -147,6 +151,7 @@ class SlotPeerTest {
             agreed = new Place(term + 1, last);
             other.say(term + 1, agreed, last, List.of());
             assertThat(taken.join()).isEqualTo(AppendResult.SUCCESS);
+            assertThat(division().getRaftLog().getFlushIndex()).as("fsynced before the answer").isEqualTo(last);
             other.say(term + 1, agreed, last, List.of()).join();
             await().pollDelay(Duration.ZERO).pollInterval(Duration.ofMillis(1)).until(() -> division().getInfo().getLastAppliedIndex() >= last);
             assertThat(peer.state.highestSequenceNr(ID)).as("round %d", round).isEqualTo(first + ENTRIES - 1);
@@ -155,6 +160,7 @@ class SlotPeerTest {
 
     @Test
     void two_leaders_that_speak_at_once_are_heard_one_after_the_other() throws Exception {
+        claim();
         var agreed = new Place(1, 0);
         for (int round = 0; round < ROUNDS; round++) {
             long term = 2 + 2 * round;
@@ -168,9 +174,20 @@ class SlotPeerTest {
 
     @Test
     void a_slot_that_has_applied_what_its_log_does_not_have_stops() throws Exception {
+        claim();
+        await().until(() -> peer.applied().index() == 0);
         ((BaseStateMachine) division().getStateMachine()).notifyTermIndexUpdated(2, 0);
         other.say(3, new Place(1, 0), ENTRIES, NOTHING);
         assertThat(failed.get(10, TimeUnit.SECONDS)).hasMessageContaining("has applied entry (t:2, i:0), and its log has (t:1, i:0) there");
         await().until(() -> !peer.alive());
+    }
+
+    @Test
+    void a_heartbeat_does_not_commit_the_first_entry_of_another_leader() throws Exception {
+        var start = new Place(0, -1);
+        assertThat(one.say(1, start, -1, NOTHING.subList(0, 1)).join()).isEqualTo(AppendResult.SUCCESS);
+        other.say(2, start, 0, List.of()).join();
+        assertThat(other.say(2, start, 0, NOTHING.subList(0, 1)).join()).isEqualTo(AppendResult.SUCCESS);
+        assertThat(division().getRaftLog().getTermIndex(0).getTerm()).isEqualTo(2);
     }
 }
