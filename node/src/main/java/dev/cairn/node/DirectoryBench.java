@@ -22,7 +22,7 @@ public final class DirectoryBench implements AutoCloseable {
         CREATE("create", "files/s"), STAT("stat", "files/s"), LIST("list", "files/s"), RENAME("rename", "files/s"),
         SMALL_WRITE("write 4 KiB", "files/s"), SMALL_READ("read 4 KiB", "files/s"), DELETE("delete", "files/s"),
         FSYNC("write and fsync", "files/s"), LARGE_WRITE("write large", "MiB/s"), LARGE_READ("read large", "MiB/s"),
-        RANDOM_READ("random reads", "reads/s");
+        RANDOM_READ("random reads", "reads/s"), RANDOM_WRITE("random writes", "writes/s");
 
         public final String text, unit;
 
@@ -73,6 +73,7 @@ public final class DirectoryBench implements AutoCloseable {
             case LARGE_WRITE -> largeWrite();
             case LARGE_READ -> largeRead();
             case RANDOM_READ -> randomReads();
+            case RANDOM_WRITE -> randomWrites();
         };
     }
 
@@ -137,6 +138,17 @@ public final class DirectoryBench implements AutoCloseable {
             int blocks = largeMib * (CHUNK / BLOCK);
             return rate(files, _ -> channel.read(block.clear().limit(BLOCK), (long) random.nextInt(blocks) * BLOCK));
         }
+    }
+
+    private double randomWrites() throws IOException {
+        long start = System.nanoTime();
+        try (var channel = FileChannel.open(large(), StandardOpenOption.WRITE)) {
+            var random = new Random(3);
+            int blocks = largeMib * (CHUNK / BLOCK);
+            for (int nr = 0; nr < files; nr++) channel.write(block.clear().limit(BLOCK), (long) random.nextInt(blocks) * BLOCK);
+            channel.force(true);
+        }
+        return perSecond(files, start);
     }
 
     private FileChannel openPastCache() throws IOException {
