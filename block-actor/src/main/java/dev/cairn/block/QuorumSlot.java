@@ -1,5 +1,6 @@
 package dev.cairn.block;
 
+import io.netty.util.NetUtil;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 
@@ -65,6 +66,11 @@ public record QuorumSlot(int nr, String address, int port, long since) {
     /// Of a slot with this port.
     public static int linkPort(int port) {
         return port >= 65534 ? port - 2 : port + 2;
+    }
+
+    /// As `cairn mount` takes it: an IPv6 address stands in brackets.
+    public String hostAndPort() {
+        return NetUtil.toSocketAddressString(new InetSocketAddress(InetAddress.ofLiteral(address), port));
     }
 
     /// As on the command line of mkfs.

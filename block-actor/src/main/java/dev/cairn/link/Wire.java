@@ -21,6 +21,7 @@ import io.netty.handler.ssl.SslHandshakeCompletionEvent;
 import io.netty.handler.timeout.IdleState;
 import io.netty.handler.timeout.IdleStateEvent;
 import io.netty.handler.timeout.IdleStateHandler;
+import io.netty.util.NetUtil;
 import io.netty.util.concurrent.DefaultThreadFactory;
 import java.net.ConnectException;
 import java.net.InetSocketAddress;
@@ -64,7 +65,7 @@ final class Wire {
     }
 
     static String text(SocketAddress address) {
-        return address instanceof InetSocketAddress inet ? inet.getHostString() + ":" + inet.getPort() : String.valueOf(address);
+        return address instanceof InetSocketAddress inet ? NetUtil.toSocketAddressString(inet.getHostString(), inet.getPort()) : String.valueOf(address);
     }
 
     static String reason(Throwable cause) {

@@ -37,8 +37,8 @@ public record QuorumStatus(List<Slot> slots, OptionalInt leader, OptionalInt ser
 
     /// Which slots are missing, and what that means; empty when all are there.
     public Optional<String> missing() {
-        var missing = slots.stream().filter(slot -> !slot.up).map(slot -> "slot %d at %s:%d"
-                .formatted(slot.slot.nr(), slot.slot.address(), slot.slot.port())).collect(Collectors.joining(", "));
+        var missing = slots.stream().filter(slot -> !slot.up).map(slot -> "slot %d at %s"
+                .formatted(slot.slot.nr(), slot.slot.hostAndPort())).collect(Collectors.joining(", "));
         if (missing.isEmpty()) return Optional.empty();
         boolean served = slots.stream().anyMatch(slot -> slot.up && server.equals(OptionalInt.of(slot.slot.nr())));
         return Optional.of(hasMajority() ? "missing: %s. %s".formatted(missing, served ? "The volume is served without it" : "The others choose a server among them")
@@ -48,7 +48,7 @@ public record QuorumStatus(List<Slot> slots, OptionalInt leader, OptionalInt ser
     /// Slots that are there, but do not hear the journal: one that is lost now may stop the volume.
     public Optional<String> behind() {
         return slots.stream().filter(slot -> slot.up && !isOut(slot.slot.nr()) && slot.behind > BEHIND).findFirst()
-                .map(slot -> "slot %d at %s:%d lacks the journal's latest %d entries".formatted(slot.slot.nr(), slot.slot.address(), slot.slot.port(), slot.behind));
+                .map(slot -> "slot %d at %s lacks the journal's latest %d entries".formatted(slot.slot.nr(), slot.slot.hostAndPort(), slot.behind));
     }
 
     /// As [#missing], while there are too few of them to serve the volume.

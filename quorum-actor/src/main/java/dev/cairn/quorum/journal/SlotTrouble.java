@@ -17,6 +17,6 @@ public record SlotTrouble(int slot, Health health, String what) {
             case FILES_LOST -> Optional.of("does not vote: it has lost journal files; 'cairn status' there says what it waits for");
         };
         return what.map(text -> new SlotTrouble(slot.nr(), health,
-                "slot %d at %s:%d %s".formatted(slot.nr(), slot.address(), slot.port(), text)));
+                "slot %d at %s %s".formatted(slot.nr(), slot.hostAndPort(), text)));
     }
 }
