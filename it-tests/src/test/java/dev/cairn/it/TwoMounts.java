@@ -44,12 +44,19 @@ final class TwoMounts implements AutoCloseable {
 
     final SimulatedVolume volume;
     final Side a, b;
+    private final long fsid;
 
     TwoMounts(Path a, Path b) throws Exception {
         this(a, b, 4096);
     }
 
     TwoMounts(Path a, Path b, long metadataBlocks) throws Exception {
+        this(a, b, metadataBlocks, SimulatedVolume.FSID);
+    }
+
+    /// @param fsid what the mounts tell agents
+    TwoMounts(Path a, Path b, long metadataBlocks, long fsid) throws Exception {
+        this.fsid = fsid;
         volume = SimulatedVolume.fresh(metadataBlocks, 65_536);
         this.a = mount(a);
         this.b = mount(b);
@@ -60,7 +67,7 @@ final class TwoMounts implements AutoCloseable {
         side.client = volume.mount(side);
         side.registered.get(20, TimeUnit.SECONDS);
         side.session = FuseSession.start(new FuseSession.Settings(at, MountOptions.of("two-mounts"), Transport.DEV_FUSE, CpuLatency.OFF,
-                SimulatedVolume.FSID, () -> side.client.status().rid(), new FuseSession.Locks(side, side.client::leaseEndNanos, false)),
+                fsid, () -> side.client.status().rid(), new FuseSession.Locks(side, side.client::leaseEndNanos, false)),
                 new FileSystem(), side.client::submit, side.meters, _ -> {});
         return side;
     }

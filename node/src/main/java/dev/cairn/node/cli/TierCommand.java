@@ -11,7 +11,8 @@ import picocli.CommandLine.Parameters;
             "They are copied there, their blocks are freed when room is needed, and they come back when somebody reads them. A tier is a bucket with a policy, which is a file on the volume. Agents do the work, any number of them on any machines",
             "that mount the volume. See docs/tier.md. Needs root."},
         synopsisSubcommandLabel = "ACTION",
-        subcommands = {TierAddCommand.class, TierStatusCommand.class, TierRunCommand.class, TierRemoveCommand.class, TierRestoreCommand.class})
+        subcommands = {TierAddCommand.class, TierStatusCommand.class, TierRunCommand.class, TierRemoveCommand.class, TierRestoreCommand.class,
+            TierForgetCommand.class})
 final class TierCommand extends Cairn.Subcommand {
     @Override
     public Integer call() {

@@ -11,6 +11,8 @@ import java.nio.file.attribute.FileTime;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
 
 /// An agent of one tier: it copies files to the store, frees their blocks when room is needed, and brings contents back that somebody waits for.
@@ -21,9 +23,14 @@ public final class Agent {
     private static final Duration LOOK_EVERY = Duration.ofSeconds(2), TELL_EVERY = Duration.ofSeconds(10),
             EXPIRY_EVERY = Duration.ofMinutes(10), COPYING_WAITS = Duration.ofMinutes(1);
 
+    /// On a full device an eighth is freed, up to this, whatever the policy says: mounts get their blocks in large shares.
+    private static final long FULL_FREE_BYTES_MAX = 4L << 30;
+    /// After failures the pause of a copying thread doubles, so many times.
+    private static final int BACKOFFS_MAX = 3;
+
     /// @param copying threads that copy
     /// @param staging threads that bring contents back
-    /// @param ahead   so much of a file is brought behind what somebody has needed, in bytes
+    /// @param ahead   the most that is brought ahead of a sequential reader, in bytes
     public record Settings(int copying, int staging, long ahead) {
         public static final Settings DEFAULT = new Settings(4, 8, 1L << 30);
     }
@@ -46,6 +53,13 @@ public final class Agent {
     private final CompletableFuture<Void> end = new CompletableFuture<>();
     private final AtomicInteger copying = new AtomicInteger();
 
+    private final RoomOutlook outlook = new RoomOutlook();
+    /// Batches that were as long as they can be: more changes wait behind them.
+    private final AtomicInteger longBatches = new AtomicInteger();
+    /// A permit ends the pause of a thread.
+    private final Semaphore copyNow = new Semaphore(0), releaseNow = new Semaphore(0);
+
+    private volatile long freeBytesMin;
     private volatile Policy policy;
     private FileTime policyRead = FileTime.fromMillis(0);
 
@@ -54,6 +68,7 @@ public final class Agent {
         this.settings = settings;
         policy = dir.policy();
         tier = dir.tier();
+        dir.pin(tier);
         volume = MountedVolume.of(dir.path());
         batches = new Batches(volume, dir.path());
         copier = new Copier(volume, tier, store, batches, figures);
@@ -75,14 +90,17 @@ public final class Agent {
             boolean ahead = i > 0;
             start("tier-stage-" + i, () -> stager.bringParts(ahead));
         }
-        if (once) expiry.round(policy().keepDeleted());
-        else {
-            start("tier-release", () -> repeat(Task.RELEASING, LOOK_EVERY, () -> releaser.round(policy().release())));
-            start("tier-expiry", () -> repeat(Task.EXPIRY, EXPIRY_EVERY, () -> {
+        if (once) {
+            expiry.round(policy().keepDeleted());
+            leftovers.isShared();
+        } else {
+            start("tier-release", () -> repeat(Task.RELEASING, LOOK_EVERY, releaseNow,
+                    () -> releaser.round(policy().release(), outlook.isFull(System.nanoTime()) ? freeBytesMin : 0)));
+            start("tier-expiry", () -> repeat(Task.EXPIRY, EXPIRY_EVERY, new Semaphore(0), () -> {
                 expiry.round(policy().keepDeleted());
                 leftovers.round();
             }));
-            start("tier-full", this::releaseWhenFull);
+            start("tier-full", this::answerWhenFull);
         }
         var copiers = new CompletableFuture<?>[settings.copying];
         for (int i = 0; i < copiers.length; i++) {
@@ -96,7 +114,7 @@ public final class Agent {
         try {
             if (once) {
                 CompletableFuture.anyOf(end, CompletableFuture.allOf(copiers)).get();
-                while (releaser.round(policy().release())) {}
+                while (releaser.round(policy().release(), 0)) {}
             } else {
                 end.get();
             }
@@ -123,20 +141,22 @@ public final class Agent {
     // ---- copying
 
     private void copy(boolean once) throws IOException, InterruptedException {
-        while (true) {
+        for (int failures = 0; ; ) {
             try {
                 // Who reads what is offline goes first. What has come back or was released is looked at again, as all that changes.
-                if (!once) stager.awaitQuiet(COPYING_WAITS);
+                if (!once && !outlook.isFull(System.nanoTime())) stager.awaitQuiet(COPYING_WAITS);
                 if (copyBatch()) continue;
+                failures = 0;
                 // What did not work is there still, until somebody has done it.
-                if (dir.batches() == 0) figures.works(Task.COPYING);
+                if (!dir.hasBatches()) figures.works(Task.COPYING);
                 // Another thread may be about to leave some work.
                 if (once && copying.get() == 0) return;
             } catch (IOException e) {
                 figures.fails(Task.COPYING, e);
                 if (once || !dir.exists()) throw e;
+                Thread.sleep(LOOK_EVERY.multipliedBy(1L << Math.min(failures++, BACKOFFS_MAX)));
             }
-            Thread.sleep(once ? 50 : LOOK_EVERY.multipliedBy(settings.copying).toMillis());
+            pause(copyNow, once ? Duration.ofMillis(50) : LOOK_EVERY.multipliedBy(settings.copying));
         }
     }
 
@@ -144,9 +164,15 @@ public final class Agent {
     private boolean copyBatch() throws IOException {
         var now = policy().copy();
         copying.incrementAndGet();
-        try (var batch = batches.next(now.after(), now.fingerprint())) {
+        try (var batch = batches.next(outlook.isFull(System.nanoTime()) ? Duration.ZERO : now.after(), now.fingerprint())) {
             if (batch == null) return false;
-            copier.work(batch, now);
+            try {
+                outlook.progress(batch.nr, System.nanoTime());
+                copier.work(batch, now, () -> outlook.progress(batch.nr, System.nanoTime()));
+                if (batch.lines.size() >= Batches.ROWS) longBatches.incrementAndGet();
+            } finally {
+                outlook.ended(batch.nr);
+            }
             figures.works(Task.COPYING);
             return true;
         } finally {
@@ -156,8 +182,12 @@ public final class Agent {
 
     // ---- releasing
 
-    private void repeat(Task task, Duration every, Work work) throws IOException, InterruptedException {
-        for (; ; Thread.sleep(every))
+    private static void pause(Semaphore wake, Duration most) throws InterruptedException {
+        if (wake.tryAcquire(most.toMillis(), TimeUnit.MILLISECONDS)) wake.drainPermits();
+    }
+
+    private void repeat(Task task, Duration every, Semaphore wake, Work work) throws IOException, InterruptedException {
+        for (; ; pause(wake, every))
             try {
                 work.run();
                 figures.works(task);
@@ -167,18 +197,21 @@ public final class Agent {
             }
     }
 
-    /// Who writes to a full volume waits as long as this frees something.
-    private void releaseWhenFull() throws IOException {
+    /// Tells the server whether writers should wait. Other threads make the room, so a slow store never delays the answer.
+    private void answerWhenFull() throws IOException {
         var full = new FullVolume(volume.root);
-        for (boolean frees = true; ; ) {
-            full.await(frees);
-            long before = figures.releasedBytes.get();
-            try {
-                releaser.round(policy().release());
-            } catch (IOException e) {
-                figures.fails(Task.RELEASING, e);
-            }
-            frees = figures.releasedBytes.get() > before;
+        var space = Files.getFileStore(volume.root);
+        for (boolean comes = true; ; ) {
+            full.await(comes, true);
+            freeBytesMin = Math.min(space.getTotalSpace() / 8, FULL_FREE_BYTES_MAX);
+            long free = space.getUsableSpace();
+            // An idle mount is short of blocks until it asks for more.
+            comes = free >= freeBytesMin;
+            if (comes) continue;
+            comes = outlook.full(free, figures.copiedFiles.get() + figures.releasedBytes.get() + longBatches.get(), System.nanoTime());
+            if (!comes) continue;
+            copyNow.release();
+            releaseNow.release();
         }
     }
 
@@ -199,7 +232,9 @@ public final class Agent {
         if (changed.equals(policyRead)) return policy;
         policyRead = changed;
         try {
-            policy = dir.policy();
+            var read = dir.policy();
+            dir.requireIndex(read, tier);
+            policy = read;
             figures.works(Task.POLICY);
         } catch (IOException e) {
             figures.fails(Task.POLICY, Reason.of(e) + "; the policy before holds");

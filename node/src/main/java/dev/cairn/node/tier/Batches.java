@@ -10,16 +10,13 @@ import dev.cairn.proto.ListChangesReply;
 import dev.cairn.proto.ListChangesReply.Row;
 import dev.cairn.proto.SharedOut;
 import java.io.IOException;
-import java.nio.ByteBuffer;
-import java.nio.channels.FileChannel;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
 import java.security.SecureRandom;
 import java.time.Duration;
+import java.time.InstantSource;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.LinkedHashMap;
@@ -27,7 +24,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
-import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -41,25 +37,32 @@ import org.slf4j.LoggerFactory;
 final class Batches {
     private static final Logger LOG = LoggerFactory.getLogger(Batches.class);
     /// Rows that are cut at once, about.
-    private static final int ROWS = 2000;
-    /// `place` is overwritten at once.
-    private static final int PLACE_BYTES = 1024;
+    static final int ROWS = 2000;
+    /// A longer path is left out of its line, and looked up when it is needed.
+    private static final int PATH_BYTES_MAX = 8192;
     private static final String OWN_FILES = ".cairn/";
     private static final Duration AGAIN_AFTER = Duration.ofMinutes(10);
     private static final SecureRandom RANDOM = new SecureRandom();
 
     private final MountedVolume volume;
     private final Path place, dir;
+    private final InstantSource clock;
     /// While nothing has been committed since, there is nothing to cut.
     private long nothingSince;
     private SharedOut seen = SharedOut.getDefaultInstance();
 
     Batches(MountedVolume volume, Path tier) throws IOException {
+        this(volume, tier, InstantSource.system());
+    }
+
+    /// @param clock says when postponed work is due
+    Batches(MountedVolume volume, Path tier, InstantSource clock) throws IOException {
+        this.clock = clock;
         this.volume = volume;
         place = tier.resolve("place");
         dir = tier.resolve("batches");
         Files.createDirectories(dir);
-        Files.write(place, new byte[0], StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+        new StateFile(place).create();
     }
 
     /// One that this agent works on.
@@ -72,6 +75,8 @@ final class Batches {
         final long ino;
         /// What has changed, by inode.
         final Map<Long, Row> changes = new LinkedHashMap<>();
+        /// By inode, objects that the bucket has lost.
+        final Map<Long, String> missing = new LinkedHashMap<>();
         private final Set<Long> filesLater = new TreeSet<>();
         private final Set<String> objectsLater = new TreeSet<>();
 
@@ -81,7 +86,18 @@ final class Batches {
             this.lines = lines;
             nr = Long.parseLong(file.getFileName().toString());
             ino = Libc.stat(lock.fd()).stat().inode();
-            for (var line : lines) if (line.hasChange()) changes.put(line.getChange().getIno(), line.getChange());
+            lines.forEach(this::learn);
+        }
+
+        private void learn(BatchLine line) {
+            if (line.hasChange()) changes.put(line.getChange().getIno(), line.getChange());
+            if (line.getDeleted() != 0) changes.putIfAbsent(line.getDeleted(), changed(line.getDeleted()).getChange());
+            if (line.getReplace()) missing.put(line.getChange().getIno(), line.getLoose());
+        }
+
+        /// The line that hands a file to another batch.
+        BatchLine line(long ino) {
+            return BatchLine.newBuilder().setChange(changes.get(ino)).setReplace(missing.containsKey(ino)).setLoose(missing.getOrDefault(ino, "")).build();
         }
 
         List<String> loose() {
@@ -95,10 +111,12 @@ final class Batches {
 
         /// Durable when it returns. From then on these objects are found, whoever is killed when.
         void writeDown(Collection<String> loose) throws IOException {
-            try (var out = FileChannel.open(file, StandardOpenOption.WRITE, StandardOpenOption.APPEND)) {
-                for (var text = ByteBuffer.wrap(text(loose.stream().map(object -> BatchLine.newBuilder().setLoose(object).build()).toList())); text.hasRemaining(); ) out.write(text);
-                out.force(false);
-            }
+            append(loose.stream().map(object -> BatchLine.newBuilder().setLoose(object).build()).toList());
+        }
+
+        void append(List<BatchLine> more) throws IOException {
+            new StateFile(file).append(text(more), volume.hasFormat3());
+            more.forEach(this::learn);
         }
 
         /// A file that does not work is tried again later, so that it does not hold up the others.
@@ -115,11 +133,9 @@ final class Batches {
         }
 
         void done() throws IOException {
-            var later = BatchLine.newBuilder().setNotBefore(System.currentTimeMillis() / 1000 + AGAIN_AFTER.toSeconds()).build();
-            var lines = new ArrayList<BatchLine>();
-            for (long ino : filesLater) lines.add(later.toBuilder().setChange(changes.get(ino)).build());
-            for (var object : objectsLater) lines.add(later.toBuilder().setLoose(object).build());
-            add(lines);
+            var later = BatchLine.newBuilder().setNotBefore(clock.millis() / 1000 + AGAIN_AFTER.toSeconds()).build();
+            add(filesLater.stream().map(ino -> later.toBuilder().mergeFrom(line(ino)).build()).toList());
+            add(objectsLater.stream().map(object -> later.toBuilder().setLoose(object).build()).toList());
             Files.delete(file);
         }
 
@@ -129,8 +145,58 @@ final class Batches {
         }
     }
 
-    private static byte[] text(List<BatchLine> lines) {
-        return lines.stream().map(line -> Json.line(line) + "\n").collect(Collectors.joining()).getBytes(StandardCharsets.UTF_8);
+    static BatchLine changed(long ino) {
+        return BatchLine.newBuilder().setChange(Row.newBuilder().setIno(ino)).build();
+    }
+
+    private static List<String> text(List<BatchLine> lines) {
+        return lines.stream().map(Json::sparse).toList();
+    }
+
+    /// None when the batch is done.
+    static List<BatchLine> lines(Path dir, long nr) throws IOException {
+        var file = dir.resolve(Long.toString(nr));
+        try {
+            return lines(file);
+        } catch (IOException e) {
+            if (Files.notExists(file)) return List.of();
+            throw e;
+        }
+    }
+
+    private static List<BatchLine> lines(Path file) throws IOException {
+        var lines = new ArrayList<BatchLine>();
+        for (var line : new StateFile(file).lines()) lines.add(Json.read(line, BatchLine.newBuilder()).build());
+        return lines;
+    }
+
+    /// Objects that a batch is replacing. The catalogue in the bucket may still need them, even if no file does.
+    Set<String> beingReplaced() throws IOException {
+        var objects = new TreeSet<String>();
+        for (long nr : numbers(dir)) {
+            var lines = lines(dir, nr);
+            if (lines.stream().anyMatch(BatchLine::hasChange) && !lines.getLast().getCatalogued()) lines.forEach(line -> objects.add(line.getLoose()));
+        }
+        return objects;
+    }
+
+    interface RowSink {
+        void row(Row change) throws IOException;
+    }
+
+    /// Every change that agents have not finished, in a batch or not yet. Rows may repeat. It takes no lock and writes nothing.
+    static void unfinished(MountedVolume volume, Path tier, String copying, RowSink sink) throws IOException {
+        var start = SharedOut.newBuilder().setFrom(1).build();
+        var at = Files.exists(tier.resolve("place")) ? read(tier.resolve("place")) : start;
+        if (!at.getCopying().equals(copying)) at = start;
+        for (long nr : numbers(tier.resolve("batches")))
+            for (var line : lines(tier.resolve("batches"), nr)) if (line.hasChange()) sink.row(line.getChange());
+        while (true) {
+            var reply = changes(volume, at, 0);
+            for (var row : reply.getRowsList()) if (!isOwn(row)) sink.row(row);
+            if (reply.getGap() == 0 && !reply.hasMore()) return;
+            at = reply.getGap() != 0 ? start : at.toBuilder().setAt(reply.getMore()).build();
+        }
     }
 
     /// Whether a batch is being worked on, or waits for that.
@@ -152,7 +218,7 @@ final class Batches {
         for (long nr : numbers(dir)) {
             var batch = take(dir.resolve(Long.toString(nr)));
             if (batch == null) continue;
-            if (batch.lines.stream().allMatch(line -> line.getNotBefore() <= System.currentTimeMillis() / 1000)) return batch;
+            if (batch.lines.stream().allMatch(line -> line.getNotBefore() <= clock.millis() / 1000)) return batch;
             batch.close();
         }
         return cut(quietFor, copying);
@@ -169,16 +235,7 @@ final class Batches {
 
     private Batch read(Path file, Flock lock) throws IOException {
         try {
-            // Only ASCII: one character is one byte.
-            var text = Files.readString(file);
-            int end = text.lastIndexOf('\n') + 1;
-            // Nobody has relied on what an agent was writing when it was killed.
-            if (end < text.length()) try (var out = FileChannel.open(file, StandardOpenOption.WRITE)) {
-                out.truncate(end);
-            }
-            var lines = new ArrayList<BatchLine>();
-            for (var line : text.substring(0, end).lines().toList()) lines.add(Json.read(line, BatchLine.newBuilder()).build());
-            return new Batch(file, lock, lines);
+            return new Batch(file, lock, lines(file));
         } catch (IOException | RuntimeException e) {
             lock.close();
             throw e;
@@ -189,7 +246,7 @@ final class Batches {
     void add(List<BatchLine> lines) throws IOException {
         if (lines.isEmpty()) return;
         try (var _ = Flock.take(place)) {
-            var now = read();
+            var now = read(place);
             write(now.toBuilder().setNextBatch(create(now, lines) + 1).build());
         }
     }
@@ -199,10 +256,8 @@ final class Batches {
         // Of an agent that was killed before it said so.
         while (exists(nr)) nr++;
         var fresh = dir.resolve("new");
-        try (var out = FileChannel.open(fresh, StandardOpenOption.CREATE, StandardOpenOption.WRITE, StandardOpenOption.TRUNCATE_EXISTING)) {
-            for (var bytes = ByteBuffer.wrap(text(lines)); bytes.hasRemaining(); ) out.write(bytes);
-            out.force(true);
-        }
+        Files.deleteIfExists(fresh);
+        new StateFile(fresh).create().append(text(lines), volume.hasFormat3());
         Files.move(fresh, dir.resolve(Long.toString(nr)), StandardCopyOption.ATOMIC_MOVE);
         return nr;
     }
@@ -210,9 +265,9 @@ final class Batches {
     // ---- cutting
 
     private Batch cut(Duration quietFor, String copying) throws IOException {
-        if (nothingSince != 0 && changes(seen, nothingSince).getManifest() == nothingSince) return null;
+        if (nothingSince != 0 && changes(volume, seen, nothingSince).getManifest() == nothingSince) return null;
         try (var _ = Flock.take(place)) {
-            var now = read();
+            var now = read(place);
             if (!now.getCopying().equals(copying)) now = SharedOut.newBuilder().setFrom(1).setNextBatch(now.getNextBatch()).setCopying(copying).build();
             var rows = new ArrayList<BatchLine>();
             var next = collect(now, quietFor, rows);
@@ -224,7 +279,7 @@ final class Batches {
         }
     }
 
-    private ListChangesReply changes(SharedOut from, long manifest) throws IOException {
+    private static ListChangesReply changes(MountedVolume volume, SharedOut from, long manifest) throws IOException {
         var question = ListChanges.newBuilder().setSince(from.getSince()).setFrom(from.getFrom()).setManifest(manifest);
         if (from.hasAt()) question.setAt(from.getAt());
         return volume.get(AdminRequest.newBuilder().setListChanges(question)).getListChanges();
@@ -234,7 +289,7 @@ final class Batches {
     private SharedOut collect(SharedOut from, Duration quietFor, List<BatchLine> rows) throws IOException {
         long manifest = 0;
         for (var at = from; ; ) {
-            var reply = changes(at, 0);
+            var reply = changes(volume, at, 0);
             if (manifest == 0) manifest = reply.getManifest();
             if (reply.getGap() != 0) {
                 // Names have gone that nobody has told: what there is now is all that can be known.
@@ -245,7 +300,7 @@ final class Batches {
             for (var row : reply.getRowsList()) {
                 if (isOwn(row)) continue;
                 if (isYoung(row, quietFor)) return at.toBuilder().setFrom(Math.max(row.getSeq(), at.getSince() + 1)).clearAt().build();
-                rows.add(BatchLine.newBuilder().setChange(row).build());
+                rows.add(row.getSerializedSize() > PATH_BYTES_MAX ? changed(row.getIno()) : BatchLine.newBuilder().setChange(row).build());
             }
             if (!reply.hasMore()) {
                 at = at.toBuilder().setSince(reply.getNextSince()).setFrom(reply.getNextFrom()).clearAt().build();
@@ -276,18 +331,12 @@ final class Batches {
 
     /// Numbers of batches are in the keys of objects. The bucket may have those of a volume that this one has been rebuilt from: numbers begin
     /// behind them.
-    private SharedOut read() throws IOException {
-        var text = Files.readString(place).strip();
+    private static SharedOut read(Path place) throws IOException {
+        var text = new StateFile(place).line();
         return text.isEmpty() ? SharedOut.newBuilder().setFrom(1).setNextBatch(System.currentTimeMillis() / 1000).build() : Json.read(text, SharedOut.newBuilder()).build();
     }
 
     private void write(SharedOut now) throws IOException {
-        var text = Json.line(now);
-        var bytes = (text + " ".repeat(Math.max(0, PLACE_BYTES - 1 - text.length())) + "\n").getBytes(StandardCharsets.UTF_8);
-        if (bytes.length != PLACE_BYTES) throw new IOException(place + " would be too long");
-        try (var out = FileChannel.open(place, StandardOpenOption.WRITE)) {
-            out.write(ByteBuffer.wrap(bytes), 0);
-            out.force(false);
-        }
+        new StateFile(place).replace(Json.line(now), volume.hasFormat3());
     }
 }

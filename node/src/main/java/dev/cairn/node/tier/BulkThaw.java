@@ -49,7 +49,7 @@ public final class BulkThaw implements AutoCloseable {
             if (store.thaw(copy.object()) == ObjectStore.Thaw.READY) return;
             thawing.incrementAndGet();
             // Older versions stored the checksums in the cold class, too.
-            if (!PartSums.hasOnePart(copy.size())) store.thaw(PartSums.besides(copy.object()));
+            if (copy.hasSumsObject()) store.thaw(PartSums.besides(copy.object()));
         } catch (StoreException e) {
             // The agent reports a lost object when the file's turn comes.
             if (e.mayWorkLater()) failure = e;

@@ -1,12 +1,10 @@
 package dev.cairn.node.tier;
 
-import dev.cairn.linux.Libc;
 import dev.cairn.node.tier.Batches.Batch;
 import dev.cairn.node.tier.store.Catalogue;
 import dev.cairn.node.tier.store.ObjectStore;
 import dev.cairn.node.tier.store.StoreException;
 import dev.cairn.proto.BatchLine;
-import dev.cairn.proto.ListChangesReply.Row;
 import dev.cairn.proto.StatMoreReply;
 import java.io.IOException;
 import java.lang.foreign.Arena;
@@ -18,13 +16,14 @@ import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.Stream;
 
 /// Copies the files of batches, for several threads: each works on one batch after the other.
 ///
 ///     write down the new object's key, and those that are replaced -> store it -> note in each file where its copy is -> write the catalogue
-///         -> the batch is done
+///         -> delete what nobody needs -> the batch is done
 ///
 /// A copy is noted only if the file has the data_version still that it had before it was read. Killed anywhere, the next agent does all of it
 /// again, and deletes what has been written down and nobody refers to.
@@ -41,6 +40,9 @@ final class Copier {
     private final Figures figures;
     private final Catalogue catalogue;
     private final TreeReader tree;
+    private final BucketUsers users;
+    private final Recalls recalls;
+    private final Set<StagePlan.Contents> sending = ConcurrentHashMap.newKeySet();
     private final AtomicInteger batchesDone = new AtomicInteger();
 
     Copier(MountedVolume volume, Tier tier, ObjectStore store, Batches batches, Figures figures) throws IOException {
@@ -51,57 +53,130 @@ final class Copier {
         this.figures = figures;
         catalogue = new Catalogue(store, MountedVolume.id(volume.volume()));
         tree = new TreeReader(volume, tier);
+        users = new BucketUsers(store, MountedVolume.id(volume.volume()));
+        recalls = new Recalls(volume, tier);
     }
 
+    /// @param progress runs whenever contents have been read
     /// @throws StoreException when the store does not work: the batch is there still
-    void work(Batch batch, Policy.Copying wanted) throws IOException {
+    void work(Batch batch, Policy.Copying wanted, Runnable progress) throws IOException {
+        // An earlier attempt has failed. While the store is away this fails first, so the batch does not grow with each attempt.
+        if (!batch.loose().isEmpty()) users.register();
+        else users.registerOnce();
         for (var line : batch.lines)
             if (line.getDeleted() != 0) volume.forgetDeleted(line.getDeleted(), line.getNotesList());
         var files = new ArrayList<StatMoreReply>();
+        var elsewhere = new ArrayList<StatMoreReply>();
         for (var change : batch.changes.values())
             try {
                 var file = volume.look(change.getIno());
-                if (file != null && isToCopy(file, change, wanted)) files.add(file);
+                if (file == null || !isToCopy(batch, file, wanted)) continue;
+                if (isReadable(file)) files.add(file);
+                // Contents in an archive that is no tier are copied when somebody has recalled them.
+                else if (!Tier.holders(file).isEmpty()) elsewhere.add(file);
             } catch (IOException e) {
                 batch.putOff(change.getIno(), e);
             }
         // Objects that perhaps nobody refers to: what a killed agent has left, and what this one replaces.
         var loose = new LinkedHashSet<>(batch.loose());
-        long bytes = 0;
-        for (var upload : Upload.plan(files)) {
-            if (bytes > 0 && bytes + upload.bytes() > BATCH_BYTES) {
-                batches.add(upload.files().stream().map(file -> BatchLine.newBuilder().setChange(batch.changes.get(file.getIno())).build()).toList());
-                continue;
-            }
-            bytes += upload.bytes();
-            try {
-                copy(batch, upload, loose);
-            } catch (StoreException e) {
-                throw e;
-            } catch (IOException e) {
-                for (var file : upload.files()) batch.putOff(file.getIno(), e);
-            }
-        }
-        deleteUnused(batch, loose);
+        for (var upload : share(batch, Upload.plan(files))) copyOrPutOff(batch, upload, loose, progress);
+        for (var upload : share(batch, Upload.plan(elsewhere)))
+            for (var recalled : Upload.plan(recall(batch, upload))) copyOrPutOff(batch, recalled, loose, progress);
+        repack(batch, loose);
         // After the copies have been noted. What happens to these files from now on is told by another batch.
-        if (!batch.changes.isEmpty()) catalogue.write(tree.read(batch));
+        var inodes = tree.read(batch);
+        if (!inodes.isEmpty()) catalogue.write(inodes);
+        if (inodes.size() == batch.changes.size()) deleteUnused(batch, loose);
+        else loose.forEach(batch::putOff);
         batch.done();
         if (batchesDone.incrementAndGet() % CATALOGUE_LOOKED_AT == 0) catalogue.compactIfMany(Path.of(System.getProperty("java.io.tmpdir")));
     }
 
-    private boolean isToCopy(StatMoreReply file, Row change, Policy.Copying wanted) throws IOException {
+    private boolean isToCopy(Batch batch, StatMoreReply file, Policy.Copying wanted) throws IOException {
         if (!TreeReader.isFile(file.getMode())) return false;
+        if (hasCopy(batch, file)) {
+            // It was staged by hand, or by an agent that was killed before it said so.
+            if (file.getOnlineBlocks() > 0 && !tier.hasPosition(file)) volume.note(file, tier.online(file, System.currentTimeMillis() / 1000), 0);
+            return false;
+        }
+        var change = batch.changes.get(file.getIno());
         var path = change.getPath().isEmpty() ? volume.path(file.getIno()) : change.getPath().toStringUtf8();
-        if (path == null || !wanted.wants(path, file.getSize(), file.getProject())) return false;
+        return path != null && wanted.wants(path, file.getSize(), file.getProject());
+    }
+
+    private boolean hasCopy(Batch batch, StatMoreReply file) {
         var copy = tier.copy(file);
-        if (copy != null && copy.version() == file.getDataVersion()) return false;
-        // Contents that are in another archive are copied when somebody has needed them.
-        return file.getOfflineBlocks() == 0 || file.getNotesList().stream().anyMatch(note -> note.getName().toStringUtf8().startsWith(Copy.attribute("")));
+        return copy != null && copy.version() == file.getDataVersion() && !copy.object().equals(batch.missing.get(file.getIno()));
+    }
+
+    /// The copy from which offline blocks may be read. Agents of format 2 could not stage such blocks from the next copy.
+    private Copy previous(StatMoreReply file) throws IOException {
+        return file.getOfflineBlocks() > 0 && volume.hasFormat3() ? tier.copy(file) : null;
+    }
+
+    /// Whether all contents are online or in this tier.
+    private boolean isReadable(StatMoreReply file) throws IOException {
+        var old = previous(file);
+        return file.getOfflineBlocks() == 0
+                || old != null && volume.extents(file.getIno(), 0, file.getSize()).stream().allMatch(extent -> old.covers(extent.version()));
+    }
+
+    private List<StatMoreReply> recall(Batch batch, Upload upload) throws IOException {
+        var online = new ArrayList<StatMoreReply>();
+        for (var file : upload.files())
+            try {
+                recalls.bring(file);
+                online.add(file);
+            } catch (IOException e) {
+                batch.putOff(file.getIno(), e);
+            }
+        return online;
+    }
+
+    /// Returns the first uploads, and leaves the others to new batches.
+    private List<Upload> share(Batch batch, List<Upload> uploads) throws IOException {
+        var shares = new ArrayList<List<Upload>>(List.of(new ArrayList<>()));
+        long bytes = 0;
+        for (var upload : uploads) {
+            if (bytes > 0 && bytes + upload.bytes() > BATCH_BYTES) {
+                shares.add(new ArrayList<>());
+                bytes = 0;
+            }
+            shares.getLast().add(upload);
+            bytes += upload.bytes();
+        }
+        for (var other : shares.subList(1, shares.size()))
+            batches.add(other.stream().flatMap(upload -> upload.files().stream()).map(file -> batch.line(file.getIno())).toList());
+        return shares.getFirst();
     }
 
     // ---- copying
 
-    private void copy(Batch batch, Upload upload, Set<String> loose) throws IOException {
+    private void copyOrPutOff(Batch batch, Upload upload, Set<String> loose, Runnable progress) throws IOException {
+        // A file that changes is in several batches. Two threads would send the same contents.
+        var first = upload.files().getFirst();
+        var contents = new StagePlan.Contents(first.getIno(), first.getDataVersion());
+        if (!upload.isPack() && !sending.add(contents)) return;
+        try {
+            copy(batch, upload, loose, progress);
+        } catch (IOException e) {
+            for (var file : upload.files()) putOff(batch, file, e);
+        } finally {
+            if (!upload.isPack()) sending.remove(contents);
+        }
+    }
+
+    /// Trouble with one file or object postpones that file. Trouble with the store ends the batch.
+    private static void putOff(Batch batch, StatMoreReply file, IOException why) throws IOException {
+        if (why instanceof StoreException trouble && trouble.mayWorkLater()) throw trouble;
+        if (!(why instanceof FileContents.Changed)) batch.putOff(file.getIno(), why);
+    }
+
+    private void copy(Batch batch, Upload upload, Set<String> loose, Runnable progress) throws IOException {
+        if (!upload.isPack()) {
+            var now = volume.look(upload.files().getFirst().getIno());
+            if (now == null || now.getDataVersion() != upload.files().getFirst().getDataVersion() || hasCopy(batch, now)) return;
+        }
         var object = upload.key(batch.newId());
         var objects = new LinkedHashSet<>(List.of(object));
         for (var file : upload.files()) {
@@ -110,15 +185,11 @@ final class Copier {
         }
         batch.writeDown(objects);
         loose.addAll(objects);
-        var copies = upload.isPack() ? storePack(batch, object, upload.files()) : storeFile(object, upload.files().getFirst());
+        var copies = upload.isPack() ? storePack(batch, object, upload.files(), progress) : storeFile(object, upload.files().getFirst(), progress);
         int noted = 0;
         for (var copied : copies.entrySet()) {
-            // It may have been in two batches, and another agent was faster.
-            var file = volume.look(copied.getKey().getIno());
-            var other = file == null ? null : tier.copy(file);
-            if (file == null || other != null && other.version() == file.getDataVersion() || file.getDataVersion() != copied.getValue().version()) continue;
-            if (other != null) loose.add(other.object());
-            if (!volume.note(file, tier.copied(file, copied.getValue(), System.currentTimeMillis() / 1000), batch.ino)) continue;
+            var file = copied.getKey();
+            if (!note(batch, file.getIno(), copied.getValue(), loose)) continue;
             noted++;
             figures.copiedFiles.incrementAndGet();
             figures.copiedBytes.addAndGet(file.getSize());
@@ -127,21 +198,36 @@ final class Copier {
         loose.remove(object);
     }
 
-    private Map<StatMoreReply, Copy> storePack(Batch batch, String object, List<StatMoreReply> files) throws IOException {
+    private boolean note(Batch batch, long ino, Copy copy, Set<String> loose) throws IOException {
+        // A second try is needed when another agent moves the old copy at this moment.
+        for (int tries = 0; tries < 2; tries++) {
+            var file = volume.look(ino);
+            // It may have been in two batches, and another agent was faster.
+            if (file == null || file.getDataVersion() != copy.version() || hasCopy(batch, file)) return false;
+            var old = tier.copy(file);
+            if (old != null && loose.add(old.object())) batch.writeDown(List.of(old.object()));
+            if (!volume.note(file, tier.copied(file, copy, System.currentTimeMillis() / 1000), batch.ino)) continue;
+            figures.isWhole(ino);
+            return true;
+        }
+        batch.putOff(ino, new IOException("another agent works on it"));
+        return false;
+    }
+
+    private Map<StatMoreReply, Copy> storePack(Batch batch, String object, List<StatMoreReply> files, Runnable progress) throws IOException {
         var copies = new LinkedHashMap<StatMoreReply, Copy>();
         try (var arena = Arena.ofShared()) {
             var pack = arena.allocate(files.stream().mapToLong(StatMoreReply::getSize).sum());
             long end = 0;
             for (var file : files) {
                 var contents = pack.asSlice(end, file.getSize());
-                try {
-                    if (!readWhole(file, contents)) continue;
+                try (var source = new FileContents(volume, store, file, previous(file), false, progress)) {
+                    source.read(0, contents);
+                    copies.put(file, new Copy(file.getDataVersion(), file.getSize(), object, end, PartSums.whole(source.sums)));
+                    end += file.getSize();
                 } catch (IOException e) {
-                    batch.putOff(file.getIno(), e);
-                    continue;
+                    putOff(batch, file, e);
                 }
-                copies.put(file, new Copy(file.getDataVersion(), file.getSize(), object, end, PartSums.of(contents)));
-                end += file.getSize();
             }
             if (end > 0) store.put(object, of(pack.asSlice(0, end)));
         }
@@ -162,75 +248,52 @@ final class Copier {
         };
     }
 
-    /// @return false when the file is gone, or shorter than it was
-    private boolean readWhole(StatMoreReply file, MemorySegment into) throws IOException {
-        int fd = volume.open(file.getIno());
-        if (fd < 0) return false;
-        try {
-            return read(fd, file, 0, into);
-        } finally {
-            Libc.close(fd);
-        }
-    }
-
-    private static boolean read(int fd, StatMoreReply file, long offset, MemorySegment into) throws IOException {
-        for (long done = 0; done < into.byteSize(); ) {
-            long count = Libc.pread(fd, into.asSlice(done), into.byteSize() - done, offset + done);
-            if (count < 0) throw new IOException("cannot read inode " + file.getIno() + ": " + Libc.reason((int) -count));
-            if (count == 0) return false;
-            done += count;
-        }
-        return true;
-    }
-
-    /// Is thrown through the store.
-    private static final class Shorter extends IOException {}
-
-    private Map<StatMoreReply, Copy> storeFile(String object, StatMoreReply file) throws IOException {
-        int fd = volume.open(file.getIno());
-        if (fd < 0) return Map.of();
-        byte[] sums = new byte[PartSums.tableBytes(file.getSize())];
-        try {
-            var contents = new ObjectStore.Contents() {
-                @Override
-                public long size() {
-                    return file.getSize();
-                }
-
-                @Override
-                public void read(long offset, MemorySegment into) throws IOException {
-                    if (!Copier.read(fd, file, offset, into)) throw new Shorter();
-                    PartSums.sum(sums, offset, into);
-                }
-            };
+    private Map<StatMoreReply, Copy> storeFile(String object, StatMoreReply file, Runnable progress) throws IOException {
+        try (var contents = new FileContents(volume, store, file, previous(file), volume.hasFormat3(), progress)) {
             store.put(object, contents);
-            if (!PartSums.hasOnePart(file.getSize())) store.put(PartSums.besides(object), ObjectStore.Contents.of(sums));
-            return Map.of(file, new Copy(file.getDataVersion(), file.getSize(), object, 0, PartSums.whole(sums)));
-        } catch (Shorter changed) {
+            byte[] map = contents.layout.text();
+            var copy = new Copy(file.getDataVersion(), file.getSize(), object, 0, PartSums.whole(contents.sums), contents.size(),
+                    contents.size() == file.getSize() ? "" : PartSums.of(MemorySegment.ofArray(map)));
+            if (copy.hasSumsObject()) store.put(PartSums.besides(object), ObjectStore.Contents.of(contents.sums));
+            if (copy.hasHoles()) store.put(Layout.besides(object), ObjectStore.Contents.of(map));
+            return Map.of(file, copy);
+        } catch (FileContents.Changed e) {
             return Map.of();
-        } finally {
-            Libc.close(fd);
         }
     }
 
     // ---- deleting
 
-    /// Those of batches that are not done have to wait. History that goes wrong otherwise: an agent has stored a pack and notes it in one file
-    /// after the other, the first one changes at once and is copied again, and nobody seems to refer to the pack.
-    private void deleteUnused(Batch batch, Set<String> loose) throws IOException {
-        var unused = new ArrayList<String>();
+    private void repack(Batch batch, Set<String> loose) throws IOException {
+        var old = loose.stream().filter(object -> Upload.isPack(object) && !batches.exists(Upload.batch(object))).toList();
+        if (old.isEmpty() || !users.others().isEmpty()) return;
         var packs = new Repacking(volume, tier, store);
+        for (var pack : old) packs.look(pack);
+        packs.moveAll(batch);
+    }
+
+    /// The only place that deletes an object which a file may have referred to. The order of the questions matters:
+    ///
+    /// 1. Is the batch that stored it done? Otherwise it may still note the object in a file.
+    /// 2. Does no file refer to it? Asking commits all notes.
+    /// 3. Does the catalogue know that? Otherwise a restore would look for it.
+    /// 4. Is this volume alone in the bucket? A volume that comes later reads that catalogue. If it is not, [Leftovers] finds the object again.
+    private void deleteUnused(Batch batch, Set<String> loose) throws IOException {
+        if (loose.isEmpty()) return;
+        batch.append(List.of(BatchLine.newBuilder().setCatalogued(true).build()));
+        var unused = new ArrayList<String>();
         for (var object : loose) {
             if (batches.exists(Upload.batch(object))) batch.putOff(object);
             else if (!volume.has(tier.reference(object))) unused.add(object);
-            else if (Upload.isPack(object)) packs.look(object);
         }
-        packs.moveAll(batch);
-        unused.addAll(packs.emptied());
-        delete(unused);
+        if (unused.isEmpty()) return;
+        unused.removeAll(batches.beingReplaced());
+        if (users.others().isEmpty()) delete(unused);
     }
 
     private void delete(List<String> objects) throws IOException {
-        if (!objects.isEmpty()) store.delete(objects.stream().flatMap(object -> Stream.of(object, PartSums.besides(object))).toList());
+        if (objects.isEmpty()) return;
+        store.delete(objects.stream()
+                .flatMap(object -> Upload.isPack(object) ? Stream.of(object) : Stream.of(PartSums.besides(object), Layout.besides(object), object)).toList());
     }
 }

@@ -1,7 +1,6 @@
 package dev.cairn.node.tier;
 
 import dev.cairn.linux.Libc;
-import dev.cairn.node.tier.store.Catalogue;
 import dev.cairn.node.tier.store.ObjectStore;
 import dev.cairn.proto.BatchLine;
 import java.io.IOException;
@@ -12,23 +11,30 @@ import java.nio.file.attribute.FileTime;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
 
 /// Looks through the bucket now and then for objects that no file refers to and no batch knows of: the volume has forgotten deleted files because
 /// its metadata was low. They go into batches, and who works on one looks again before it deletes them.
 ///
-/// Another volume may have objects there, if this one has been rebuilt from its copies: what is older than this volume's tier stays, and everything while
-/// the other volume lives.
+/// Nothing goes while the bucket has other users ([BucketUsers]). Objects that are older than this tier go only after an operator has said
+/// that a volume is gone.
 final class Leftovers {
     private static final Duration EVERY = Duration.ofDays(7), AGE_MIN = Duration.ofDays(1);
     private static final int OBJECTS_PER_BATCH = 1000;
 
     private final MountedVolume volume;
     private final Path looked, place;
+    private final TierDirectory dir;
+    private final BucketUsers users;
     private final Tier tier;
     private final ObjectStore store;
     private final Batches batches;
 
-    Leftovers(MountedVolume volume, Path dir, Tier tier, ObjectStore store, Batches batches) {
+    Leftovers(MountedVolume volume, Path dir, Tier tier, ObjectStore store, Batches batches) throws IOException {
+        this.dir = new TierDirectory(dir);
+        users = new BucketUsers(store, MountedVolume.id(volume.volume()));
         this.volume = volume;
         this.tier = tier;
         this.store = store;
@@ -37,7 +43,16 @@ final class Leftovers {
         place = dir.resolve("place");
     }
 
+    /// Asks the bucket, and keeps the answer for `cairn tier status`.
+    boolean isShared() throws IOException {
+        users.register();
+        var others = List.copyOf(users.others().keySet());
+        dir.sharedWith(others);
+        return !others.isEmpty();
+    }
+
     void round() throws IOException {
+        if (isShared()) return;
         // One agent does it. If it is killed, it is done the next time.
         if (Files.exists(looked) && Files.getLastModifiedTime(looked).toInstant().isAfter(Instant.now().minus(EVERY))) return;
         Files.write(looked, new byte[0], StandardOpenOption.CREATE, StandardOpenOption.WRITE);
@@ -48,21 +63,30 @@ final class Leftovers {
     void look(Instant storedBefore) throws IOException {
         // Numbers of batches begin with the seconds of that time.
         var born = Instant.ofEpochSecond(volume.look(Libc.stat(place.toString()).stat().inode()).getCrtimeSec());
-        var own = MountedVolume.id(volume.volume());
-        if (Catalogue.volumes(store).entrySet().stream().anyMatch(other -> !other.getKey().equals(own) && other.getValue().isAfter(born))) return;
+        if (isShared() || dir.isRestoring()) return;
+        long firstBatch = users.forgotten().isEmpty() ? born.getEpochSecond() : 0;
+        // Another tier of this volume may have been given the same prefix.
+        var tiers = new LinkedHashMap<TierDirectory, Tier>(Map.of(dir, tier));
+        for (var other : TierDirectory.all(volume.root)) if (!other.equals(dir)) tiers.put(other, other.identity());
         var found = new ArrayList<BatchLine>();
         for (var kind : Upload.KINDS) {
             var objects = new ArrayList<String>();
             store.list(kind, object -> {
-                if (object.stored().isBefore(storedBefore) && Upload.isKey(object.key()) && Upload.batch(object.key()) >= born.getEpochSecond()) objects.add(object.key());
+                if (object.stored().isBefore(storedBefore) && Upload.isKey(object.key()) && Upload.batch(object.key()) >= firstBatch) objects.add(object.key());
             });
             for (var object : objects) {
-                if (!volume.has(tier.reference(object))) found.add(BatchLine.newBuilder().setLoose(object).build());
+                if (isUnused(object, tiers)) found.add(BatchLine.newBuilder().setLoose(object).build());
                 if (found.size() < OBJECTS_PER_BATCH) continue;
                 batches.add(found);
                 found.clear();
             }
         }
         batches.add(found);
+    }
+
+    private boolean isUnused(String object, Map<TierDirectory, Tier> tiers) throws IOException {
+        for (var one : tiers.entrySet())
+            if (one.getKey().hasBatch(Upload.batch(object)) || volume.has(one.getValue().reference(object))) return false;
+        return true;
     }
 }

@@ -1,27 +1,36 @@
 package dev.cairn.node.tier;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.block.Formats;
+import dev.cairn.filesystem.FileSystem;
 import dev.cairn.fuse.calls.AdminIoctl;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.ForgetDeleted;
+import dev.cairn.proto.GetTotals;
 import dev.cairn.proto.InoPath;
+import dev.cairn.proto.InodeIndex;
 import dev.cairn.proto.ListDeleted;
 import dev.cairn.proto.ListDeletedReply;
+import dev.cairn.proto.MapExtents;
 import dev.cairn.proto.Note;
 import dev.cairn.proto.SearchXattrs;
 import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatMoreReply;
 import dev.cairn.proto.StatVolume;
 import dev.cairn.proto.StatVolumeReply;
+import dev.cairn.proto.TotalCounts;
+import dev.cairn.proto.WalkInodes;
 import dev.cairn.proto.WalkXattrIndex;
 import dev.cairn.proto.WriteNotes;
 import dev.cairn.proto.XattrPosition;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.Total;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 
 /// A mounted volume as an agent uses it. Files are called by their inode numbers, whatever their names are meanwhile.
@@ -30,6 +39,7 @@ final class MountedVolume implements AutoCloseable {
 
     final Path root;
     private final int fd;
+    private volatile boolean format3;
 
     private MountedVolume(Path root, int fd) {
         this.root = root;
@@ -77,6 +87,69 @@ final class MountedVolume implements AutoCloseable {
         return get(AdminRequest.newBuilder().setStatVolume(StatVolume.getDefaultInstance())).getStatVolume();
     }
 
+    /// Whether agents may write what those of format 2 cannot read. A volume's format only rises.
+    boolean hasFormat3() throws IOException {
+        if (!format3 && volume().getFormat() >= Formats.V3) format3 = true;
+        return format3;
+    }
+
+    static long wholeBlocks(long bytes) {
+        return Math.ceilDiv(bytes, FileSystem.BLOCK_BYTES) * FileSystem.BLOCK_BYTES;
+    }
+
+    /// Bytes of a file that have contents.
+    ///
+    /// @param version the data_version at which they were released, if they are offline
+    record Extent(long from, long to, boolean offline, long version) {}
+
+    /// The extents between two offsets, cut to fit. A file that is gone has none.
+    List<Extent> extents(long ino, long from, long to) throws IOException {
+        var extents = new ArrayList<Extent>();
+        for (long at = from; at < to; ) {
+            var reply = ask(ino, AdminRequest.newBuilder().setMapExtents(MapExtents.newBuilder().setFirstBlock(at / FileSystem.BLOCK_BYTES)));
+            if (isGone(reply)) return List.of();
+            if (reply.getErrno() != 0) throw new IOException("cannot list the extents of inode " + ino + ": " + reply.getWhy());
+            for (var row : reply.getMapExtents().getRowsList()) {
+                long start = Math.max(at, row.getLogical() * FileSystem.BLOCK_BYTES);
+                at = Math.min(to, (row.getLogical() + row.getCount()) * FileSystem.BLOCK_BYTES);
+                if (start < at && !row.getUnwritten()) extents.add(new Extent(start, at, row.getOffline(), row.getDataVersion()));
+            }
+            if (!reply.getMapExtents().getMore()) break;
+        }
+        return extents;
+    }
+
+    /// The tier numbers under which files have totals.
+    List<Integer> indexesWithCopies() throws IOException {
+        var found = new ArrayList<Integer>();
+        for (long from = 1; from <= TierDirectory.INDEX_MAX; ) {
+            var totals = get(AdminRequest.newBuilder().setGetTotals(GetTotals.newBuilder().setFirst(new Total(TotalCounts.Kind.XATTR, from, 0, 0).message())
+                    .setLast(new Total(TotalCounts.Kind.XATTR, TierDirectory.INDEX_MAX, 0, 0).message()))).getTotalsRead().getTotalsList();
+            if (totals.isEmpty()) break;
+            totals.forEach(total -> found.add((int) total.getId()));
+            from = totals.getLast().getId() + 1;
+        }
+        return found;
+    }
+
+    interface FileTest {
+        boolean holds(StatMoreReply file) throws IOException;
+    }
+
+    /// Walks all regular files, oldest contents first, and returns the first that passes the test, or null.
+    StatMoreReply findFile(FileTest test) throws IOException {
+        var walk = WalkInodes.newBuilder().setIndex(InodeIndex.DATA_SEQ).setLastMajor(-1).setLastIno(-1);
+        while (true) {
+            var reply = get(AdminRequest.newBuilder().setWalkInodes(walk)).getWalkInodes();
+            for (var row : reply.getRowsList()) {
+                var file = look(row.getIno());
+                if (file != null && test.holds(file)) return file;
+                walk.setFirstMajor(row.getMajor()).setFirstIno(row.getIno() + 1);
+            }
+            if (!reply.getMore()) return null;
+        }
+    }
+
     /// With the notes of all tiers; null when the file is gone.
     StatMoreReply look(long ino) throws IOException {
         var reply = ask(ino, AdminRequest.newBuilder().setStatMore(StatMore.newBuilder().setNotes(ByteString.copyFromUtf8(Tier.NOTES))));
@@ -95,11 +168,15 @@ final class MountedVolume implements AutoCloseable {
         return reply.getErrno() == Errno.ENOENT.number() || reply.getErrno() == Errno.ESTALE.number();
     }
 
-    /// @return false when the file has other contents by now, or is gone
+    /// @return false when the file has other contents or another copy by now, or is gone
     boolean note(StatMoreReply file, List<Note> notes, long whileExists) throws IOException {
         if (notes.isEmpty()) return true;
+        // Otherwise an agent that moves an old copy to a new pack could overwrite the note of a newer copy.
+        var expected = notes.stream().map(Note::getName).filter(name -> name.toStringUtf8().startsWith(Copy.attribute("")))
+                .map(name -> file.getNotesList().stream().filter(seen -> seen.getName().equals(name)).findFirst()
+                        .orElse(Note.newBuilder().setName(name).build())).toList();
         var reply = ask(file.getIno(), AdminRequest.newBuilder().setWriteNotes(WriteNotes.newBuilder().setDataVersion(file.getDataVersion()).addAllNotes(notes)
-                .setWhileExists(whileExists)));
+                .addAllExpected(expected).setWhileExists(whileExists)));
         if (isGone(reply)) return false;
         if (reply.getErrno() != 0) throw new IOException("cannot note the copy of inode " + file.getIno() + ": " + reply.getWhy());
         return true;
@@ -166,13 +243,7 @@ final class MountedVolume implements AutoCloseable {
         get(AdminRequest.newBuilder().setForgetDeleted(ForgetDeleted.newBuilder().setIno(ino).addAllNotes(notes)));
     }
 
-    /// For reading, without leaving an access time behind.
-    ///
     /// @return a descriptor; -1 when the file is gone
-    int open(long ino) throws IOException {
-        return open(ino, Libc.O_RDONLY | Libc.O_NOATIME | Libc.O_CLOEXEC);
-    }
-
     int open(long ino, int flags) throws IOException {
         int file = Libc.openInode(fd, ino, flags);
         if (file == -Errno.ESTALE.number() || file == -Errno.ENOENT.number()) return -1;

@@ -1,6 +1,7 @@
 package dev.cairn.node.tier;
 
 import dev.cairn.node.tier.store.ObjectStore;
+import java.io.ByteArrayOutputStream;
 import java.lang.foreign.MemorySegment;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
@@ -11,6 +12,7 @@ import java.util.HexFormat;
 ///
 /// A file of one part has its sum, as sha256sum(1) prints it. That of a longer one is the sum of all its parts' sums, with their number behind it,
 /// as S3 says it of objects that came in parts. The parts' sums themselves, one after the other, are an object beside the contents, [#besides].
+/// With holes a part may have two sums or none: see the pieces of [Layout].
 final class PartSums {
     /// The store reads whole ones: see [ObjectStore.Contents].
     static final int PART_BYTES = ObjectStore.PART_BYTES / 2, SUM_BYTES = 32;
@@ -19,18 +21,21 @@ final class PartSums {
 
     private PartSums() {}
 
-    private static int count(long size) {
-        return Math.toIntExact(Math.ceilDiv(size, (long) PART_BYTES));
+    /// The sums of a stretch of an object, which consists of whole pieces.
+    private static byte[] sums(Layout layout, long storedOffset, MemorySegment contents) {
+        var sums = new ByteArrayOutputStream();
+        long done = 0;
+        for (int piece = layout.pieceAt(storedOffset); done < contents.byteSize(); piece++) {
+            sums.writeBytes(digest(contents.asSlice(done, layout.pieceBytes(piece))));
+            done += layout.pieceBytes(piece);
+        }
+        return sums.toByteArray();
     }
 
-    /// Writes the sums of some parts into the table of all.
-    ///
-    /// @param offset where `contents` begin in the file
-    static void sum(byte[] table, long offset, MemorySegment contents) {
-        for (long done = 0; done < contents.byteSize(); done += PART_BYTES) {
-            byte[] sum = digest(contents.asSlice(done, Math.min(PART_BYTES, contents.byteSize() - done)));
-            System.arraycopy(sum, 0, table, Math.toIntExact((offset + done) / PART_BYTES * SUM_BYTES), SUM_BYTES);
-        }
+    /// Writes the sums of a stretch of an object into the table of all.
+    static void sum(byte[] table, Layout layout, long storedOffset, MemorySegment contents) {
+        byte[] sums = sums(layout, storedOffset, contents);
+        System.arraycopy(sums, 0, table, layout.pieceAt(storedOffset) * SUM_BYTES, sums.length);
     }
 
     /// The key of the object with the parts' sums.
@@ -38,25 +43,18 @@ final class PartSums {
         return object + ".sums";
     }
 
-    static boolean hasOnePart(long size) {
-        return size <= PART_BYTES;
-    }
-
-    static int tableBytes(long size) {
-        return count(size) * SUM_BYTES;
+    static byte[] table(Layout layout) {
+        return new byte[layout.pieces() * SUM_BYTES];
     }
 
     static String whole(byte[] table) {
         return table.length == SUM_BYTES ? HexFormat.of().formatHex(table) : of(MemorySegment.ofArray(table)) + "-" + table.length / SUM_BYTES;
     }
 
-    /// Whether these are the parts' sums of a copy.
-    static boolean belongs(byte[] table, Copy copy) {
-        return table.length == tableBytes(copy.size()) && whole(table).equals(copy.sum());
-    }
-
-    static boolean matches(byte[] table, int part, MemorySegment contents) {
-        return MessageDigest.isEqual(Arrays.copyOfRange(table, part * SUM_BYTES, (part + 1) * SUM_BYTES), digest(contents));
+    static boolean matches(byte[] table, Layout layout, long storedOffset, MemorySegment contents) {
+        byte[] sums = sums(layout, storedOffset, contents);
+        int from = layout.pieceAt(storedOffset) * SUM_BYTES;
+        return Arrays.equals(table, from, from + sums.length, sums, 0, sums.length);
     }
 
     static String of(MemorySegment contents) {

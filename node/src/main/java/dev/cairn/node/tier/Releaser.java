@@ -5,8 +5,6 @@ import dev.cairn.node.Reason;
 import dev.cairn.node.tier.store.ObjectStore;
 import dev.cairn.node.tier.store.StoreException;
 import dev.cairn.proto.AdminRequest;
-import dev.cairn.proto.BatchLine;
-import dev.cairn.proto.ListChangesReply;
 import dev.cairn.proto.Release;
 import dev.cairn.proto.StatMoreReply;
 import java.io.IOException;
@@ -53,10 +51,12 @@ final class Releaser {
 
     /// One agent does it at a time, so that no more is released than has to be.
     ///
+    /// @param freeBytesMin what has to be free, even if the policy asks for less
     /// @return whether the time was too short for all of it
-    synchronized boolean round(Policy.Releasing policy) throws IOException {
+    synchronized boolean round(Policy.Releasing policy, long freeBytesMin) throws IOException {
         var space = Files.getFileStore(volume.root);
-        long wanted = policy.wanted(space.getTotalSpace(), space.getUsableSpace()), usedBefore = policy.usedBefore(System.currentTimeMillis() / 1000);
+        long free = space.getUsableSpace(), usedBefore = policy.usedBefore(System.currentTimeMillis() / 1000);
+        long wanted = Math.max(policy.wanted(space.getTotalSpace(), free), freeBytesMin - free);
         // To look at the index makes all mounts commit.
         boolean looked = lookedNanos != 0 && System.nanoTime() - lookedNanos < LOOK_EVERY.toNanos();
         if (wanted == 0 && (usedBefore < 0 || looked)) return false;
@@ -100,8 +100,8 @@ final class Releaser {
         var file = volume.look(ino);
         if (file == null) return 0;
         var copy = tier.copy(file);
-        // It will be copied again, and have its place in the index then.
-        if (copy == null || copy.version() != file.getDataVersion()) {
+        // It will be copied again or staged, and have its place in the index then.
+        if (copy == null || copy.version() != file.getDataVersion() || file.getOnlineBlocks() == 0 && file.getOfflineBlocks() > 0) {
             volume.note(file, tier.released(file), 0);
             return 0;
         }
@@ -110,11 +110,14 @@ final class Releaser {
             volume.note(file, tier.online(file, used), 0);
             return 0;
         }
-        if (!sizes.containsKey(copy.object())) sizes.put(copy.object(), store.size(copy.object()));
-        if (sizes.get(copy.object()) < copy.offset() + copy.size()) {
-            LOG.error("{} is missing in {}, or shorter than it was: inode {} is copied again", copy.object(), store, file.getIno());
-            if (volume.note(file, tier.forgotten(file), 0))
-                batches.add(List.of(BatchLine.newBuilder().setChange(ListChangesReply.Row.newBuilder().setIno(file.getIno())).build()));
+        for (var key : copy.keys()) {
+            if (!sizes.containsKey(key)) sizes.put(key, store.size(key));
+            if (sizes.get(key) >= (key.equals(copy.object()) ? copy.offset() + copy.storedBytes() : 1)) continue;
+            // The note stays until there is a new copy: offline blocks need it when somebody puts the object back.
+            LOG.error("{} is missing in {}, or shorter than it was: inode {} keeps its blocks and is copied again", key, store, ino);
+            batches.add(List.of(Batches.changed(ino).toBuilder().setLoose(copy.object()).setReplace(true).build()));
+            volume.note(file, tier.unreadable(file), 0);
+            volume.note(file, tier.released(file), 0);
             return 0;
         }
         return release(file);

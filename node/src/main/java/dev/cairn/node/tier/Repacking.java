@@ -2,6 +2,7 @@ package dev.cairn.node.tier;
 
 import dev.cairn.node.tier.Batches.Batch;
 import dev.cairn.node.tier.store.ObjectStore;
+import dev.cairn.node.tier.store.StoreException;
 import dev.cairn.proto.StatMoreReply;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;
@@ -28,8 +29,8 @@ final class Repacking {
     private final MountedVolume volume;
     private final Tier tier;
     private final ObjectStore store;
+    private final Set<String> unreadable = new LinkedHashSet<>();
     private final Map<StatMoreReply, Copy> moving = new LinkedHashMap<>();
-    private final Set<String> packs = new LinkedHashSet<>();
 
     Repacking(MountedVolume volume, Tier tier, ObjectStore store) {
         this.volume = volume;
@@ -40,7 +41,7 @@ final class Repacking {
     void look(String pack) throws IOException {
         var inos = new ArrayList<Long>();
         volume.having(tier.reference(pack), inos::add);
-        if (inos.size() > FILES_MAX) return;
+        if (inos.isEmpty() || inos.size() > FILES_MAX) return;
         var files = new LinkedHashMap<StatMoreReply, Copy>();
         long needed = 0;
         for (long ino : inos) {
@@ -53,7 +54,6 @@ final class Repacking {
         }
         if (needed > store.size(pack) / NEEDED_PART) return;
         moving.putAll(files);
-        packs.add(pack);
     }
 
     /// @param batch knows of the new packs, whoever is killed when
@@ -69,35 +69,40 @@ final class Repacking {
 
     private void move(Batch batch, List<StatMoreReply> files, int bytes) throws IOException {
         var pack = Upload.packKey(batch.newId());
-        packs.add(pack);
-        batch.writeDown(List.copyOf(packs));
         var contents = new byte[bytes];
         var copies = new LinkedHashMap<StatMoreReply, Copy>();
         int end = 0;
         for (var file : files) {
             var copy = moving.get(file);
             var part = MemorySegment.ofArray(contents).asSlice(end, copy.size());
-            store.read(copy.object(), copy.offset(), part);
-            if (!PartSums.of(part).equals(copy.sum())) {
-                LOG.error("{} in {} has other contents than were stored for inode {}: it stays as it is", copy.object(), store, file.getIno());
-                continue;
-            }
+            if (!read(copy, part)) continue;
             copies.put(file, new Copy(copy.version(), copy.size(), pack, end, copy.sum()));
             end += (int) copy.size();
         }
         if (end == 0) return;
+        // Notes are not in the feed of changes, but the catalogue has to learn the new place.
+        batch.append(copies.keySet().stream().map(file -> Batches.changed(file.getIno()).toBuilder().setLoose(pack).build()).toList());
         store.put(pack, ObjectStore.Contents.of(Arrays.copyOf(contents, end)));
+        boolean used = false;
         for (var copy : copies.entrySet()) {
             // It may have been copied anew, or moved by another agent.
             var file = volume.look(copy.getKey().getIno());
-            if (file != null && moving.get(copy.getKey()).equals(tier.copy(file))) volume.note(file, tier.moved(file, copy.getValue()), batch.ino);
+            if (file != null && moving.get(copy.getKey()).equals(tier.copy(file))) used |= volume.note(file, tier.moved(file, copy.getValue()), batch.ino);
         }
+        if (!used) batch.putOff(pack);
     }
 
-    /// Packs that no file refers to any more, or never has.
-    List<String> emptied() throws IOException {
-        var emptied = new ArrayList<String>();
-        for (var pack : packs) if (!volume.has(tier.reference(pack))) emptied.add(pack);
-        return emptied;
+    /// A pack that is cold or damaged stays as it is.
+    private boolean read(Copy copy, MemorySegment into) throws StoreException {
+        if (unreadable.contains(copy.object())) return false;
+        try {
+            new StoredCopy(store, copy).readPart(0, into);
+            return true;
+        } catch (StoreException e) {
+            if (e.mayWorkLater()) throw e;
+            unreadable.add(copy.object());
+            if (e.kind() != StoreException.Kind.COLD) LOG.warn("{} is not repacked: {}", copy.object(), e.getMessage());
+            return false;
+        }
     }
 }

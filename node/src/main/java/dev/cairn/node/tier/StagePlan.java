@@ -12,7 +12,7 @@ import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /// Which part of which file is brought next: parts that somebody waits for, the most urgent first, and then what follows them in their files,
-/// since who reads goes on reading. Parts are those of [PartSums]. Not for several threads at once.
+/// for readers that have proved to be sequential. Parts are those of [PartSums]. Not for several threads at once.
 ///
 ///     wanted --next--> under way --brought--> here (a later wait wants it anew)
 ///                               '--put off--> wanted
@@ -29,14 +29,22 @@ final class StagePlan {
     /// @param came the number of the wait: who came first
     private record Wish(int nice, long came, Part part) {}
 
-    private static final int NOBODY = Integer.MAX_VALUE;
+    /// Parts that were needed in ascending order from `first` to `needed`; those up to `wished` have been asked for.
+    private record Run(int first, int needed, int wished) {}
+
+    private static final int NOBODY = Integer.MAX_VALUE, RUNS_MAX = 1000;
+    /// A wait for more comes back for the rest, so that it does not keep more urgent waits out.
+    private static final int PARTS_PER_WAIT = 8;
 
     private final TreeSet<Wish> wishes = new TreeSet<>(Comparator.comparingInt(Wish::nice).thenComparingLong(Wish::came)
             .thenComparingLong(wish -> wish.part.of.ino).thenComparingLong(wish -> wish.part.of.version).thenComparingInt(wish -> wish.part.nr));
     private final Map<Part, Wish> wished = new HashMap<>();
     private final Map<Part, Wish> underWay = new HashMap<>();
     private final Map<Long, ContentsWait> waits = new HashMap<>();
-    /// Parts that follow a wait are brought ahead, so many.
+    /// Wishes that came while their part was under way. The attempt may have missed them, so the part gets another one.
+    private final Map<Part, Wish> renewed = new HashMap<>();
+    private final Map<Contents, Run> runs = Stager.latest(RUNS_MAX);
+    /// The most parts that are brought ahead of a reader.
     private final int aheadMax;
 
     StagePlan(int aheadMax) {
@@ -44,19 +52,24 @@ final class StagePlan {
     }
 
     private static int part(long block) {
-        return Math.toIntExact(block * 4096 / PartSums.PART_BYTES);
+        return (int) (Math.min(block * 4096, PartSums.FILE_BYTES_MAX) / PartSums.PART_BYTES);
     }
 
     void add(ContentsWait wait) {
         waits.put(wait.getNr(), wait);
         var of = contents(wait);
         int first = part(wait.getRange().getFirst()), last = part(wait.getRange().getFirst() + wait.getRange().getCount() - 1);
-        for (int nr = first; nr <= last; nr++) wish(new Wish(wait.getNice(), wait.getNr(), new Part(of, nr)));
+        for (int nr = first; nr <= last && nr < first + PARTS_PER_WAIT; nr++) wish(new Wish(wait.getNice(), wait.getNr(), new Part(of, nr)));
     }
 
-    /// These waits are there still. What was brought for one may have been released before it was read.
-    void held(Collection<Long> numbers) {
-        waits.keySet().retainAll(numbers);
+    Set<Long> waits() {
+        return Set.copyOf(waits.keySet());
+    }
+
+    /// Of the waits that were `known` before the server was asked, only the `held` ones are left. What was brought for one of those may have
+    /// been released before it was read.
+    void held(Set<Long> known, Collection<Long> held) {
+        waits.keySet().removeIf(nr -> known.contains(nr) && !held.contains(nr));
         var busy = Stream.concat(wishes.stream(), underWay.values().stream()).map(wish -> wish.part.of).collect(Collectors.toSet());
         for (var wait : List.copyOf(waits.values())) if (!busy.contains(contents(wait))) add(wait);
     }
@@ -65,11 +78,21 @@ final class StagePlan {
         return new Contents(wait.getRange().getIno(), wait.getDataVersion());
     }
 
-    /// Somebody has needed the part before: these are likely to come next.
+    /// Whether somebody waits for a part that is under way.
+    boolean isNeeded(Part part) {
+        return underWay.get(part).nice != NOBODY || renewed.containsKey(part);
+    }
+
+    /// Reads ahead of a part that is under way, by as many parts as its reader has already read in order. A single read brings nothing more.
     ///
     /// @param parts that the file has
-    void ahead(Part needed, int parts) {
-        for (int nr = needed.nr + 1; nr < Math.min(parts, needed.nr + 1L + aheadMax); nr++) wish(new Wish(NOBODY, nr, new Part(needed.of, nr)));
+    void ahead(Part part, int parts) {
+        if (!isNeeded(part)) return;
+        var run = runs.get(part.of);
+        if (run == null || part.nr < run.needed || part.nr > run.wished + 1) run = new Run(part.nr, part.nr, part.nr);
+        int last = Math.min(parts - 1, part.nr + Math.min(aheadMax, part.nr - run.first));
+        for (int nr = Math.max(part.nr, run.wished) + 1; nr <= last; nr++) wish(new Wish(NOBODY, nr, new Part(part.of, nr)));
+        runs.put(part.of, new Run(run.first, part.nr, Math.max(last, run.wished)));
     }
 
     /// Small files that were made one after the other are read one after the other.
@@ -78,7 +101,10 @@ final class StagePlan {
     }
 
     private void wish(Wish wish) {
-        if (underWay.containsKey(wish.part)) return;
+        if (underWay.containsKey(wish.part)) {
+            if (wish.nice != NOBODY) renewed.put(wish.part, wish);
+            return;
+        }
         var before = wished.get(wish.part);
         if (before != null && wishes.comparator().compare(before, wish) <= 0) return;
         if (before != null) wishes.remove(before);
@@ -97,16 +123,24 @@ final class StagePlan {
         return wish.part;
     }
 
+    /// A part that is under way needs another attempt at once.
+    void renew(Part part) {
+        wish(underWay.get(part));
+    }
+
     void brought(Part part) {
         underWay.remove(part);
+        if (renewed.containsKey(part)) wish(renewed.remove(part));
     }
 
-    /// It did not work this time.
+    /// It did not work this time. It is tried again while somebody waits for it.
     void putOff(Part part) {
-        wish(underWay.remove(part));
+        var wish = underWay.get(part);
+        brought(part);
+        if (wish.nice != NOBODY && waits.containsKey(wish.came)) wish(wish);
     }
 
-    /// These contents are not to be had here.
+    /// These contents are not to be had here, or not now.
     ///
     /// @return the waits that wanted them
     Set<Long> drop(Contents contents) {
@@ -117,7 +151,16 @@ final class StagePlan {
         waits.keySet().removeAll(dropped);
         wishes.removeIf(wish -> wish.part.of.equals(contents));
         wished.keySet().removeIf(part -> part.of.equals(contents));
+        renewed.keySet().removeIf(part -> part.of.equals(contents));
         return dropped;
+    }
+
+    /// An older server does not take postponed waits back, so they stay known until [#held] says otherwise.
+    Set<Long> postpone(Contents contents) {
+        var known = new HashMap<>(waits);
+        var postponed = drop(contents);
+        waits.putAll(known);
+        return postponed;
     }
 
     /// Parts that somebody waits for, and those that are being brought.

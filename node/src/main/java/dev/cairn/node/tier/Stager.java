@@ -1,12 +1,13 @@
 package dev.cairn.node.tier;
 
-import dev.cairn.filesystem.FileSystem;
+import static dev.cairn.node.tier.MountedVolume.wholeBlocks;
+
 import dev.cairn.fuse.calls.StagingFile;
 import dev.cairn.node.tier.Figures.Task;
-import dev.cairn.node.tier.StagePlan.Contents;
 import dev.cairn.node.tier.StagePlan.Part;
 import dev.cairn.node.tier.store.ObjectStore;
 import dev.cairn.node.tier.store.StoreException;
+import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.BlockRange;
@@ -22,6 +23,7 @@ import java.time.Duration;
 import java.util.Collection;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.SplittableRandom;
@@ -31,6 +33,7 @@ import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -39,15 +42,12 @@ import org.slf4j.LoggerFactory;
 final class Stager {
     private static final Logger LOG = LoggerFactory.getLogger(Stager.class);
     private static final int WAITS_MAX = 64;
-    private static final Duration AGAIN_AFTER = Duration.ofSeconds(2), THAWED_AFTER = Duration.ofMinutes(1), ROOM_EVERY = Duration.ofSeconds(1),
+    private static final Duration AGAIN_AFTER = Duration.ofSeconds(2), ROOM_EVERY = Duration.ofSeconds(1),
             TOGETHER_WITHIN = Duration.ofMinutes(1);
     /// Small files are written to the volume together, so many bytes.
     private static final long TOGETHER_BYTES = 1 << 20;
     /// What is known of files that are being staged.
-    private static final int KNOWN_MAX = 1000;
-
-    /// @param sums of its parts; null when there is only one
-    private record Source(Copy copy, byte[] sums) {}
+    private static final int PACKS_MAX = 1000, SOURCES_MAX = 32;
 
     private final long agent = new SplittableRandom().nextLong() | 1;
     private final MountedVolume volume;
@@ -58,6 +58,9 @@ final class Stager {
     private final Supplier<AgentReport> report;
     /// Whether there is space for what nobody waits for.
     private final BooleanSupplier room;
+    private final Thaws thaws = new Thaws();
+    /// By inode. The parts of one file are written one at a time, so that each finds its place beside the others.
+    private final Object[] writing = Stream.generate(Object::new).limit(WAITS_MAX).toArray();
     private final ScheduledExecutorService later = Executors.newSingleThreadScheduledExecutor(Thread.ofPlatform().name("tier-later").daemon().factory());
 
     /// A pack from which small files are brought that nobody waits for yet.
@@ -75,21 +78,21 @@ final class Stager {
     }
 
     // Guarded by the plan.
-    private final Map<String, Pack> packs = latest();
+    private final Map<String, Pack> packs = latest(PACKS_MAX);
     /// Packs of which somebody has needed a file, and when.
-    private final Map<String, Long> packsNeeded = latest();
+    private final Map<String, Long> packsNeeded = latest(PACKS_MAX);
     private boolean hasRoom;
     private long lookedForRoom;
     /// When somebody has last needed something; 0: never.
     private long neededNanos;
     private final StagePlan plan;
-    private final Map<Contents, Source> sources = latest();
+    private final Map<Copy, StoredCopy> sources = latest(SOURCES_MAX);
 
-    private static <K, V> Map<K, V> latest() {
+    static <K, V> Map<K, V> latest(int sizeMax) {
         return new LinkedHashMap<>() {
             @Override
             protected boolean removeEldestEntry(Map.Entry<K, V> eldest) {
-                return size() > KNOWN_MAX;
+                return size() > sizeMax;
             }
         };
     }
@@ -127,9 +130,23 @@ final class Stager {
 
     /// Says how it goes, and that this agent lives: the request of [#takeWaits] may have been waiting for long.
     void tell() throws IOException {
+        int thawing = thaws.count(System.nanoTime());
+        if (thawing == 0) figures.works(Task.THAWING);
+        else figures.fails(Task.THAWING, "readers wait while %s thaws %d of its objects, which can take hours".formatted(store, thawing));
+        // Deleting a damaged file, or writing it again, ends its trouble.
+        for (long ino : figures.damagedFiles()) {
+            var file = volume.look(ino);
+            if (file != null && file.getOfflineBlocks() > 0) break;
+            figures.isWhole(ino);
+        }
+        Set<Long> known;
+        synchronized (plan) {
+            known = plan.waits();
+            if (plan.urgent() == 0) figures.works(Task.STAGING);
+        }
         var taken = volume.get(AdminRequest.newBuilder().setTakeWaits(TakeWaits.newBuilder().setAgent(agent).setReport(report.get()))).getWaitsTaken();
         synchronized (plan) {
-            plan.held(taken.getHeldList());
+            plan.held(known, taken.getHeldList());
             plan.notifyAll();
         }
     }
@@ -146,6 +163,10 @@ final class Stager {
                 var part = next(ahead);
                 try {
                     bringOrFail(part, staging, buffer);
+                    synchronized (plan) {
+                        plan.brought(part);
+                        plan.notifyAll();
+                    }
                 } catch (IOException e) {
                     figures.fails(Task.STAGING, e);
                     again(part, AGAIN_AFTER);
@@ -155,11 +176,25 @@ final class Stager {
     }
 
     private void bringOrFail(Part part, StagingFile staging, MemorySegment buffer) throws IOException {
-        try {
-            bring(part, staging, buffer);
-            figures.works(Task.STAGING);
-        } catch (StoreException e) {
-            failed(part, e);
+        var file = volume.look(part.of().ino());
+        var copy = file == null ? null : tier.copy(file);
+        if (copy == null || !copy.covers(part.of().version())) {
+            notHere(part, file);
+        } else if (part.nr() == StagePlan.BEHIND) {
+            try {
+                bringBehind(copy, staging, buffer);
+            } catch (IOException e) {
+                LOG.info("reading ahead is paused: {}", e.getMessage());
+            }
+        } else if (thaws.isCold(copy.object(), System.nanoTime())) {
+            postpone(part);
+        } else {
+            try {
+                bring(part, copy, staging, buffer);
+                figures.works(Task.STAGING);
+            } catch (StoreException e) {
+                failed(part, copy, e);
+            }
         }
     }
 
@@ -178,46 +213,62 @@ final class Stager {
         return hasRoom;
     }
 
-    private void bring(Part part, StagingFile staging, MemorySegment buffer) throws IOException {
-        var source = source(part.of());
-        if (source == null) {
-            notHere(part);
-            return;
+    private void bring(Part part, Copy copy, StagingFile staging, MemorySegment buffer) throws IOException {
+        long ino = part.of().ino(), start = (long) part.nr() * PartSums.PART_BYTES;
+        var wanted = offline(ino, copy, start, start + PartSums.PART_BYTES);
+        if (wanted.isEmpty()) return;
+        if (wanted.getLast().to() > wholeBlocks(copy.size()))
+            throw new StoreException(StoreException.Kind.DAMAGED, "its copy %s is shorter than its offline contents".formatted(copy.object()), null);
+        var source = source(copy);
+        if (wanted.stream().anyMatch(extent -> !holes(source, extent).isEmpty())) {
+            restoreHoles(ino, source, staging);
+            wanted = offline(ino, copy, start, start + PartSums.PART_BYTES);
+            if (wanted.isEmpty()) return;
         }
-        if (part.nr() == StagePlan.BEHIND) {
-            try {
-                bringBehind(source.copy, staging, buffer);
-            } catch (IOException e) {
-                LOG.info("reading ahead is paused: {}", e.getMessage());
-            }
-            synchronized (plan) {
-                plan.brought(part);
-            }
-            return;
+        figures.stagedBytes.addAndGet(isHere(copy, ino, buffer) ? copy.size() : source.readPart(part.nr(), buffer));
+        thaws.ended(copy.object());
+        // Whole blocks are handed over, because the file may have grown.
+        for (var gap : source.layout.data.gaps(start, wanted.getLast().to())) buffer.asSlice(gap.from() - start, gap.bytes()).fill((byte) 0);
+        var file = volume.look(ino);
+        if (file == null) return;
+        // First, so that the releaser does not take the blocks from their reader as long unused.
+        volume.note(file, tier.staged(file, System.currentTimeMillis() / 1000, figures.isWhole(ino, part.nr())), 0);
+        synchronized (writing[Math.floorMod(ino, writing.length)]) {
+            for (var extent : wanted)
+                check(ino, staging.stage(ino, extent.version(), extent.from(), buffer.asSlice(extent.from() - start, extent.to() - extent.from())));
         }
-        var copy = source.copy;
-        long offset = (long) part.nr() * PartSums.PART_BYTES;
-        var contents = buffer.asSlice(0, Math.min(PartSums.PART_BYTES, copy.size() - offset));
-        fetch(source, part, contents);
-        var reply = staging.stage(part.of().ino(), part.of().version(), offset, contents);
-        if (!MountedVolume.isGone(reply) && reply.getErrno() != 0)
-            throw new IOException("cannot stage inode %d: %s".formatted(part.of().ino(),
-                    reply.getErrno() == Errno.ENOSPC.number() ? "there is no space; it waits until something is released" : reply.getWhy()));
-        figures.stagedBytes.addAndGet(contents.byteSize());
         synchronized (plan) {
-            plan.brought(part);
-            if (MountedVolume.isGone(reply)) plan.drop(part.of());
-            else if (Upload.isPack(copy.object())) {
+            if (Upload.isPack(copy.object())) {
                 // One may have been opened alone. Who needs two of a pack is likely to need more.
                 var before = packsNeeded.put(copy.object(), System.nanoTime());
                 if (before != null && System.nanoTime() - before < TOGETHER_WITHIN.toNanos()) plan.behind(part);
             } else plan.ahead(part, (int) Math.ceilDiv(copy.size(), PartSums.PART_BYTES));
-            plan.notifyAll();
         }
     }
 
-    private void notHere(Part part) throws IOException {
-        var file = volume.look(part.of().ino());
+    private List<MountedVolume.Extent> offline(long ino, Copy copy, long from, long to) throws IOException {
+        return volume.extents(ino, from, to).stream().filter(extent -> extent.offline() && copy.covers(extent.version())).toList();
+    }
+
+    private static Ranges holes(StoredCopy source, MountedVolume.Extent extent) {
+        var holes = new Ranges();
+        source.layout.data.gaps(extent.from(), extent.to()).forEach(gap -> holes.add(wholeBlocks(gap.from()), gap.to()));
+        return holes;
+    }
+
+    /// A restored or undeleted file begins as one offline extent.
+    private void restoreHoles(long ino, StoredCopy source, StagingFile staging) throws IOException {
+        for (var extent : offline(ino, source.copy, 0, wholeBlocks(source.copy.size())))
+            for (var hole : holes(source, extent)) check(ino, staging.stageHole(ino, extent.version(), hole.from(), hole.bytes()));
+    }
+
+    private static void check(long ino, AdminReply reply) throws IOException {
+        if (!MountedVolume.isGone(reply) && reply.getErrno() != 0)
+            throw new IOException("cannot stage inode %d: %s".formatted(ino,
+                    reply.getErrno() == Errno.ENOSPC.number() ? "there is no space; it waits until something is released" : reply.getWhy()));
+    }
+
+    private void notHere(Part part, StatMoreReply file) throws IOException {
         if (file != null && tier.hasLost(file, part.of().version())) {
             fail(part, Errno.ENODATA);
             return;
@@ -228,9 +279,15 @@ final class Stager {
         }
         // They are in another archive: its agents shall have them.
         if (!waits.isEmpty()) volume.get(AdminRequest.newBuilder().setTakeWaits(TakeWaits.newBuilder().setAgent(agent).addAllNotMine(waits)));
+    }
+
+    /// The server offers these waits again later. Until then they take no room from others.
+    private void postpone(Part part) throws IOException {
+        Set<Long> waits;
         synchronized (plan) {
-            plan.brought(part);
+            waits = plan.postpone(part.of());
         }
+        volume.get(AdminRequest.newBuilder().setTakeWaits(TakeWaits.newBuilder().setAgent(agent).addAllPostponed(waits)));
     }
 
     /// Brings what lies behind a file in its pack by one read, unless that has just been done. What does not match is left to who needs it.
@@ -290,35 +347,18 @@ final class Stager {
         bringTogether(together, staging, buffer.asSlice(0, end));
     }
 
-    private static long wholeBlocks(long bytes) {
-        return Math.ceilDiv(bytes, FileSystem.BLOCK_BYTES) * FileSystem.BLOCK_BYTES;
-    }
-
     /// @param files and where each begins in `contents`
     private void bringTogether(Map<StatMoreReply, Long> files, StagingFile staging, MemorySegment contents) throws IOException {
         if (files.isEmpty()) return;
         long from = staging.write(contents);
         for (var file : files.entrySet()) {
             var copy = tier.copy(file.getKey());
-            volume.note(file.getKey(), tier.online(file.getKey(), System.currentTimeMillis() / 1000), 0);
+            volume.note(file.getKey(), tier.staged(file.getKey(), System.currentTimeMillis() / 1000, true), 0);
             // Whole blocks: another file follows.
             var reply = staging.handOver(from + file.getValue(), wholeBlocks(copy.size()), file.getKey().getIno(), copy.version(), 0);
             if (reply.getErrno() == 0) figures.stagedBytes.addAndGet(copy.size());
-            else if (!MountedVolume.isGone(reply)) throw new IOException("cannot stage inode %d: %s".formatted(file.getKey().getIno(), reply.getWhy()));
+            check(file.getKey().getIno(), reply);
         }
-    }
-
-    /// A transfer may have gone wrong: it is tried twice.
-    private void fetch(Source source, Part part, MemorySegment into) throws StoreException {
-        var copy = source.copy;
-        for (int tries = 0; tries < 2; tries++) {
-            if (tries > 0 || !isHere(copy, part.of().ino(), into)) store.read(copy.object(), copy.offset() + (long) part.nr() * PartSums.PART_BYTES, into);
-            if (source.sums == null ? PartSums.of(into).equals(copy.sum()) : PartSums.matches(source.sums, part.nr(), into)) {
-                figures.isWhole(copy.object());
-                return;
-            }
-        }
-        throw new StoreException(StoreException.Kind.DAMAGED, "%s in %s has other contents than were stored: part %d does not match its sum".formatted(copy.object(), store, part.nr()), null);
     }
 
     /// Its pack is being brought.
@@ -330,30 +370,18 @@ final class Stager {
             long at = copy.offset() - pack.from;
             if (pack.bytes == null || at < 0 || at + copy.size() > pack.bytes.byteSize()) return false;
             into.copyFrom(pack.bytes.asSlice(at, copy.size()));
-            return true;
         }
+        return PartSums.of(into.asSlice(0, copy.size())).equals(copy.sum());
     }
 
-    /// Null when the file wants no contents that this tier has.
-    private Source source(Contents contents) throws IOException {
+    private StoredCopy source(Copy copy) throws StoreException {
         synchronized (plan) {
-            var known = sources.get(contents);
+            var known = sources.get(copy);
             if (known != null) return known;
         }
-        var file = volume.look(contents.ino());
-        var copy = file == null ? null : tier.copy(file);
-        if (copy == null || copy.version() != contents.version()) return null;
-        byte[] sums = null;
-        if (!PartSums.hasOnePart(copy.size())) {
-            sums = new byte[PartSums.tableBytes(copy.size())];
-            store.read(PartSums.besides(copy.object()), 0, MemorySegment.ofArray(sums));
-            if (!PartSums.belongs(sums, copy))
-                throw new StoreException(StoreException.Kind.DAMAGED, "%s in %s is not what was stored".formatted(PartSums.besides(copy.object()), store), null);
-        }
-        volume.note(file, tier.online(file, System.currentTimeMillis() / 1000), 0);
-        var source = new Source(copy, sums);
+        var source = new StoredCopy(store, copy);
         synchronized (plan) {
-            sources.put(contents, source);
+            if (copy.keys().size() > 1) sources.put(copy, source);
         }
         return source;
     }
@@ -380,32 +408,33 @@ final class Stager {
         }, after.toMillis(), TimeUnit.MILLISECONDS);
     }
 
-    private void failed(Part part, StoreException e) throws IOException {
-        Source known;
-        synchronized (plan) {
-            known = sources.remove(part.of());
-        }
-        if (e.mayWorkLater()) {
-            figures.fails(Task.STAGING, e);
-            again(part, AGAIN_AFTER);
-            return;
-        }
+    /// @throws IOException when the part is to be tried again
+    private void failed(Part part, Copy copy, StoreException e) throws IOException {
+        if (e.mayWorkLater()) throw e;
         var file = volume.look(part.of().ino());
-        var copy = file == null ? null : tier.copy(file);
-        // It has been copied anew meanwhile, and the old object was deleted.
-        boolean changed = known != null && !known.copy.equals(copy);
-        if (copy != null && e.kind() == StoreException.Kind.COLD) {
-            if (store.thaw(copy.object()) == ObjectStore.Thaw.COMING) figures.fails(Task.THAWING, copy.object() + " thaws in " + store + ", which takes hours; readers wait");
-            else figures.works(Task.THAWING);
-            again(part, THAWED_AFTER);
-            return;
+        if (file == null || !copy.equals(tier.copy(file))) {
+            // It has been copied again meanwhile, and the old object was deleted.
+            synchronized (plan) {
+                plan.renew(part);
+            }
+        } else if (e.kind() == StoreException.Kind.COLD) {
+            try {
+                StoredCopy.thaw(store, copy);
+            } catch (StoreException refused) {
+                if (refused.kind() != StoreException.Kind.GONE) throw refused;
+                failed(part, copy, refused);
+                return;
+            }
+            thaws.asked(copy.object(), System.nanoTime());
+            postpone(part);
+        } else {
+            figures.isDamaged(file.getIno(), part.nr(), e.getMessage());
+            try {
+                volume.note(file, tier.unreadable(file), 0);
+            } finally {
+                fail(part, Errno.EIO);
+            }
         }
-        if (changed) {
-            again(part, Duration.ZERO);
-            return;
-        }
-        if (copy != null) figures.isDamaged(copy.object(), e.getMessage());
-        fail(part, Errno.EIO);
     }
 
     /// Who waits for it gets an error.
@@ -413,9 +442,5 @@ final class Stager {
         long blocks = PartSums.PART_BYTES / 4096;
         volume.get(AdminRequest.newBuilder().setFailWaits(FailWaits.newBuilder().setDataVersion(part.of().version()).setErrno(errno.number())
                 .setRange(BlockRange.newBuilder().setIno(part.of().ino()).setFirst(part.nr() * blocks).setCount(blocks))));
-        synchronized (plan) {
-            plan.brought(part);
-            plan.drop(part.of());
-        }
     }
 }

@@ -7,6 +7,7 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.Stream;
 
 /// What a file has noted of its copy in one tier, as hidden attributes that are written together:
 ///
@@ -14,6 +15,7 @@ import java.util.Map;
 ///     cairn.hide.srch.totl.OBJECT.INDEX.0.0 = SIZE     who has something in an object is found, and what the tier has is summed up
 ///     cairn.hide.indx.here.TIER.INDEX.SECONDS          while its blocks are here: in the order of when it was last used
 ///     cairn.hide.srch.lost.TIER = VERSION              it had no copy yet when its volume was lost: its offline blocks come from nowhere
+///     cairn.hide.srch.damaged.TIER                     its object was missing or damaged when it was last needed
 ///
 /// @param index a number from 1 to 255 that no other tier of the volume has
 public record Tier(String name, int index) {
@@ -56,8 +58,49 @@ public record Tier(String name, int index) {
         return file.getNotesList().stream().anyMatch(note -> note.getName().toStringUtf8().equals(lost()) && note.getValue().toStringUtf8().equals(Long.toString(version)));
     }
 
+    /// This attribute finds the files whose copies could not be read.
+    String damaged() {
+        return "cairn.hide.srch.damaged." + name;
+    }
+
+    List<Note> unreadable(StatMoreReply file) {
+        return file.getOfflineBlocks() == 0 ? List.of()
+                : List.of(Note.newBuilder().setName(ByteString.copyFromUtf8(damaged())).setValue(ByteString.EMPTY).build());
+    }
+
+    /// A part has come from the bucket.
+    ///
+    /// @param mended no other part is known to be damaged
+    List<Note> staged(StatMoreReply file, long usedSeconds, boolean mended) {
+        var wanted = keep(file);
+        wanted.put(position(usedSeconds), "");
+        if (mended) wanted.remove(damaged());
+        return changes(file, wanted);
+    }
+
+    /// Whether the [Releaser] finds the file.
+    boolean hasPosition(StatMoreReply file) {
+        return names(file).anyMatch(this::isPosition);
+    }
+
+    /// Whether the file refers to its copy under this tier's index.
+    boolean isReferredToBy(StatMoreReply file) {
+        var copy = copy(file);
+        return copy != null && names(file).anyMatch(reference(copy.object())::equals);
+    }
+
+    /// The names of all tiers that have a copy of the file.
+    static List<String> holders(StatMoreReply file) {
+        var prefix = Copy.attribute("");
+        return names(file).filter(note -> note.startsWith(prefix)).map(note -> note.substring(prefix.length())).toList();
+    }
+
+    private static Stream<String> names(StatMoreReply file) {
+        return file.getNotesList().stream().map(note -> note.getName().toStringUtf8());
+    }
+
     private boolean isOurs(String note) {
-        return note.equals(Copy.attribute(name)) || note.equals(lost()) || isPosition(note) || note.startsWith("cairn.hide.srch.totl.") && note.endsWith("." + index + ".0.0");
+        return note.equals(Copy.attribute(name)) || note.equals(lost()) || note.equals(damaged()) || isPosition(note) || note.startsWith("cairn.hide.srch.totl.") && note.endsWith("." + index + ".0.0");
     }
 
     private boolean isPosition(String note) {
@@ -90,8 +133,9 @@ public record Tier(String name, int index) {
         return changes(file, Map.of(lost(), Long.toString(file.getDataVersion())));
     }
 
-    /// There is no copy any more.
+    /// There is no copy any more. Never for a file with offline blocks: the note is the only way to them.
     List<Note> forgotten(StatMoreReply file) {
+        if (file.getOfflineBlocks() > 0) throw new IllegalStateException("inode " + file.getIno() + " has offline blocks and needs its copy");
         return changes(file, Map.of());
     }
 

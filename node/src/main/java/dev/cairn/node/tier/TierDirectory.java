@@ -1,6 +1,8 @@
 package dev.cairn.node.tier;
 
 import dev.cairn.node.tier.store.Bucket;
+import dev.cairn.node.tier.store.ObjectStore;
+import dev.cairn.proto.BatchLine;
 import dev.cairn.proto.Note;
 import dev.cairn.proto.StatMoreReply;
 import java.io.IOException;
@@ -10,15 +12,20 @@ import java.nio.file.Path;
 import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.time.Instant;
+import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Set;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 
 /// Where a tier has its policy and its state: `.cairn/tiers/TIER` below the volume's root, for root only.
 public record TierDirectory(Path path) {
     private static final FileAttribute<Set<PosixFilePermission>> FOR_ROOT = PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------"));
-    private static final int INDEX_MAX = 255;
+    static final int INDEX_MAX = 255;
+    private static final Pattern IDENTITY = Pattern.compile("identity\\.([a-z0-9-]+)\\.([0-9]{1,3})");
 
     /// @param dir any directory of a mounted volume
     public static TierDirectory of(Path dir, String name) throws IOException {
@@ -57,24 +64,122 @@ public record TierDirectory(Path path) {
         }
     }
 
+    /// Refuses a policy that contradicts the tier's identity.
     public Tier tier() throws IOException {
-        return new Tier(name(), policy().index());
+        var tier = identity();
+        requireIndex(policy(), tier);
+        return tier;
+    }
+
+    void requireIndex(Policy policy, Tier tier) throws IOException {
+        if (policy.index() != 0 && policy.index() != tier.index())
+            throw new IOException("%s: index is %d, but this tier has the number %d for good: set index = %3$d".formatted(policyFile(), policy.index(), tier.index()));
+    }
+
+    /// Name and number are in every note, so no edit may change them. They are the name of an empty file, `identity.NAME.INDEX`.
+    Tier identity() throws IOException {
+        var pinned = pinned();
+        if (pinned == null) return identityOfFormat2();
+        if (!pinned.name().equals(name()))
+            throw new IOException(path + " is the directory of tier " + pinned.name() + ", renamed or copied: undo that; 'cairn tier add' makes a new tier");
+        return pinned;
+    }
+
+    private Tier pinned() throws IOException {
+        try (var files = Files.list(path)) {
+            return files.map(file -> IDENTITY.matcher(file.getFileName().toString())).filter(Matcher::matches)
+                    .map(match -> new Tier(match.group(1), Integer.parseInt(match.group(2)))).findFirst().orElse(null);
+        }
+    }
+
+    /// What the oldest copy says; null if there is none.
+    private Tier identityInNotes() throws IOException {
+        try (var volume = MountedVolume.of(path)) {
+            // The walk is long only when there are copies that no other tier explains.
+            if (!Files.exists(path.resolve("place")) && indexesOfOthers().containsAll(volume.indexesWithCopies())) return null;
+            var file = volume.findFile(found -> Tier.holders(found).contains(name()));
+            for (int index = INDEX_MAX; file != null && index > 0; index--) if (new Tier(name(), index).isReferredToBy(file)) return new Tier(name(), index);
+        }
+        return null;
+    }
+
+    /// Older versions kept the number only in the policy, which may have been edited since.
+    private Tier identityOfFormat2() throws IOException {
+        var noted = identityInNotes();
+        if (noted != null) return noted;
+        int index = policy().index();
+        if (index < 1 || index > INDEX_MAX || indexesOfOthers().contains(index))
+            throw new IOException("%s: index is %d: want a number from 1 to %d that no other tier has".formatted(policyFile(), index, INDEX_MAX));
+        return new Tier(name(), index);
+    }
+
+    private List<Integer> indexesOfOthers() throws IOException {
+        var used = new ArrayList<Integer>();
+        try (var dirs = Files.list(path.getParent())) {
+            for (var other : dirs.filter(dir -> Files.isDirectory(dir) && !dir.equals(path)).map(TierDirectory::new).toList()) {
+                var pinned = other.pinned();
+                try {
+                    used.add(pinned != null ? pinned.index() : other.policy().index());
+                } catch (IOException unreadable) {
+                    // That tier reports its own policy. Its copies still show its number.
+                }
+            }
+        }
+        return used;
+    }
+
+    void pin(Tier tier) throws IOException {
+        new StateFile(path.resolve("identity." + tier.name() + "." + tier.index())).create();
     }
 
     /// How many batches of changed files agents have before them.
     public int batches() throws IOException {
-        return Batches.numbers(path.resolve("batches")).size();
+        int count = 0;
+        var dir = path.resolve("batches");
+        for (long nr : Batches.numbers(dir)) if (Batches.lines(dir, nr).stream().anyMatch(BatchLine::hasChange)) count++;
+        return count;
+    }
+
+    boolean hasBatches() throws IOException {
+        return !Batches.numbers(path.resolve("batches")).isEmpty();
+    }
+
+    boolean hasBatch(long nr) {
+        return !Files.notExists(path.resolve("batches").resolve(Long.toString(nr)));
+    }
+
+    /// The other volumes in the bucket, as an agent saw them last. While there are any, nothing is deleted there.
+    public List<String> sharedWith() throws IOException {
+        var file = path.resolve("shared");
+        var line = Files.exists(file) ? new StateFile(file).line() : "";
+        return line.isEmpty() ? List.of() : List.of(line.split(" "));
+    }
+
+    public void sharedWith(List<String> volumes) throws IOException {
+        if (!volumes.equals(sharedWith())) new StateFile(path.resolve("shared")).create().replace(String.join(" ", volumes), true);
+    }
+
+    /// Says that another volume is gone. If it was the last one, agents get the objects that no file here needs to delete.
+    public void forget(ObjectStore store, String other, boolean force) throws IOException {
+        if (isRestoring()) throw new IOException("the restore is not complete: run 'cairn tier restore " + name() + "' again first");
+        var tier = tier();
+        try (var volume = MountedVolume.of(path)) {
+            new BucketUsers(store, MountedVolume.id(volume.volume())).forget(other, force);
+            new Leftovers(volume, path, tier, store, new Batches(volume, path)).look(Instant.MAX);
+        }
     }
 
     /// Takes a tier away that no file needs. What is in the bucket stays there.
     public void remove() throws IOException {
         var tier = tier();
         try (var volume = MountedVolume.of(path)) {
-            volume.here(tier, (ino, _) -> {
-                var file = volume.look(ino);
-                if (file != null) volume.note(file, tier.forgotten(file), 0);
-                return true;
+            MountedVolume.FileTest needsTier = file -> file.getOfflineBlocks() > 0 && tier.copy(file) != null;
+            var offline = volume.findFile(needsTier);
+            if (offline == null) offline = volume.findFile(file -> {
+                if (file.getOfflineBlocks() == 0) volume.note(file, tier.forgotten(file), 0);
+                return needsTier.holds(file);
             });
+            if (offline != null) throw new IOException(volume.path(offline.getIno()) + " is offline and needs this tier: 'cairn stage -r' brings it back");
             // Nothing would bring them back any more.
             volume.deleted(row -> {
                 var notes = tier.forgotten(StatMoreReply.newBuilder().addAllNotes(row.getNotesList()).build()).stream().map(Note::getName).toList();
@@ -111,24 +216,26 @@ public record TierDirectory(Path path) {
         Files.deleteIfExists(restoring());
     }
 
+    boolean isRestoring() {
+        return Files.exists(restoring());
+    }
+
     private Path restoring() {
         return path.resolve("restoring");
     }
 
     /// Makes a tier with a policy that explains itself.
     public void make(Bucket bucket) throws IOException {
-        var root = path.getParent().getParent().getParent();
-        var used = all(root).stream().map(other -> {
-            try {
-                return other.policy().index();
-            } catch (IOException unreadable) {
-                return 0;
-            }
-        }).toList();
-        // Programs of the volume's owner that use the index begin with small numbers.
-        int index = IntStream.iterate(INDEX_MAX, free -> free > 0, free -> free - 1).filter(free -> !used.contains(free)).findFirst()
-                .orElseThrow(() -> new IOException("the volume has the maximum number of tiers"));
         for (var dir : List.of(path.getParent().getParent(), path.getParent(), path)) if (!Files.isDirectory(dir, LinkOption.NOFOLLOW_LINKS)) Files.createDirectory(dir, FOR_ROOT);
+        var used = indexesOfOthers();
+        try (var volume = MountedVolume.of(path)) {
+            used.addAll(volume.indexesWithCopies());
+        }
+        // A tier whose policy or directory was deleted gets its number back. Programs of the volume's owner that use the index begin with small numbers.
+        var known = pinned() != null ? identity() : identityInNotes();
+        int index = known != null ? known.index() : IntStream.iterate(INDEX_MAX, free -> free > 0, free -> free - 1).filter(free -> !used.contains(free)).findFirst()
+                .orElseThrow(() -> new IOException("the volume has as many tiers as it can have"));
+        pin(new Tier(name(), index));
         var fresh = path.resolve("policy.conf.new");
         Files.writeString(fresh, Policy.text(index, bucket));
         Files.move(fresh, policyFile());

@@ -49,6 +49,7 @@ final class TreeReader {
             inode.setSize(stat.getSize()).setDataVersion(stat.getDataVersion());
             var copy = tier.copy(stat);
             if (copy != null && copy.version() == stat.getDataVersion()) inode.setCopy(copy.toString());
+            else if (copy != null && stat.getSize() > 0) inode.setOlderCopy(copy.toString());
         }
         names(inode);
         // It waits for its copy to go, or for a program to close it.

@@ -37,6 +37,7 @@ public final class TreeWriter implements AutoCloseable {
     private final Map<Long, Long> linked = new HashMap<>();
     /// Of those files: their ctime could not be set any more when they have got another name.
     private final List<SetRetention> retainedLater = new ArrayList<>();
+    private final List<Long> older = new ArrayList<>();
     private long made, bytes, alreadyThere, withoutCopy;
 
     /// @param progress is told after each directory
@@ -70,7 +71,7 @@ public final class TreeWriter implements AutoCloseable {
             if (fd < 0) throw new IOException("a directory disappeared during the restore: stop other writers and run it again");
             try {
                 tree.list(directory.old, (name, inode) -> {
-                    if (inode != null) write(fd, name, inode);
+                    if (inode != null) write(fd, name, asCopied(inode));
                 });
                 var inode = tree.inode(directory.old);
                 if (inode != null) attributes(TreeCalls.path(fd, new byte[] {'.'}), inode, directory.now);
@@ -80,6 +81,18 @@ public final class TreeWriter implements AutoCloseable {
             progress.accept(summary());
         }
         for (var retention : retainedLater) retain(retention);
+    }
+
+    /// A file that changed after its last copy comes back with the contents of that copy.
+    private static CatalogueInode asCopied(CatalogueInode inode) {
+        if (inode.getOlderCopy().isEmpty()) return inode;
+        var copy = Copy.parse(inode.getOlderCopy());
+        return inode.toBuilder().setCopy(inode.getOlderCopy()).setSize(copy.size()).setDataVersion(copy.version()).build();
+    }
+
+    /// Paths of the files that came back with older contents than they had last.
+    public void eachOlder(Consumer<String> sink) throws IOException {
+        for (long ino : older) sink.accept(volume.path(ino));
     }
 
     private void write(int dir, String name, CatalogueInode inode) throws IOException {
@@ -107,6 +120,7 @@ public final class TreeWriter implements AutoCloseable {
         } else {
             alreadyThere++;
         }
+        if (!inode.getOlderCopy().isEmpty()) older.add(now);
         bytes += inode.getSize();
         if (inode.getSize() > 0 && inode.getCopy().isEmpty()) withoutCopy++;
     }

@@ -1,5 +1,6 @@
 package dev.cairn.node.tier;
 
+import dev.cairn.filesystem.FileSystem;
 import dev.cairn.proto.StatMoreReply;
 import java.util.ArrayList;
 import java.util.List;
@@ -12,6 +13,7 @@ record Upload(List<StatMoreReply> files) {
     /// Of small files together. They are held in memory while they are stored, and come back by one read.
     static final long PACK_BYTES = PartSums.PART_BYTES;
 
+    private static final long PACKED_HOLE_BYTES_MAX = 64 << 10;
     private static final String PACKS = "packs/", FILES = "files/";
     private static final Pattern KEY = Pattern.compile("(?:packs|files/[0-9]{1,20})/([0-9]{1,18})\\.[0-9]{1,16}");
     static final List<String> KINDS = List.of(PACKS, FILES);
@@ -41,7 +43,13 @@ record Upload(List<StatMoreReply> files) {
     }
 
     boolean isPack() {
-        return files.size() > 1 || files.getFirst().getSize() <= SMALL_BYTES;
+        return files.size() > 1 || isPacked(files.getFirst());
+    }
+
+    /// Packs store holes as zeros, so a file with many gets an object of its own.
+    private static boolean isPacked(StatMoreReply file) {
+        long holeBytes = file.getSize() - (file.getOnlineBlocks() + file.getOfflineBlocks()) * FileSystem.BLOCK_BYTES;
+        return file.getSize() <= SMALL_BYTES && holeBytes < PACKED_HOLE_BYTES_MAX;
     }
 
     long bytes() {
@@ -54,7 +62,7 @@ record Upload(List<StatMoreReply> files) {
         var pack = new ArrayList<StatMoreReply>();
         long bytes = 0;
         for (var file : files) {
-            if (file.getSize() > SMALL_BYTES) {
+            if (!isPacked(file)) {
                 uploads.add(new Upload(List.of(file)));
                 continue;
             }

@@ -19,9 +19,10 @@ class PartSumsTest {
 
     /// As a store reads them that takes so much at a time.
     private static byte[] table(byte[] contents, int step) {
-        byte[] table = new byte[PartSums.tableBytes(contents.length)];
+        var layout = Layout.dense(contents.length);
+        byte[] table = PartSums.table(layout);
         for (int at = 0; at < contents.length; at += step)
-            PartSums.sum(table, at, MemorySegment.ofArray(contents).asSlice(at, Math.min(step, contents.length - at)));
+            PartSums.sum(table, layout, at, MemorySegment.ofArray(contents).asSlice(at, Math.min(step, contents.length - at)));
         return table;
     }
 
@@ -42,15 +43,15 @@ class PartSumsTest {
     void a_part_is_checked_without_the_others() {
         var contents = contents(2 * PART + 5);
         var table = table(contents, 2 * PART);
-        var copy = new Copy(1, contents.length, "o", 0, PartSums.whole(table));
-        assertThat(PartSums.belongs(table, copy)).isTrue();
+        var whole = PartSums.whole(table);
+        var layout = Layout.dense(contents.length);
         try (var arena = Arena.ofConfined()) {
             var part = arena.allocate(5).copyFrom(MemorySegment.ofArray(contents).asSlice(2L * PART));
-            assertThat(PartSums.matches(table, 2, part)).isTrue();
+            assertThat(PartSums.matches(table, layout, 2L * PART, part)).isTrue();
             part.set(ValueLayout.JAVA_BYTE, 4, (byte) ~contents[contents.length - 1]);
-            assertThat(PartSums.matches(table, 2, part)).isFalse();
+            assertThat(PartSums.matches(table, layout, 2L * PART, part)).isFalse();
         }
         table[40] ^= 1;
-        assertThat(PartSums.belongs(table, copy)).isFalse();
+        assertThat(PartSums.whole(table)).isNotEqualTo(whole);
     }
 }

@@ -38,31 +38,58 @@ class StagePlanTest {
         plan.add(wait(1, 0, 7, BLOCKS - 1, 2));
         assertThat(plan.next(false)).isEqualTo(part(7, 0));
         assertThat(plan.next(false)).isEqualTo(part(7, 1));
-        plan.brought(part(7, 0));
         plan.ahead(part(7, 0), 3);
+        plan.ahead(part(7, 1), 3);
         assertThat(plan.next(false)).as("part 1 is under way, and nobody waits for part 2").isNull();
         assertThat(plan.next(true)).isEqualTo(part(7, 2));
         assertThat(plan.next(true)).isNull();
     }
 
-    @Test
-    void what_comes_ahead_is_urgent_when_somebody_needs_it() {
-        plan.add(wait(1, 0, 7, 0, 1));
-        plan.next(true);
-        plan.ahead(part(7, 0), 100);
-        plan.add(wait(2, 5, 7, 3 * BLOCKS, 1));
-        assertThat(plan.next(true)).isEqualTo(part(7, 3));
-        assertThat(plan.next(true)).isEqualTo(part(7, 1));
+    /// A reader waits for a part of a file of 100, and gets it.
+    private void reads(int nr) {
+        plan.add(wait(nr + 1, 0, 7, nr * BLOCKS, 1));
+        assertThat(plan.next(true)).isEqualTo(part(7, nr));
+        plan.ahead(part(7, nr), 100);
+        plan.brought(part(7, nr));
     }
 
     @Test
-    void what_comes_ahead_does_not_count_against_who_waits() {
+    void single_reads_bring_nothing_ahead() {
+        for (int nr : new int[] {0, 99, 50, 20}) reads(nr);
+        assertThat(plan.next(true)).isNull();
+    }
+
+    @Test
+    void reading_ahead_ends_when_the_reader_does() {
+        for (int nr = 0; nr < 10; nr++) reads(nr);
+        for (int nr = 10; nr < 13; nr++) {
+            assertThat(plan.next(true)).isEqualTo(part(7, nr));
+            plan.ahead(part(7, nr), 100);
+            plan.brought(part(7, nr));
+        }
+        assertThat(plan.next(true)).isNull();
+    }
+
+    @Test
+    void what_comes_ahead_is_urgent_only_when_somebody_needs_it() {
+        for (int nr = 0; nr < 3; nr++) reads(nr);
+        assertThat(plan.urgent()).isZero();
+        plan.add(wait(9, 5, 7, 4 * BLOCKS, 1));
+        assertThat(plan.urgent()).isEqualTo(1);
+        assertThat(plan.next(true)).isEqualTo(part(7, 4));
+        assertThat(plan.next(true)).isEqualTo(part(7, 3));
+    }
+
+    @Test
+    void a_wait_that_comes_while_its_part_fails_gets_an_attempt_of_its_own() {
         plan.add(wait(1, 0, 7, 0, 1));
         plan.next(true);
-        plan.ahead(part(7, 0), 100);
-        assertThat(plan.urgent()).isEqualTo(1);
-        plan.add(wait(2, 0, 7, 2 * BLOCKS, 1));
-        assertThat(plan.urgent()).isEqualTo(2);
+        var known = plan.waits();
+        plan.add(wait(2, 0, 7, 0, 1));
+        plan.held(known, List.of());
+        plan.brought(part(7, 0));
+        assertThat(plan.next(true)).isEqualTo(part(7, 0));
+        assertThat(plan.waits()).containsExactly(2L);
     }
 
     @Test
@@ -78,13 +105,13 @@ class StagePlanTest {
     @Test
     void who_waits_still_when_all_was_brought_gets_it_again() {
         plan.add(wait(1, 0, 7, 0, 1));
-        plan.held(List.of(1L));
+        plan.held(plan.waits(), List.of(1L));
         plan.brought(plan.next(true));
         assertThat(plan.next(true)).isNull();
-        plan.held(List.of(1L));
+        plan.held(plan.waits(), List.of(1L));
         assertThat(plan.next(true)).isEqualTo(part(7, 0));
         plan.brought(part(7, 0));
-        plan.held(List.of());
+        plan.held(plan.waits(), List.of());
         assertThat(plan.next(true)).isNull();
     }
 

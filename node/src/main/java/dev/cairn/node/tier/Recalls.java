@@ -1,0 +1,81 @@
+package dev.cairn.node.tier;
+
+import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.BringContents;
+import dev.cairn.proto.ListWaits;
+import dev.cairn.proto.StatMoreReply;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.Future;
+import java.util.concurrent.FutureTask;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+
+/// Recalls offline contents that the [Copier] cannot read from its own bucket. Their tier may have no agent or no bucket any more, so
+/// the copier waits only while blocks keep coming.
+final class Recalls {
+    private static final Duration PATIENCE = Duration.ofSeconds(20);
+    private static final int RUNNING_MAX = 8;
+
+    private final MountedVolume volume;
+    private final Tier tier;
+    /// A recall goes on after the copier has given up. Its end shows as a change of the file.
+    private final Semaphore running = new Semaphore(RUNNING_MAX);
+
+    Recalls(MountedVolume volume, Tier tier) {
+        this.volume = volume;
+        this.tier = tier;
+    }
+
+    /// Returns when the file is online or gone, or throws.
+    void bring(StatMoreReply file) throws IOException {
+        var holders = Tier.holders(file);
+        var what = "it is offline in tier " + String.join(" or ", holders);
+        if (!holders.contains(tier.name()) && !hasAgent(holders)) {
+            throw new IOException(what + ", which has no agent");
+        }
+        if (!running.tryAcquire()) {
+            throw new IOException(what + ", and earlier recalls have not ended");
+        }
+        var request = AdminRequest.newBuilder().setBringContents(BringContents.newBuilder().setLength(file.getSize()));
+        var recall = new FutureTask<>(() -> volume.ask(file.getIno(), request));
+        Thread.ofPlatform().name("tier-recall").daemon().start(() -> {
+            recall.run();
+            running.release();
+        });
+        long offline = file.getOfflineBlocks();
+        while (true) {
+            boolean ended = ends(recall);
+            var now = volume.look(file.getIno());
+            if (now == null || now.getOfflineBlocks() == 0) {
+                return;
+            }
+            if (ended || now.getOfflineBlocks() >= offline) {
+                throw new IOException(what + ", which has not brought it back");
+            }
+            offline = now.getOfflineBlocks();
+        }
+    }
+
+    private static boolean ends(Future<?> recall) throws IOException {
+        try {
+            recall.get(PATIENCE.toSeconds(), TimeUnit.SECONDS);
+            return true;
+        } catch (TimeoutException e) {
+            return false;
+        } catch (ExecutionException e) {
+            throw new IOException(e.getCause().getMessage(), e);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new IOException("interrupted", e);
+        }
+    }
+
+    private boolean hasAgent(List<String> tiers) throws IOException {
+        var listed = volume.get(AdminRequest.newBuilder().setListWaits(ListWaits.newBuilder().setAfter(Long.MAX_VALUE))).getWaitsListed();
+        return listed.getAgentsList().stream().anyMatch(agent -> tiers.contains(agent.getTier()));
+    }
+}
