@@ -28,7 +28,6 @@ public final class StoppedVolume {
 
     private StoppedVolume() {}
 
-    /// Works while nodes run, too.
     public static DeviceLabel label(NodeConfig.Devices volume) throws IOException {
         try (var devices = VolumeDevices.open(volume.meta(), volume.data(), LocalDevice.Mode.READ_ONLY)) {
             return devices.label();

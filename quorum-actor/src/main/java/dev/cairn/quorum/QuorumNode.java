@@ -354,8 +354,9 @@ public final class QuorumNode implements ServerAccess {
         try (var socket = ServerSocketChannel.open()) {
             socket.bind(new InetSocketAddress(slot.address(), 0));
         } catch (IOException e) {
-            throw new QuorumException("the volume's slot %d is at %s, which is no address of this machine. Where another machine has taken its place, mount without quorum_slot_nr"
-                    .formatted(slot.nr(), slot.address()), e);
+            throw new QuorumException(("the volume's slot %d is at %s, which is no address of this machine. "
+                    + "If the address has changed, stop all nodes and run 'cairn quorum move %d,ADDR,%d META DATA'; if another machine has taken its place, mount without quorum_slot_nr")
+                    .formatted(slot.nr(), slot.address(), slot.nr(), slot.port()), e);
         }
     }
 

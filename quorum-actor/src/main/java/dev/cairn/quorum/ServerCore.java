@@ -241,7 +241,7 @@ public final class ServerCore {
                     .setContentsWaits(waits.count()).setContentsWaitsMillis(waits.longest().toMillis());
         }
         seen.getMountsBuilderList().forEach(formats::describe);
-        return seen.addAllAgents(archive.agents()).build();
+        return seen.setFormat(state.format()).addAllAgents(archive.agents()).build();
     }
 
     boolean dataComes(long nowNanos) {

@@ -103,6 +103,7 @@ final class MountCommand extends Cairn.Subcommand {
         var state = new StateDirectory(parsed.state().orElseGet(() -> defaultState(fsid, parsed.slot(), dir)));
         state.create();
         if (state.nodeAlive()) throw new CommandFailure("a node runs with the state in " + state.dir() + " already: 'cairn status --state " + state.dir() + "' says what it does");
+        if (parsed.slot().isPresent() && parsed.volume() instanceof NodeConfig.Devices devices) Relocation.beforeMount(state, devices, progress());
         var config = new NodeConfig(state.dir(), parsed.slot(), parsed.volume(), List.of(parsed.mount()), parsed.http(), true, parsed.cacheBytes(), parsed.logLevel(), parsed.fence());
         var fresh = state.dir().resolve("node.conf.new");
         Files.writeString(fresh, config.toHocon());
@@ -127,6 +128,6 @@ final class MountCommand extends Cairn.Subcommand {
 
     /// A machine may have several nodes of one volume: each slot keeps a part of the journal, and every other node is its mount's.
     private Path defaultState(String fsid, OptionalInt slot, Path dir) {
-        return environment().volumeState(fsid).resolve(slot.isPresent() ? "slot-" + slot.getAsInt() : "mount" + dir.toString().replace('/', '-'));
+        return slot.isPresent() ? environment().slotState(fsid, slot.getAsInt()) : environment().volumeState(fsid).resolve("mount" + dir.toString().replace('/', '-'));
     }
 }

@@ -1,5 +1,6 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.block.DeviceInUseException;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
@@ -106,6 +107,8 @@ final class Relocation {
     private static boolean isVolume(NodeConfig.Devices devices, long fsid) {
         try {
             return StoppedVolume.label(devices).fsid() == fsid;
+        } catch (DeviceInUseException running) {
+            return true;
         } catch (IOException noVolume) {
             return false;
         }

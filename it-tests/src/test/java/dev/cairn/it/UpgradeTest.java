@@ -1,0 +1,91 @@
+package dev.cairn.it;
+
+import dev.cairn.node.ThisUser;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.concurrent.TimeUnit;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+/// What earlier releases stored opens, and their nodes work beside new ones. The steps are in `releases/scenarios.py`.
+@Tag("slow")
+class UpgradeTest {
+    private static final String PREVIOUS_RELEASE = "3a8475b";
+    private static final Duration LIMIT = Duration.ofMinutes(6);
+    static final Path RELEASES = TestVolume.repositoryRoot().resolve("it-tests/src/test/resources/dev/cairn/it/releases");
+
+    @BeforeEach
+    void needs_root() {
+        assumeTrue(ThisUser.isRoot(), "the files in the volumes belong to root");
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {1, 2})
+    void a_volume_opens_whole_and_can_be_changed(int format) throws IOException {
+        play("opens", format);
+    }
+
+    @Test
+    void a_conversion_that_is_killed_goes_on() throws IOException {
+        play("interrupted");
+    }
+
+    @Test
+    void contents_that_only_the_old_journal_has_are_kept() throws IOException {
+        play("power_cut");
+    }
+
+    @Test
+    void a_copy_leaves_its_running_original_alone() throws IOException {
+        play("copied");
+    }
+
+    @Test
+    void three_slots_of_format_1_start_at_new_addresses() throws IOException {
+        play("old_cluster_at_new_addresses", Scratch.freePort());
+    }
+
+    /// `-Dcairn.previous=DIR` names a built tree of the previous release.
+    @Test
+    @Timeout(value = 11, unit = TimeUnit.MINUTES)
+    void nodes_change_their_version_one_at_a_time_under_load(@TempDir Path build) throws IOException {
+        var ready = System.getProperty("cairn.previous");
+        if (ready == null) {
+            var built = TestVolume.run(LIMIT, Map.of("JAVA_HOME", System.getProperty("java.home")), "timeout", "-s", "KILL", "240",
+                    "bash", "-ec", """
+                    cd "$1"; git -C "$2" archive "$3" | tar -x
+                    mvn -q -B -Dmaven.test.skip -Dcairn.aot.skip -pl node -am package
+                    """, "build", build.toString(), TestVolume.repositoryRoot().toString(), PREVIOUS_RELEASE);
+            assumeTrue(built.code() == 0, () -> PREVIOUS_RELEASE + " cannot be built from git: " + built.out() + built.err());
+        }
+        play("rolling", (ready == null ? build : Path.of(ready)).resolve("cairn"), Scratch.freePort());
+    }
+
+    private static void play(Object... scenario) throws IOException {
+        System.out.print(python("scenarios.py", Map.of(), scenario));
+    }
+
+    /// Runs a script of [#RELEASES] in a directory of its own, and returns its output.
+    static String python(String script, Map<String, String> variables, Object... arguments) throws IOException {
+        try (var scratch = new Scratch()) {
+            var environment = new HashMap<>(TestVolume.SHORT_LIVED);
+            environment.putAll(variables);
+            var command = Stream.concat(Stream.of("python3", RELEASES.resolve(script), TestVolume.launcher(), scratch.dir),
+                    Stream.of(arguments));
+            var ran = TestVolume.run(LIMIT, environment, command.map(Object::toString).toArray(String[]::new));
+            if (ran.code() != 0) System.out.print(TestVolume.shell("tail -n 25 '%s'/state*/node.log".formatted(scratch.dir)).out());
+            return ran.orFail().out();
+        }
+    }
+}

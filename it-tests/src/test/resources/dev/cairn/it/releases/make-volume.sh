@@ -1,0 +1,67 @@
+#!/bin/bash
+# Makes a test volume as kill -9 leaves it, and the manifest of its files. Run it as root, once for each new format.
+#
+#   make-volume.sh LAUNCHER NAME [everything|power-cut|cluster]      writes NAME.tar.zst and NAME.manifest.gz beside this script
+#
+#   everything  one of everything; needs format 2 or later
+#   power-cut   a file whose synced contents are in the journal only; for format 1
+#   cluster     three quorum slots, each with loop devices of its own (format 1 may give up on one of the mounts)
+set -euo pipefail
+cairn=$(realpath "$1") name=$2 kind=${3:-everything} here=$(dirname "$(realpath "$0")")
+work=$(mktemp -d) loops=()
+state=$work/$name mount=$work/m0
+mkdir "$work"/m{0,1,2}
+
+kill_nodes() {
+    for pid in $(find "$state" -name running.json -exec grep -ohP '"pid": ?\K\d+' {} +); do kill -9 "$pid" || true; done
+    sleep 2
+    for dir in "$work"/m?; do umount -l "$dir" 2>/dev/null || true; done
+    for loop in "${loops[@]}"; do losetup -d "$loop"; done
+}
+trap kill_nodes EXIT
+
+if [ "$kind" = cluster ]; then
+    mkdir "$state"
+    truncate -s 256M "$state"/{meta,data}.img
+    "$cairn" mkfs -Q 0,127.0.0.1,12340 -Q 1,127.0.0.1,12350 -Q 2,127.0.0.1,12360 "$state"/{meta,data}.img
+    for slot in 0 1 2; do
+        loops+=("$(losetup -f --show "$state/meta.img")" "$(losetup -f --show "$state/data.img")")
+        "$cairn" mount -o "quorum_slot_nr=$slot,metadev_path=${loops[-2]},state=$state/state$slot" "${loops[-1]}" "$work/m$slot" &
+    done
+    wait
+else
+    "$cairn" up --state "$state" --meta-size 1G --data-size 1G "$mount"
+fi
+
+cd "$mount"
+if [ "$kind" = everything ]; then
+    "$here/fill.sh" .
+    mkdir project kept
+    "$cairn" project 7 project
+    echo counted | tee project/file >kept/file
+    "$cairn" retain --until 2200-01-01 -r kept
+    "$cairn" quota set --user 1234 --size 1G .
+    cp large away
+    "$cairn" release -V "$("$cairn" stat -s data_version away)" away
+    setfattr -n cairn.totl.sum.1.2.3 -v 42 large
+    setfattr -n cairn.srch.found -v 1 large
+    setfattr -n cairn.indx.place.1.2 large
+    setfattr -n cairn.hide.note -v 1 large
+    exec 3>orphan
+    echo open >&3
+    rm orphan
+else
+    # Converted, some of these xattrs need one more item.
+    mkdir -p a/b a/c
+    for bytes in $(seq 4072 4078); do setfattr -n "user.$bytes" -v "$(printf "%${bytes}s")" a/b; done
+fi
+"$cairn" sync .
+echo synced | dd of=synced conv=fsync status=none
+"$here/manifest.py" . away | gzip -9n >"$here/$name.manifest.gz"
+block=$("$cairn" fiemap synced | awk 'NR == 2 { print $3 }')
+cd /
+trap - EXIT
+kill_nodes
+[ "$kind" != power-cut ] || dd if=/dev/zero of="$state/data.img" bs=4K seek="$block" count=1 conv=notrunc status=none
+tar -C "$work" -cS --exclude node.log --exclude token --exclude secret "$name" | zstd -19 -qfo "$here/$name.tar.zst"
+rm -r "$work"

@@ -1,0 +1,256 @@
+"""What operators do with the volumes and nodes of earlier releases: scenarios.py LAUNCHER SCRATCH SCENARIO [ARGUMENT...]
+
+The caller limits the time, and ends the nodes and mounts below SCRATCH."""
+import concurrent.futures, contextlib, gzip, json, os, shutil, signal, stat, subprocess, sys, threading, time
+
+HERE = os.path.dirname(os.path.abspath(__file__))
+NEW = [sys.argv[1]]
+os.chdir(sys.argv[2])
+
+
+def run(*command, code=0):
+    ran = subprocess.run([str(word) for word in command], capture_output=True, text=True, errors='replace', timeout=180)
+    assert ran.returncode == code, f'{command} ended with {ran.returncode}: {ran.stdout} {ran.stderr}'
+    return ran.stderr if code else ran.stdout
+
+
+def cairn(*arguments, code=0):
+    return run(*NEW, *arguments, code=code)
+
+
+def ask(*arguments):
+    return json.loads(cairn(*arguments, '--json'))
+
+
+def same(found, expected):
+    assert found == expected, f'found {str(found)[:2000]}, expected {str(expected)[:2000]}'
+
+
+def refused(words, *arguments):
+    said = cairn(*arguments, code=1)
+    assert words in said, said
+
+
+def until(what, condition, pause=0.1):
+    end = time.monotonic() + 120
+    while not condition():
+        assert time.monotonic() < end, 'waited in vain for ' + what
+        time.sleep(pause)
+
+
+def read(path):
+    with open(path) as file:
+        return file.read()
+
+
+def write(path, text):
+    with open(path, 'w') as file:
+        file.write(text)
+        file.flush()
+        os.fsync(file.fileno())
+
+
+def unpack(name, into='state'):
+    os.makedirs(into, exist_ok=True)
+    run('tar', '-xf', f'{HERE}/{name}.tar.zst', '--no-same-owner', '--strip-components=1', '-C', into)
+
+
+def compare(name, mount):
+    found = [json.loads(line) for line in run(sys.executable, f'{HERE}/manifest.py', mount, 'away').splitlines()]
+    with gzip.open(f'{HERE}/{name}.manifest.gz') as manifest:
+        expected = [json.loads(line) for line in manifest]
+    # A file was unlinked in the root after the manifest was made.
+    del found[0]['mtime'], expected[0]['mtime']
+    same(len(found), len(expected))
+    for one, other in zip(found, expected):
+        same(one, other)
+    print(f'{name}: {len(found)} names are as the manifest says')
+
+
+def inodes(top):
+    paths = [top] + [os.path.join(parent, name) for parent, dirs, files in os.walk(top) for name in dirs + files]
+    return {found.st_ino: found for found in map(os.lstat, paths)}
+
+
+def consistent(mount):
+    """Usage and indexes agree with a walk of the tree, and check finds nothing."""
+    until('the orphans to go', lambda: ask('check', mount)['checked']['orphans'] == 0)
+    everything = inodes(mount)
+    sizes = {ino: found.st_size for ino, found in everything.items() if stat.S_ISREG(found.st_mode)}
+    usage = ask('usage', mount)['trees'][0]
+    same((usage['files'], usage['bytes']), (len(everything), sum(sizes.values())))
+    for index, expected in ('meta_seq', everything), ('data_seq', sizes):
+        rows = cairn('walk-inodes', '--json', index, 0, -1, mount).splitlines()
+        same(sorted(int(json.loads(row)['ino']) for row in rows), sorted(expected))
+
+
+def opens(number):
+    name = 'format-' + number
+    unpack(name)
+    cairn('up', '--state', 'state', 'm')
+    compare(name, 'm')
+    same(ask('upgrade', 'm'), dict(format=3, format_before=2 if number == '2' else 3))
+    if number != '1':
+        same(ask('stat', 'm/away')['offline_blocks'], '3000')
+        same(ask('stat', 'm/kept')['retained_until'] > 7_000_000_000, True)
+        same(ask('quota', 'list', 'm')['kind'], 'USER')
+    os.mkdir('m/tree/a/new')
+    for directory in 'm', 'm/tree', 'm/tree/a/b', 'm/tree/a/new':
+        write(directory + '/added', directory)
+    os.rename('m/tree/a/b', 'm/sticky/b')
+    shutil.rmtree('m/names')
+    os.unlink('m/large')
+    os.truncate('m/unwritten', 5000)
+    with open('m/overwritten', 'r+') as file:
+        file.write('new')
+    same(read('m/overwritten')[:5], 'newaa')
+    consistent('m')
+    same(ask('usage', 'm/tree')['trees'][0]['files'], len(inodes('m/tree')))
+
+
+def interrupted():
+    unpack('format-1')
+    for stage in lambda: os.path.exists('state/journal/file'), lambda: not os.path.exists('state/journal/raft'), None:
+        written = os.stat('state/meta.img').st_mtime_ns
+        stage = stage or (lambda: os.stat('state/meta.img').st_mtime_ns != written)
+        with subprocess.Popen(NEW + ['upgrade', '--state', os.path.abspath('state')]) as upgrade:
+            try:
+                until('the next stage', lambda: stage() or upgrade.poll() is not None, pause=0.001)
+            finally:
+                upgrade.kill()
+        assert upgrade.returncode in (0, -signal.SIGKILL)
+    cairn('upgrade', '--state', 'state')
+    cairn('check', '--state', 'state')
+    cairn('up', '--state', 'state', 'm')
+    compare('format-1', 'm')
+
+
+def power_cut():
+    unpack('format-1-power-cut')
+    for log in 'front-0', 'front-1':
+        os.truncate('state/journal/' + log, 0)
+    refused('is damaged', 'upgrade', '--state', 'state')
+    refused('has format 1', 'check', '--state', 'state')
+    unpack('format-1-power-cut')
+    cairn('up', '--state', 'state', 'm')
+    compare('format-1-power-cut', 'm')
+
+
+def copied():
+    cairn('up', '--state', 'original', '--meta-size', '256M', '--data-size', '256M', 'm')
+    write('m/file', 'both')
+    run('cp', '-a', 'original', 'copy')
+    cairn('down', '--state', 'copy')
+    cairn('up', '--state', 'copy', 'n')
+    same(read('n/file'), 'both')
+    write('n/file', 'copy')
+    cairn('down', '--state', 'copy')
+    same(read('m/file'), 'both')
+    cairn('check', 'm')
+    refused('in use', 'quorum', 'move', '--state', 'original', '0,127.0.0.2,12345')
+    cairn('down', '--state', 'original')
+    refused('is a copy', 'mount', '-o', 'quorum_slot_nr=0,metadev_path=original/meta.img,state=copy', 'original/data.img', 'n')
+    run('cp', '-al', 'copy', 'linked')
+    refused('same devices', 'up', '--state', 'linked', 'n')
+    os.rename('copy', 'moved')
+    run('unshare', '--uts', 'sh', '-ec', 'hostname elsewhere; exec "$@"', 'sh', *NEW, 'up', '--state', 'moved', 'n')
+    same(read('n/file'), 'copy')
+
+
+def slots(network, port):
+    return [f'{slot},127.0.{network}.{slot + 1},{port}' for slot in range(3)]
+
+
+def mount_slot(launcher, slot):
+    os.makedirs(f'm{slot}', exist_ok=True)
+    run(*launcher, 'mount', '-o', f'quorum_slot_nr={slot},metadev_path=meta.img,state=state{slot}', 'data.img', f'm{slot}')
+
+
+def mount_all(launcher):
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        list(pool.map(lambda slot: mount_slot(launcher, slot), range(3)))
+
+
+def old_cluster_at_new_addresses(port):
+    unpack('format-1-cluster', '.')
+    refused('no slot 5', 'quorum', 'move', '5,127.0.0.1,1', 'meta.img', 'data.img')
+    same(ask('quorum', 'move', *slots(35, port), 'meta.img', 'data.img')['slots'], slots(35, port))
+    same(ask('upgrade', '--state', 'state0', 'meta.img', 'data.img'), dict(format=3, format_before=1))
+    mount_all(NEW)
+    compare('format-1-cluster', 'm1')
+    write('m2/a/b/added', 'after')
+    consistent('m0')
+
+
+class Writer(threading.Thread):
+    """Makes and syncs files in a directory that all mounts share, and notes the longest time that one took."""
+
+    def __init__(self, slot):
+        super().__init__(daemon=True)
+        self.slot, self.count, self.longest, self.failure, self.turn = slot, 0, 0, None, threading.Lock()
+        self.start()
+
+    def run(self):
+        try:
+            while True:
+                with self.turn:
+                    began = time.monotonic()
+                    write(f'm{self.slot}/{self.slot}-{self.count}', str(self.count) * 3000)
+                    self.longest = max(self.longest, time.monotonic() - began)
+                    self.count += 1
+                time.sleep(0.1)
+        except OSError as failure:
+            self.failure = failure
+
+
+def rolling(old_launcher, port):
+    old = ['env', '-u', 'CAIRN_JAR', old_launcher]
+    run('truncate', '-s', '512M', 'meta.img', 'data.img')
+    run(*old, 'mkfs', *[word for slot in slots(36, port) for word in ('-Q', slot)], 'meta.img', 'data.img')
+    mount_all(old)
+    writers = [Writer(slot) for slot in range(3)]
+
+    def healthy(slot):
+        ran = subprocess.run(NEW + ['status', '--json', '--state', f'state{slot}'], capture_output=True, timeout=60)
+        return json.loads(ran.stdout)['health'] == 'ok'
+
+    @contextlib.contextmanager
+    def step(what):
+        yield
+        for writer in writers:
+            goal = writer.count + 3
+            until('writes after ' + what, lambda: writer.count >= goal or writer.failure)
+            same(writer.failure, None)
+        print(f'{what}: longest pause {max(writer.longest for writer in writers):.1f} s', flush=True)
+        for writer in writers:
+            writer.longest = 0
+
+    def restart(slot, launcher):
+        with step(f'slot {slot} to the {"old" if launcher is old else "new"} version'), writers[slot].turn:
+            cairn('umount', f'm{slot}')
+            mount_slot(launcher, slot)
+            until('all slots', lambda: healthy(slot))
+
+    with step('all old'):
+        refused('one at a time', 'upgrade', 'm0')
+    restart(0, NEW)
+    restart(1, NEW)
+    refused('slot 2', 'upgrade', 'm0')
+    restart(2, NEW)
+    restart(0, old)
+    restart(0, NEW)
+    with step('cairn upgrade'):
+        same(ask('upgrade', 'm1'), dict(format=3, format_before=2))
+        for slot in range(3):
+            until('TLS', lambda: 'with TLS' in read(f'state{slot}/node.log'))
+        until('all slots', lambda: all(map(healthy, range(3))))
+    for writer in writers:
+        writer.turn.acquire()
+        for count in range(writer.count):
+            same(read(f'm{(writer.slot + 1) % 3}/{writer.slot}-{count}'), str(count) * 3000)
+    cairn('check', 'm0')
+    assert 'use a newer Cairn' in run(*old, 'check', 'meta.img', 'data.img', code=1)
+    print(sum(writer.count for writer in writers), 'files were synced, and read on another mount')
+
+
+globals()[sys.argv[3]](*sys.argv[4:])

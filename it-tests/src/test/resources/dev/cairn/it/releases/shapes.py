@@ -1,0 +1,105 @@
+"""Prints what a script can see of a release: shapes.py LAUNCHER SCRATCH
+
+One line for each exit code and HTTP status, and for each key of each JSON answer with its type. Commands and routes that the
+release does not have print nothing. The files *.shapes beside this script are its output."""
+import json, os, subprocess, sys, time, urllib.error, urllib.request
+
+os.chdir(sys.argv[2])
+TYPES = {dict: 'object', list: 'array', str: 'string', int: 'number', float: 'number', bool: 'boolean', type(None): 'null'}
+
+
+def shape(value, path=''):
+    yield f'{path or "."} {TYPES[type(value)]}'
+    if isinstance(value, dict):
+        for key, inner in value.items():
+            yield from shape(inner, f'{path}.{key}')
+    elif isinstance(value, list):
+        for inner in value:
+            yield from shape(inner, path + '[]')
+
+
+def show(what, code, text):
+    lines = {f'ends with {code}'}
+    while text.startswith(('{', '[')):
+        value, end = json.JSONDecoder().raw_decode(text)
+        lines.update(shape(value))
+        text = text[end:].lstrip()
+    for line in sorted(lines):
+        print(f'{what}: {line}', flush=True)
+
+
+def run(line):
+    return subprocess.run([sys.argv[1], *line.split()], capture_output=True, text=True, timeout=120)
+
+
+def cairn(line, wrong=False, **values):
+    ran = run(line.format(**values))
+    print(ran.stderr, end='', file=sys.stderr)
+    if wrong or ran.returncode != 2:
+        show(line, ran.returncode, ran.stdout)
+    return ran.stdout
+
+
+def fetch(line, token=None):
+    method, path = line.format(dir=os.path.abspath('m')).split()
+    request = urllib.request.Request(f'http://{address}{path}', method=method, headers={'Authorization': f'Bearer {token}'})
+    try:
+        answer = urllib.request.build_opener(urllib.request.ProxyHandler({})).open(request, timeout=120)
+    except urllib.error.HTTPError as refusal:
+        answer = refusal
+    return answer.status, answer.read().decode()
+
+
+def http(line, token=None):
+    code, text = fetch(line, token)
+    if code != 404 or not token:
+        show(line, code, text)
+
+
+def until(condition):
+    end = time.monotonic() + 60
+    while not condition():
+        assert time.monotonic() < end
+        time.sleep(0.2)
+
+
+subprocess.run('truncate -s 256M meta data'.split(), check=True)
+cairn('mkfs --json -Q 0,127.0.0.1,12345 meta data')
+cairn('quorum move --json 0,127.0.0.2,12345 meta data')
+cairn('status --json --state none')
+cairn('down --state none')
+cairn('df --no-such-option', wrong=True)
+cairn('df missing')
+cairn('up --state state --meta-size 1G --data-size 1G m')
+for name in 'm/file', 'm/away':
+    with open(name, 'w') as file:
+        file.write('contents')
+cairn('sync m')
+address = json.loads(cairn('status --json --state state'))['http']
+for command in 'df m', 'stat -s crtime m/file', 'fiemap m/file', 'walk-inodes meta_seq 0 -1 m', 'check m', 'resize m', 'statfs m', 'upgrade m':
+    cairn(command + ' --json')
+away = json.loads(cairn('stat --json m/away'))
+cairn('ino-path --json {ino} m', **away)
+cairn('get-referring-entries --json {ino} m', **away)
+
+if cairn('usage --json m'):
+    for name, value in ('totl.sum.1.2.3', b'5'), ('indx.place.1.2', b''):
+        os.setxattr('m/file', 'cairn.' + name, value)
+    cairn('quota set --user 1234 --files 5 m')
+    for command in ('quota list m', 'usage --user 0 -p m', 'changes --since 0 m', 'find m', 'get-attr-x m/file', 'retain m/file',
+                    'read-xattr-totals -p m', 'read-xattr-index -p m', 'tier status m', 'undelete --list m'):
+        cairn(command + ' --json')
+    cairn('release -V {data_version} m/away', **away)
+    reader = subprocess.Popen(['dd', 'iflag=direct', 'bs=4K', 'if=' + os.path.abspath('m/away')], stderr=subprocess.DEVNULL)
+    until(lambda: run('data-waiting --json -p m').stdout)
+    cairn('data-waiting --json -p m')
+    cairn('data-wait-err --json -I {ino} -E 5 -p m', **away)
+    reader.wait(60)
+
+until(lambda: json.loads(fetch('GET /history')[1])['rows'])
+for route in 'GET /', 'GET /metrics', 'GET /status', 'GET /health', 'GET /ready', 'GET /history', 'GET /none', 'GET /sync', 'POST /mount':
+    http(route)
+with open('state/token') as file:
+    token = file.read().strip()
+for route in 'sync', 'check', 'resize', 'resize?data=x', 'fence?rid=1', 'slots?do=remove&slot=0', 'upgrade', 'unmount?dir={dir}', 'mount?dir={dir}', 'stop':
+    http('POST /' + route, token)
