@@ -5,290 +5,198 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.cairn.it.History.Op;
 import java.io.IOException;
-import java.nio.ByteBuffer;
-import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
-import java.util.Queue;
 import java.util.SplittableRandom;
-import java.util.concurrent.ConcurrentLinkedQueue;
-import java.util.concurrent.ConcurrentSkipListMap;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicLong;
-import java.util.stream.IntStream;
-import java.util.stream.LongStream;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
-/// Machines die, are paused and cut off while all of them work: what was acknowledged is there, and no machine sees what another one has
-/// not written. The server's machine is hit as well, and first of all.
+/// Machines die, are paused, cut off, reset and run out of journal space while all of them work: what was acknowledged is there, and the
+/// history of two shared files is linearizable. The server's machine is hit first.
 ///
-/// `-Dcairn.long` kills ten servers and plays fifty histories; `-Dcairn.kills=N` and `-Dcairn.histories=N` say how many, and
+/// `-Dcairn.long` ends ten servers and plays fifty histories; `-Dcairn.kills=N` and `-Dcairn.histories=N` say how many, and
 /// `-Dcairn.seed=N` which.
+@Tag("slow")
 class FailoverTest {
     private static final boolean LONG = System.getProperty("cairn.long") != null;
-    private static final int KILLS = Integer.getInteger("cairn.kills", LONG ? 10 : 1), HISTORIES = Integer.getInteger("cairn.histories", LONG ? 50 : 1);
-    private static final Duration LIMIT = Duration.ofSeconds(60);
-    /// Longer than a lease.
-    private static final long AWAY_MILLIS = 7_000;
+    private static final int KILLS = Integer.getInteger("cairn.kills", LONG ? 10 : 1);
+    private static final int HISTORIES = Integer.getInteger("cairn.histories", LONG ? 50 : 1);
+    private static final Duration LIMIT = Duration.ofMinutes(2);
 
-    private final SplittableRandom random = new SplittableRandom(Long.getLong("cairn.seed", System.nanoTime()));
+    private enum Fault { KILLED, STOPPED, PAUSED, CUT_OFF, RESET, JOURNAL_FULL }
 
-    /// How the server's machine goes. After the last two it comes back by itself, unless its devices have been closed to it.
-    private enum End {
-        KILLED, STOPPED, PAUSED, CUT_OFF;
+    private final SplittableRandom random = new SplittableRandom(Long.getLong("cairn.seed", 1));
+    private final List<Process> started = new ArrayList<>();
+    private Machines machines;
 
-        void begin(Machines machines, int machine) {
-            switch (this) {
-                case KILLED -> machines.signal(machine, "KILL");
-                case STOPPED -> machines.signal(machine, "TERM");
-                case PAUSED -> machines.signal(machine, "STOP");
-                case CUT_OFF -> machines.cut(machine);
-            }
+    /// A program of `failover.py`.
+    private final class Program {
+        private final Path out = machines.scratch.dir.resolve("out" + started.size()), err = Path.of(out + ".err");
+        private final Process process;
+
+        Program(String name, Path dir) throws IOException {
+            run("mkdir", "-p", dir.toString());
+            process = new ProcessBuilder("python3", "src/test/resources/failover.py", name, dir.toString(), "" + started.size())
+                    .redirectOutput(out.toFile()).redirectError(err.toFile()).start();
+            started.add(process);
         }
 
-        void end(Machines machines, int machine) {
-            switch (this) {
-                case KILLED, STOPPED -> machines.mount(machine).orFail();
-                case PAUSED -> machines.signal(machine, "CONT");
-                case CUT_OFF -> machines.plug(machine);
-            }
-        }
-    }
-
-    private record Step(long begin, long end) {}
-
-    /// A program in a directory of its own: each step writes a file, renames it, and adds its number to a list, everything with fsync.
-    private static final class Worker implements AutoCloseable {
-        private final Path dir;
-        private final Map<Integer, Step> done = new ConcurrentSkipListMap<>();
-        private final Thread thread = Thread.ofPlatform().unstarted(this::work);
-        private volatile boolean end;
-
-        Worker(Path dir) throws IOException {
-            this.dir = Files.createDirectory(dir);
-            thread.start();
+        List<List<String>> steps() throws IOException {
+            var text = Files.readString(out);
+            return text.substring(0, text.lastIndexOf('\n') + 1).lines().map(line -> List.of(line.split(" "))).toList();
         }
 
-        private static String content(int number) {
-            return (number + " ").repeat(number % 500 + 1);
+        void awaitSteps(int count) throws IOException {
+            int before = steps().size();
+            Scratch.await(LIMIT, "work in " + out, () -> !process.isAlive() || steps().size() >= before + count);
         }
 
-        private static void sync(Path path, String text, StandardOpenOption... how) throws IOException {
-            try (var file = FileChannel.open(path, how)) {
-                var bytes = ByteBuffer.wrap(text.getBytes());
-                while (bytes.hasRemaining()) file.write(bytes);
-                file.force(true);
-            }
-        }
-
-        private void work() {
-            for (int number = 0; !end; number++) {
-                long begin = System.nanoTime();
-                try {
-                    var temporary = dir.resolve(number + ".new");
-                    sync(temporary, content(number), StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE);
-                    Files.move(temporary, dir.resolve(Integer.toString(number)), StandardCopyOption.ATOMIC_MOVE);
-                    sync(dir.resolve("list"), number + "\n", StandardOpenOption.CREATE, StandardOpenOption.WRITE, StandardOpenOption.APPEND);
-                    done.put(number, new Step(begin, System.nanoTime()));
-                    // A node that starts again needs a part of the same CPUs.
-                    pause(250);
-                } catch (IOException _) {
-                    // Its machine is dead, or has been taken for dead: this number was not acknowledged.
-                    pause(20);
-                }
-            }
-        }
-
-        void awaitSteps() {
-            int before = done.size();
-            Scratch.await(LIMIT, "work in " + dir, () -> done.size() > before + 3);
-        }
-
-        /// The longest step that ended after this moment.
-        long longestMillis(long since) {
-            return done.values().stream().filter(step -> step.end > since).mapToLong(step -> step.end - step.begin).max().orElse(0) / 1_000_000;
-        }
-
-        /// What was acknowledged, as another machine sees it.
-        void verify(Path seen) throws IOException {
-            var listed = Files.readAllLines(seen.resolve("list")).stream().map(Integer::parseInt).toList();
-            assertThat(listed).as("list in %s", seen).containsAll(done.keySet()).doesNotHaveDuplicates().isSorted();
-            for (int number : done.keySet()) assertThat(seen.resolve(Integer.toString(number))).hasContent(content(number));
-        }
-
-        @Override
-        public void close() {
-            end = true;
-            try {
-                thread.join(LIMIT);
-            } catch (InterruptedException e) {
-                Thread.currentThread().interrupt();
-            }
-            assertThat(thread.isAlive()).as("still waiting in %s", dir).isFalse();
+        List<List<String>> end() throws Exception {
+            process.getOutputStream().close();
+            assertThat(process.waitFor(LIMIT.toSeconds(), TimeUnit.SECONDS)).as("the program of %s ends", out).isTrue();
+            assertThat(process.exitValue()).as(Files.readString(err)).isZero();
+            return steps();
         }
     }
 
-    private static void pause(long millis) {
-        try {
-            Thread.sleep(millis);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        }
+    private static List<String> run(String... command) {
+        return TestVolume.run(LIMIT, Map.of(), command).orFail().out().lines().toList();
     }
 
     @Test
-    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
     void the_volume_outlives_its_machines() throws Exception {
-        assumeTrue("root".equals(System.getProperty("user.name")), "only root can cut machines off");
-        DebianTool.assumeInstalled("ip", "iproute2");
-        DebianTool.assumeInstalled("sqlite3", "sqlite3");
-        try (var machines = new Machines()) {
+        DebianTool.assumeThere("ss", "iproute2");
+        DebianTool.assumeThere("sqlite3", "sqlite3");
+        assumeTrue(Machines.arePossible(), "needs root, loop devices and network namespaces");
+        try (var all = new Machines()) {
+            machines = all;
             try {
-                if (KILLS > 0) kill(machines);
-                for (int history = 0; history < HISTORIES; history++) play(machines, history);
+                if (KILLS > 0) endServers();
+                for (int history = 0; history < HISTORIES; history++) play(history);
                 machines.check();
             } catch (Throwable e) {
                 machines.keepLogs();
                 throw e;
-            }
-        }
-    }
-
-    private void kill(Machines machines) throws Exception {
-        var workers = new ArrayList<Worker>();
-        var pauses = new ArrayList<Long>();
-        try (var _ = new Database(Files.createDirectory(machines.dir(Machines.SLOTS).resolve("sqlite")).resolve("rows"))) {
-            for (int machine = 0; machine < Machines.COUNT; machine++) workers.add(new Worker(machines.dir(machine).resolve("of-" + machine)));
-            for (int kill = 0; kill < KILLS; kill++) {
-                workers.forEach(Worker::awaitSteps);
-                var how = End.values()[kill % End.values().length];
-                int server = machines.server();
-                long begun = System.nanoTime();
-                how.begin(machines, server);
-                var others = IntStream.range(0, Machines.COUNT).filter(machine -> machine != server).toArray();
-                for (int machine : others) workers.get(machine).awaitSteps();
-                pause(Math.max(0, AWAY_MILLIS - (System.nanoTime() - begun) / 1_000_000));
-                var longest = IntStream.of(others).mapToLong(machine -> workers.get(machine).longestMillis(begun)).toArray();
-                System.out.printf("server on machine %d %s: the others paused for %s ms%n", server, how, LongStream.of(longest).boxed().toList());
-                pauses.add(LongStream.of(longest).max().orElseThrow());
-                how.end(machines, server);
-                machines.awaitHealth();
-            }
-        } finally {
-            workers.forEach(Worker::close);
-        }
-        pauses.sort(null);
-        System.out.println("longest pauses in ms: " + pauses);
-        for (int machine = 0; machine < Machines.COUNT; machine++)
-            workers.get(machine).verify(machines.dir((machine + 1) % Machines.COUNT).resolve("of-" + machine));
-    }
-
-    /// SQLite on a mount: each row is a transaction of its own.
-    private static final class Database implements AutoCloseable {
-        private final Path file;
-        private final Process writer;
-
-        Database(Path file) throws IOException {
-            this.file = file;
-            ask("create table acknowledged (n integer primary key)");
-            writer = new ProcessBuilder("bash", "-c", """
-                    trap end=yes TERM
-                    while [ -z "$end" ]; do i=$((i+1)); sqlite3 -cmd '.timeout 60000' '%1$s' "insert into acknowledged values ($i)" && echo $i; sleep 0.5; done >'%1$s.said'"""
-                    .formatted(file)).redirectError(ProcessBuilder.Redirect.DISCARD).start();
-        }
-
-        private List<String> ask(String query) {
-            return TestVolume.run(LIMIT, Map.of(), "sqlite3", "-cmd", ".timeout 60000", file.toString(), query).orFail().out().lines().toList();
-        }
-
-        @Override
-        public void close() throws IOException {
-            writer.destroy();
-            writer.onExit().orTimeout(LIMIT.toSeconds(), TimeUnit.SECONDS).join();
-            assertThat(ask("pragma integrity_check")).containsExactly("ok");
-            assertThat(ask("select n from acknowledged")).isNotEmpty().containsAll(Files.readAllLines(Path.of(file + ".said")));
-        }
-    }
-
-    /// What the machines did with two files that they all have.
-    private static final class Played {
-        private final AtomicLong values = new AtomicLong();
-        private final Queue<Op> register = new ConcurrentLinkedQueue<>(), log = new ConcurrentLinkedQueue<>();
-        private volatile boolean end;
-
-        private static List<Long> values(Path file) throws IOException {
-            var bytes = ByteBuffer.wrap(Files.readAllBytes(file));
-            assertThat(bytes.remaining() % Long.BYTES).as("a part of a value in %s", file).isZero();
-            return LongStream.generate(bytes::getLong).limit(bytes.remaining() / Long.BYTES).boxed().toList();
-        }
-
-        private static void read(String client, Path file, Queue<Op> ops) throws IOException {
-            long begin = System.nanoTime();
-            var read = values(file);
-            ops.add(new Op(client, begin, System.nanoTime(), 0, read));
-        }
-
-        private void write(String client, Path file, Queue<Op> ops, StandardOpenOption... how) throws IOException {
-            long value = values.incrementAndGet(), begin = System.nanoTime(), ended = History.NEVER;
-            try (var open = FileChannel.open(file, how)) {
-                open.write(ByteBuffer.allocate(Long.BYTES).putLong(0, value));
-                open.force(true);
-                ended = System.nanoTime();
             } finally {
-                ops.add(new Op(client, begin, ended, value, List.of()));
-            }
-        }
-
-        /// Alone on its machine: what has not been synced may be lost with it, and nobody else has seen it.
-        void work(Path mount, SplittableRandom random) {
-            var client = mount.getFileName().toString();
-            while (!end) try {
-                switch (random.nextInt(4)) {
-                    case 0 -> write(client, mount.resolve("register"), register, StandardOpenOption.WRITE);
-                    case 1 -> write(client, mount.resolve("log"), log, StandardOpenOption.WRITE, StandardOpenOption.APPEND);
-                    case 2 -> read(client, mount.resolve("register"), register);
-                    default -> read(client, mount.resolve("log"), log);
-                }
-                // The machines share two CPUs, and have to come back.
-                pause(5);
-            } catch (IOException _) {
-                pause(20);
+                started.forEach(Process::destroyForcibly);
             }
         }
     }
 
-    private void play(Machines machines, int number) throws Exception {
-        var played = new Played();
-        Files.write(machines.dir(0).resolve("register"), new byte[Long.BYTES]);
-        Files.write(machines.dir(0).resolve("log"), new byte[0]);
-        var clients = IntStream.range(0, Machines.COUNT).mapToObj(machine -> {
-            var own = random.split();
-            return Thread.ofPlatform().start(() -> played.work(machines.dir(machine), own));
-        }).toList();
-        var faults = new ArrayList<String>();
-        for (int fault = 0; fault < 2; fault++) {
-            pause(random.nextInt(200, 1_500));
-            int machine = fault == 0 ? machines.server() : random.nextInt(Machines.COUNT), millis = random.nextInt(300, 9_000);
-            var how = random.nextBoolean() ? End.PAUSED : End.CUT_OFF;
-            how.begin(machines, machine);
-            pause(millis);
-            how.end(machines, machine);
-            faults.add("machine %d %s for %d ms".formatted(machine, how, millis));
+    private void begin(Fault fault, int machine) throws Exception {
+        switch (fault) {
+            case KILLED -> machines.signal(machine, "KILL");
+            case STOPPED -> machines.signal(machine, "TERM");
+            case PAUSED -> machines.signal(machine, "STOP");
+            case CUT_OFF -> machines.cut(machine);
+            case RESET -> {
+                var held = "held-" + random.nextInt(Integer.MAX_VALUE);
+                run("sh", "-ec", "mkdir $0; sync $0", machines.dir(machine).resolve(held).toString());
+                machines.signal(machine, "STOP");
+                machines.reset(machine);
+                run("touch", machines.dir(Machines.SLOTS).resolve(held).toString());
+                assertThat(machines.isShutOut(machine)).as("fenced before its lock went to another machine").isTrue();
+            }
+            case JOURNAL_FULL -> {
+                var ballast = new Program("ballast", machines.dir(Machines.SLOTS).resolve("ballast"));
+                Scratch.await(LIMIT, "a full journal", () -> {
+                    machines.fill(machine);
+                    return machines.cairn(machine, "status", "--state", machines.state(machine)).out().contains("cannot be written");
+                });
+                ballast.end();
+            }
         }
-        machines.awaitHealth();
-        played.end = true;
-        for (var client : clients) assertThat(client.join(LIMIT)).as("still waiting after %s", faults).isTrue();
-        for (int machine = 0; machine < Machines.COUNT; machine++) for (var file : List.of("register", "log"))
-            Played.read("m" + machine, machines.dir(machine).resolve(file), file.equals("log") ? played.log : played.register);
-        System.out.printf("history %d: %s; %d operations%n", number, faults, played.register.size() + played.log.size());
-        assertThat(History.wrongForRegister(List.copyOf(played.register))).as("register after %s", faults).isEmpty();
-        assertThat(History.wrongForLog(List.copyOf(played.log))).as("log after %s", faults).isEmpty();
+    }
+
+    private void end(Fault fault, int machine) throws IOException {
+        switch (fault) {
+            case KILLED, STOPPED -> machines.mount(machine).orFail();
+            case PAUSED, RESET -> machines.signal(machine, "CONT");
+            case CUT_OFF -> machines.plug(machine);
+            case JOURNAL_FULL -> machines.makeRoom(machine);
+        }
+    }
+
+    /// Each machine works in a directory of its own, and the last one runs SQLite, too.
+    private void endServers() throws Exception {
+        var database = new Program("rows", machines.dir(Machines.SLOTS).resolve("sqlite"));
+        var workers = new ArrayList<Program>();
+        for (int machine = 0; machine < Machines.COUNT; machine++) {
+            workers.add(new Program("files", machines.dir(machine).resolve("of-" + machine)));
+        }
+        for (int kill = 0; kill < KILLS; kill++) {
+            for (var worker : workers) worker.awaitSteps(2);
+            var fault = Fault.values()[kill % 4];
+            int server = machines.server();
+            // The programs read the same clock, CLOCK_MONOTONIC.
+            long begun = System.nanoTime(), longest = 0;
+            begin(fault, server);
+            for (var worker : workers) {
+                if (worker == workers.get(server)) continue;
+                worker.awaitSteps(2);
+                for (var step : worker.steps()) {
+                    var numbers = numbers(step.stream());
+                    if (numbers.get(2) > begun) longest = Math.max(longest, numbers.get(2) - numbers.get(1));
+                }
+            }
+            System.out.printf("server on machine %d %s: the others paused for up to %d ms%n", server, fault, longest / 1_000_000);
+            end(fault, server);
+            machines.awaitHealth();
+        }
+        database.awaitSteps(1);
+        var rows = database.end().stream().map(List::getFirst).toList();
+        var file = machines.dir(0).resolve("sqlite/rows").toString();
+        assertThat(run("sqlite3", file, "pragma integrity_check")).containsExactly("ok");
+        assertThat(run("sqlite3", file, "select n from acknowledged")).containsAll(rows);
+        for (int machine = 0; machine < Machines.COUNT; machine++) {
+            var done = numbers(workers.get(machine).end().stream().map(List::getFirst));
+            var seen = machines.scratch.dir.resolve("seen" + machine);
+            run("cp", "-r", machines.dir((machine + 1) % Machines.COUNT).resolve("of-" + machine).toString(), seen.toString());
+            assertThat(numbers(Files.readAllLines(seen.resolve("list")).stream())).containsAll(done).doesNotHaveDuplicates().isSorted();
+            for (long number : done) assertThat(seen.resolve("" + number)).hasContent((number + " ").repeat((int) (number % 500) + 1));
+        }
+    }
+
+    private static List<Long> numbers(Stream<String> words) {
+        return words.map(Long::valueOf).toList();
+    }
+
+    /// One client on each machine: what it has not synced may be lost with the machine, and nobody else has seen that.
+    private void play(int number) throws Exception {
+        run("sh", "-ec", "cd $0; head -c 8 /dev/zero > register; : > log; sync log", machines.dir(0).toString());
+        var clients = new ArrayList<Program>();
+        for (int machine = 0; machine < Machines.COUNT; machine++) clients.add(new Program("history", machines.dir(machine)));
+        var faults = number == 0 ? List.of(Fault.RESET, Fault.JOURNAL_FULL)
+                : random.ints(2, 2, Fault.values().length).mapToObj(one -> Fault.values()[one]).toList();
+        for (var client : clients) client.awaitSteps(10);
+        int machine = machines.server();
+        for (var fault : faults) {
+            boolean timed = fault == Fault.PAUSED || fault == Fault.CUT_OFF;
+            int hit = timed ? machine : machine % Machines.SLOTS;
+            begin(fault, hit);
+            if (timed) Thread.sleep(random.nextInt(300, 9_000));
+            else clients.getLast().awaitSteps(10);
+            end(fault, hit);
+            for (var client : clients) client.awaitSteps(10);
+            machines.awaitHealth();
+            machine = random.nextInt(Machines.COUNT);
+        }
+        Map<String, List<Op>> ops = Map.of("register", new ArrayList<>(), "log", new ArrayList<>());
+        for (var client : clients) {
+            for (var step : client.end()) {
+                var said = numbers(step.stream().skip(1));
+                ops.get(step.getFirst())
+                        .add(new Op("m" + clients.indexOf(client), said.get(0), said.get(1), said.get(2), said.subList(3, said.size())));
+            }
+        }
+        System.out.printf("history %d: %s; %d operations%n", number, faults, ops.get("register").size() + ops.get("log").size());
+        assertThat(History.wrongForRegister(ops.get("register"))).as("register after %s", faults).isEmpty();
+        assertThat(History.wrongForLog(ops.get("log"))).as("log after %s", faults).isEmpty();
     }
 }

@@ -3,15 +3,14 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.typesafe.config.ConfigFactory;
-import java.io.BufferedReader;
 import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
@@ -20,28 +19,32 @@ import java.util.stream.Stream;
 
 /// Machines with one volume, played on this one: each node has a network of its own, which can be unplugged. The first three have a
 /// quorum slot each and a way of their own to the devices, which the others can close; the last one has only the secret. Needs root.
+///
+/// The networks have no names: each lives as long as a process that ends with this JVM. This JVM never touches a mount.
 final class Machines implements AutoCloseable {
     static final int SLOTS = 3, COUNT = SLOTS + 1;
-    private static final Duration LIMIT = Duration.ofSeconds(200);
+    private static final Duration LIMIT = Duration.ofSeconds(120);
     private static final Pattern SERVER = Pattern.compile("server on (?:this node|slot (\\d+))");
 
     final Scratch scratch = new Scratch();
-    private final String networks = "cairn-it-%d-".formatted(ProcessHandle.current().pid());
-    private final List<Path> meta = waysTo(scratch.file("meta", 512 << 20)), data = waysTo(scratch.file("data", 2L << 30));
+    /// One for each machine, then the switch.
+    private final List<Process> networks = new ArrayList<>();
+    private final List<Path> meta, data;
     private final Path fence = scratch.dir.resolve("fence");
-    /// Began before there was a mount. A new process closes this one's files, and would wait for a machine that has been stopped.
-    private final Process hand = new ProcessBuilder("sh").redirectErrorStream(true).start();
-    private final BufferedReader felt = hand.inputReader();
 
     Machines() throws IOException {
         try {
-            var wire = new StringBuilder("ip netns add %1$s; ip -n %1$s link add name switch type bridge; ip -n %1$s link set switch up\n".formatted(networks));
-            for (int machine = 0; machine < COUNT; machine++) wire.append("""
-                    ip netns add %1$s%2$d; ip -n %1$s%2$d link set lo up
-                    ip -n %1$s link add port%2$d type veth peer name eth netns %1$s%2$d; ip -n %1$s link set port%2$d master switch up
-                    ip -n %1$s%2$d addr add %3$s/24 dev eth; ip -n %1$s%2$d link set eth up
-                    """.formatted(networks, machine, address(machine)));
-            TestVolume.shell(wire.toString()).orFail();
+            meta = waysTo(scratch.file("meta", 512 << 20));
+            data = waysTo(scratch.file("data", 2L << 30));
+            for (int n = 0; n <= COUNT; n++) addNetwork();
+            inNetwork(COUNT, "ip link add name switch type bridge; ip link set switch up");
+            for (int machine = 0; machine < COUNT; machine++) {
+                inNetwork(COUNT, "ip link add port%1$d type veth peer name eth netns %2$d; ip link set port%1$d master switch up"
+                        .formatted(machine, networks.get(machine).pid()));
+                inNetwork(machine, "ip link set lo up; ip addr add %s/24 dev eth; ip link set eth up".formatted(address(machine)));
+                scratch.folder("m" + machine);
+                scratch.tmpfs("state" + machine, 96);
+            }
             Files.writeString(fence, IntStream.range(0, SLOTS).mapToObj(slot -> """
                     if [ "$2" = "$(cat '%s')" ]; then exec blockdev --setro %3$s %4$s; fi
                     if [ "$1 $2" = "%2$d --join" ]; then exec blockdev --setrw %3$s %4$s; fi
@@ -56,6 +59,27 @@ final class Machines implements AutoCloseable {
             close();
             throw e;
         }
+    }
+
+    /// Whether this user and this kernel can play machines.
+    static boolean arePossible() {
+        return TestVolume.shell("losetup --find && unshare --net sh -ec 'ip link add type bridge; ip link add type veth'").code() == 0;
+    }
+
+    private void addNetwork() throws IOException {
+        var holder = new ProcessBuilder("unshare", "--net", "sh", "-c", "echo; exec cat").redirectError(ProcessBuilder.Redirect.DISCARD).start();
+        networks.add(holder);
+        // Until it speaks it may still be in this machine's own network.
+        Scratch.await(LIMIT, "a network", () -> holder.getInputStream().available() > 0);
+    }
+
+    private String network(int machine) {
+        assertThat(networks.get(machine).isAlive()).as("network %d exists", machine).isTrue();
+        return "--net=/proc/%d/ns/net".formatted(networks.get(machine).pid());
+    }
+
+    private void inNetwork(int machine, String script) {
+        TestVolume.run(LIMIT, Map.of(), "nsenter", network(machine), "sh", "-ec", script).orFail();
     }
 
     private List<Path> waysTo(Path shared) {
@@ -75,18 +99,13 @@ final class Machines implements AutoCloseable {
     }
 
     TestVolume.Ran cairn(int machine, Object... arguments) {
-        var command = new ArrayList<>(List.of("nsenter", "--net=/run/netns/" + networks + machine, TestVolume.launcher()));
+        var command = new ArrayList<>(List.of("nsenter", network(machine), TestVolume.launcher()));
         for (var argument : arguments) command.add(argument.toString());
         return TestVolume.run(LIMIT, TestVolume.SHORT_LIVED, command.toArray(String[]::new));
     }
 
     /// Starts the machine's node; also after it has been killed.
     TestVolume.Ran mount(int machine) {
-        try {
-            scratch.folder("m" + machine);
-        } catch (IOException _) {
-            // The mount of a killed node is in the way, and is taken away now.
-        }
         return machine < SLOTS ? cairn(machine, "mount", "-o", "quorum_slot_nr=%d,metadev_path=%s,state=%s,fence=sh %s %d"
                 .formatted(machine, meta.get(machine), state(machine), fence, machine), data.get(machine), dir(machine))
                 : cairn(machine, "mount", "-o", "secret=%s,state=%s".formatted(state(0).resolve("secret"), state(machine)), address(0) + "," + address(1) + ":/", dir(machine));
@@ -113,27 +132,36 @@ final class Machines implements AutoCloseable {
 
     void signal(int machine, String name) {
         long pid = ConfigFactory.parseFile(state(machine).resolve("running.json").toFile()).getLong("pid");
-        order("kill -%s %d".formatted(name, pid));
-        if (name.equals("KILL") || name.equals("TERM")) Scratch.await(LIMIT, "the end of " + pid, () -> !Files.exists(Path.of("/proc/" + pid)));
+        TestVolume.shell("kill -%s %d".formatted(name, pid)).orFail();
+        if (name.equals("KILL") || name.equals("TERM")) Scratch.await(LIMIT, "the end of " + pid,
+                () -> ProcessHandle.of(pid).flatMap(node -> node.info().command()).isEmpty());
     }
 
     /// What others send to it is lost, and what it sends: nobody is told.
     void cut(int machine) {
-        order("ip -n %s link set port%d nomaster".formatted(networks, machine));
+        inNetwork(COUNT, "ip link set port%d nomaster".formatted(machine));
     }
 
     void plug(int machine) {
-        order("ip -n %s link set port%d master switch".formatted(networks, machine));
+        inNetwork(COUNT, "ip link set port%d master switch".formatted(machine));
     }
 
-    private void order(String command) {
-        try {
-            hand.getOutputStream().write((command + "; echo $?\n").getBytes());
-            hand.getOutputStream().flush();
-            assertThat(felt.readLine()).as(command).isEqualTo("0");
-        } catch (IOException e) {
-            throw new UncheckedIOException(e);
-        }
+    /// Resets every connection in the machine's network, as a firewall does that has lost its state.
+    void reset(int machine) {
+        inNetwork(machine, "ss --kill --tcp state established dst 10.77.0.0/24");
+    }
+
+    boolean isShutOut(int slot) {
+        return TestVolume.shell("blockdev --getro " + data.get(slot)).orFail().out().strip().equals("1");
+    }
+
+    /// Leaves no room on the disk under the slot's journal.
+    void fill(int slot) {
+        assertThat(TestVolume.shell("head -c 100M /dev/zero >> '%s/filler'".formatted(state(slot))).code()).isNotZero();
+    }
+
+    void makeRoom(int slot) throws IOException {
+        Files.delete(state(slot).resolve("filler"));
     }
 
     /// What is wrong with the volume is in the message.
@@ -153,8 +181,7 @@ final class Machines implements AutoCloseable {
 
     @Override
     public void close() throws IOException {
-        hand.destroy();
+        networks.forEach(Process::destroyForcibly);
         scratch.close();
-        TestVolume.shell("for network in $(ip netns list | grep -o '^%s[0-9]*'); do ip netns delete $network; done".formatted(networks));
     }
 }
