@@ -6,6 +6,7 @@ import java.lang.foreign.MemorySegment;
 import java.nio.file.Path;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.IntUnaryOperator;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -226,13 +227,20 @@ final class DeviceFile implements AutoCloseable {
     }
 
     void flush() throws DeviceException {
+        flush(Libc::fdatasync);
+    }
+
+    /// @param fdatasync takes the descriptor, and answers 0 or minus errno
+    void flush(IntUnaryOperator fdatasync) throws DeviceException {
         enter();
         try {
             var earlier = flushFailed;
             if (earlier != null) throw new DeviceException(name + ": an earlier flush failed (" + earlier
                     + "), so writes before it may be lost; nothing is promised until the device is opened again");
-            int answer = Libc.fdatasync(fd);
+            int answer = fdatasync.applyAsInt(fd);
             if (answer == 0) return;
+            // Not remembered: a shared device has no pages here that the kernel could drop.
+            if (isShutOut(-answer)) throw new ShutOutException(name + ": flush: " + Libc.reason(-answer));
             flushFailed = Libc.reason(-answer);
             throw new DeviceException(name + ": flush: " + Libc.reason(-answer));
         } finally {
@@ -276,8 +284,12 @@ final class DeviceFile implements AutoCloseable {
 
     private DeviceException failed(String what, long offset, long length, int blockBytes, int errno) {
         var message = "%s: %s of block %d (%d bytes at %d): %s".formatted(name, what, offset / blockBytes, length, offset, Libc.reason(errno));
-        // A read-only device and a persistent reservation.
-        return shared && (errno == Libc.EPERM || errno == Libc.EBADE) ? new ShutOutException(message) : new DeviceException(message);
+        return isShutOut(errno) ? new ShutOutException(message) : new DeviceException(message);
+    }
+
+    // A read-only device and a persistent reservation.
+    private boolean isShutOut(int errno) {
+        return shared && (errno == Libc.EPERM || errno == Libc.EBADE);
     }
 
     private void enter() throws DeviceException {

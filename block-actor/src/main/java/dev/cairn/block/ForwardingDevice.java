@@ -37,6 +37,11 @@ public abstract class ForwardingDevice implements BlockDevice {
     }
 
     @Override
+    public boolean isRemote() {
+        return device.isRemote();
+    }
+
+    @Override
     public boolean readsToPipes() {
         return device.readsToPipes();
     }

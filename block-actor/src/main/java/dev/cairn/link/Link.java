@@ -35,6 +35,20 @@ public final class Link {
     /// Smaller messages need no budget: a lease is renewed whatever else goes on.
     private static final int SMALL_BYTES = 64 << 10;
 
+    /// How a link has ended.
+    public enum End {
+        CLOSED_BY_PEER,
+        /// By a TCP reset, or another error of the connection.
+        BROKEN,
+        /// By this side, mostly after silence.
+        GIVEN_UP;
+
+        /// Whether the other side's process has ended, or has closed the link. A reset proves nothing: firewalls send them, too.
+        public boolean provesExit() {
+            return this == CLOSED_BY_PEER;
+        }
+    }
+
     private final Channel channel;
     private final LinkSettings settings;
     private final String peer;
@@ -43,7 +57,8 @@ public final class Link {
     private final Map<Long, CompletableFuture<Frame>> asked = new ConcurrentHashMap<>();
     private final CompletableFuture<String> ended = new CompletableFuture<>();
     private final Secret.Side side;
-    private volatile boolean closedByPeer, closing, quiet;
+    private volatile End how = End.GIVEN_UP;
+    private volatile boolean closing, quiet;
     private volatile long heardAt = System.nanoTime();
     private final Semaphore bulk = new Semaphore(BULK_BYTES);
 
@@ -64,10 +79,9 @@ public final class Link {
         return peer;
     }
 
-    /// Whether the link has ended because the other side's connection was closed: its process has ended, or has closed it.
-    /// A reset does not count: firewalls send them, too.
-    public boolean closedByPeer() {
-        return closedByPeer;
+    /// Once it has ended.
+    public End how() {
+        return how;
     }
 
     /// Completed with the reason in words.
@@ -177,7 +191,7 @@ public final class Link {
         if (!ended.complete(why)) return;
         // A node that has connected never closes of its own accord, but when it says so: a connection that its machine closes tells the
         // other side that the process has ended. What is left over is closed by the other side, or with the process.
-        if (side == Secret.Side.SERVER || closedByPeer || closing) channel.close();
+        if (side == Secret.Side.SERVER || how == End.CLOSED_BY_PEER || closing) channel.close();
         for (var request : asked.keySet()) {
             var reply = asked.remove(request);
             if (reply != null) reply.completeExceptionally(lost());
@@ -255,12 +269,13 @@ public final class Link {
 
         @Override
         public void channelInactive(ChannelHandlerContext context) {
-            closedByPeer |= !ended.isDone();
+            if (!ended.isDone()) how = End.CLOSED_BY_PEER;
             end("closed by the other side");
         }
 
         @Override
         public void exceptionCaught(ChannelHandlerContext context, Throwable cause) {
+            if (!ended.isDone()) how = End.BROKEN;
             end(Wire.reason(cause));
         }
     }

@@ -77,6 +77,11 @@ public final class RemoteDevice implements BlockDevice {
     }
 
     @Override
+    public boolean isRemote() {
+        return true;
+    }
+
+    @Override
     public int blockBytes() {
         return role.blockBytes();
     }

@@ -33,6 +33,12 @@ final class CuttingProxy implements AutoCloseable {
         for (var socket : sockets) close(socket);
     }
 
+    /// As a firewall does it.
+    void reset() throws IOException {
+        for (var socket : sockets) socket.setSoLinger(true, 0);
+        cut();
+    }
+
     private void accept() {
         while (!listening.isClosed()) {
             try {

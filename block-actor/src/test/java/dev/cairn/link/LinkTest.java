@@ -174,4 +174,31 @@ class LinkTest {
             await().until(() -> client.trouble().orElse("").contains("does not answer"));
         }
     }
+
+    private Link accepted() throws InterruptedException {
+        return unanswered.poll(30, TimeUnit.SECONDS).link();
+    }
+
+    @Test
+    void a_close_proves_an_exit_and_a_reset_does_not() throws Exception {
+        listen(0);
+        try (var firewall = new CuttingProxy(server.port())) {
+            client = LinkClient.start(settings(1, 1, SILENCE, services), List.of(firewall.address()));
+            client.eachLink(link -> {
+                link.quiet();
+                link.tell(SILENT, StringValue.of(""));
+            });
+            var first = accepted();
+            first.quiet();
+            firewall.reset();
+            first.ended().toCompletableFuture().get(30, TimeUnit.SECONDS);
+            assertThat(first.how().provesExit()).isFalse();
+
+            var second = accepted();
+            second.quiet();
+            client.close();
+            second.ended().toCompletableFuture().get(30, TimeUnit.SECONDS);
+            assertThat(second.how().provesExit()).isTrue();
+        }
+    }
 }

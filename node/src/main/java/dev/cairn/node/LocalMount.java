@@ -52,7 +52,9 @@ final class LocalMount {
         var client = volume.client(mount.dir().toString(), mount.preallocation());
         try {
             var made = new CompletableFuture<LocalMount>();
-            var settings = new FuseSession.Settings(mount.dir(), mountOptions(mount, source), mount.transport(), mount.cpuLatency(),
+            // Over a ring, a program cannot be killed while its write waits for the network.
+            var transport = mount.transport() == Transport.AUTO && volume.devices() instanceof ServedDevices ? Transport.DEV_FUSE : mount.transport();
+            var settings = new FuseSession.Settings(mount.dir(), mountOptions(mount, source), transport, mount.cpuLatency(),
                     volume.devices().label().fsid(), () -> client.mount().status().rid(),
                     new FuseSession.Locks(client.listener(), client.mount()::leaseEndNanos, volume.devices().label().exclusive()));
             var session = FuseSession.start(settings, client.fileSystem(), client.mount()::submit, meters,

@@ -43,7 +43,7 @@ public final class Neighbours {
         }
         earlier.ifPresent(this::hasEnded);
         link.ended().thenRun(() -> {
-            if (link.closedByPeer() && link(who.getNodeIncarnation()).filter(link::equals).isPresent()) hasEnded(who);
+            if (link.how().provesExit() && link(who.getNodeIncarnation()).filter(link::equals).isPresent()) hasEnded(who);
         });
     }
 

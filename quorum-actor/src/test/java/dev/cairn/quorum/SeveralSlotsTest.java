@@ -1,9 +1,10 @@
 package dev.cairn.quorum;
 
-import dev.cairn.block.QuorumSlot;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.proto.GetMounts;
 import dev.cairn.proto.GetSpaceReport;
 import dev.cairn.proto.RegisterMount;
 import dev.cairn.proto.ServerReply;
@@ -68,6 +69,13 @@ class SeveralSlotsTest {
         var mount = nodes[other].mount(11);
         assertThat(mount.ask(mount.request().setRegisterMount(RegisterMount.newBuilder().setNodeId("node").setNodeIncarnation(1)).build())
                 .hasRegistered()).isTrue();
+        for (int rid = 100; rid < 110; rid++) {
+            var wordy = nodes[other].mount(rid);
+            wordy.ask(wordy.request().setRegisterMount(RegisterMount.newBuilder().setNodeId("n".repeat(450_000) + rid)).build());
+        }
+        assertThat(mount.ask(mount.request().setGetMounts(GetMounts.getDefaultInstance()).build()).getSerializedSize())
+                .as("an answer that is larger than a frame").isGreaterThan(4 << 20);
+
         long killedAt = System.nanoTime();
         kill(first);
         await().atMost(Duration.ofSeconds(20)).pollInterval(Duration.ofMillis(20)).until(() -> nodes[other].node.quorum().term() == 2);

@@ -3,6 +3,7 @@ package dev.cairn.transaction;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.Extent;
+import dev.cairn.block.ShutOutException;
 import dev.cairn.proto.RunRef;
 import dev.cairn.transaction.run.InlineRun;
 import dev.cairn.transaction.run.RunWriter;
@@ -51,7 +52,8 @@ final class CommitWriter {
     }
 
     private static Written both(Exception dataError, Written run) {
-        return dataError == null ? run : new Written(null, dataError, true);
+        // A node that is shut out has lost nothing in a cache. Its mount is given up, and the next one has to work.
+        return dataError == null ? run : new Written(null, dataError, !(dataError instanceof ShutOutException));
     }
 
     /// @return what went wrong, or null

@@ -27,7 +27,7 @@ import org.apache.pekko.actor.typed.receptionist.Receptionist;
 ///
 /// Its dispatcher runs it on the sender's thread ([CallingThread]): nothing here may block.
 public final class Coordinator {
-    public sealed interface Command permits Operation, Commit, FindUsers, FileLocking, Ask, StopWaiting, Stop, Internal {}
+    public sealed interface Command permits Operation, Commit, FindUsers, FileLocking, Ask, StopWaiting, Cancel, Stop, Internal {}
 
     /// See [MountCore#commit].
     public record Commit(Consumer<Errno> done) implements Command {}
@@ -43,6 +43,9 @@ public final class Coordinator {
 
     /// See [MountCore#stopWaiting].
     public record StopWaiting(long waiter) implements Command {}
+
+    /// See [MountCore#cancel].
+    public record Cancel(long waiter) implements Command {}
 
     /// See [MountCore#stop].
     public record Stop(Consumer<Errno> done) implements Command {}
@@ -111,6 +114,7 @@ public final class Coordinator {
             case FileLocking locking -> core.lockFile(locking.request, locking.then);
             case Ask ask -> core.ask(ask.body, ask.then);
             case StopWaiting stop -> core.stopWaiting(stop.waiter);
+            case Cancel cancel -> core.cancel(cancel.waiter);
             case Stop stop -> core.stop(outcome -> {
                 stopped = true;
                 stop.done.accept(outcome);

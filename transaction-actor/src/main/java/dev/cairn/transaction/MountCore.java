@@ -158,7 +158,8 @@ public final class MountCore {
     }
 
     private void execute(Operation operation, Lacking lacking) {
-        if (failure != null) {
+        // A write that an earlier mount planned before it was given up: its blocks have gone back to the server.
+        if (failure != null || operation.pin() instanceof Pin pin && !pin.isOf(transactions)) {
             end(operation, lacking, Errno.EIO);
             return;
         }
@@ -555,5 +556,16 @@ public final class MountCore {
     /// See [LockFile#getWaiter].
     public void stopWaiting(long waiter) {
         if (failure == null) link.stopWaiting(waiter);
+    }
+
+    /// A caller has been killed. Its request for a file lock ends, and so do cancelled operations that wait for the server or a lock.
+    public void cancel(long waiter) {
+        if (failure != null) return;
+        link.cancelLock(waiter);
+        var queues = new ArrayList<>(waitingForLock.values());
+        queues.add(waitingForServer);
+        var cancelled = queues.stream().flatMap(List::stream).filter(parked -> parked.operation().isCancelled()).toList();
+        queues.forEach(queue -> queue.removeAll(cancelled));
+        for (var parked : cancelled) if (waits.unpark(parked)) end(parked.operation(), parked.lacking(), Errno.EINTR);
     }
 }

@@ -37,6 +37,11 @@ public abstract non-sealed class Operation implements Coordinator.Command {
         return false;
     }
 
+    /// Whether its caller has been killed: see [MountCore#cancel].
+    public boolean isCancelled() {
+        return false;
+    }
+
     /// Reads and changes items. Ends normally, by [NotReady] (thrown by the Tx), or by [Errno.Failure] (which undoes the
     /// attempt as well). Anything else thrown is a bug: undone, logged, and answered with EIO.
     public abstract void run(Tx tx);

@@ -20,6 +20,10 @@ final class Pin implements DataPin {
         if (items > 0) mount.setAside.addAndGet(items);
     }
 
+    boolean isOf(Transactions transactions) {
+        return mount == transactions;
+    }
+
     boolean uses(Lock lock) {
         for (var used : locks) if (used == lock) return true;
         return false;

@@ -557,6 +557,16 @@ final class ServerLink {
         });
     }
 
+    /// The request is not repeated: a repeat could overtake the unlock with which the program's file is closed.
+    void cancelLock(long waiter) {
+        session.find(request -> request.hasLockFile() && request.getLockFile().getWaiter() == waiter
+                && request.getLockFile().getKind() != LockFile.Kind.UNLOCK).ifPresent(request -> {
+            stopWaiting(waiter);
+            session.taken(ServerReply.newBuilder().setRequestNr(request.getRequestNr())
+                    .setFileLock(FileLockAnswer.newBuilder().setOutcome(FileLockAnswer.Outcome.STOPPED)).build());
+        });
+    }
+
     void stopWaiting(long waiter) {
         send(ServerRequest.newBuilder().setStopWaiting(StopWaiting.newBuilder().setWaiter(waiter)), _ -> {});
     }

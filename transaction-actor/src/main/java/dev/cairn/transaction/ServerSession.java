@@ -5,8 +5,10 @@ import dev.cairn.proto.ServerRequest;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 
 /// A mount's side of its conversation with whichever server there is: numbers requests, remembers the unanswered ones for
 /// resending, and takes each answer once. No clock: it is told the time.
@@ -59,6 +61,11 @@ final class ServerSession {
             due.add(one.request);
         }
         return due;
+    }
+
+    /// Among the unanswered ones.
+    Optional<ServerRequest> find(Predicate<ServerRequest> test) {
+        return asked.values().stream().map(one -> one.request).filter(test).findFirst();
     }
 
     /// No answer to this request is of interest any more.

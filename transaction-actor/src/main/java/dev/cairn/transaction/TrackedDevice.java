@@ -3,6 +3,7 @@ package dev.cairn.transaction;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.ForwardingDevice;
+import dev.cairn.block.ShutOutException;
 import java.lang.foreign.MemorySegment;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -58,7 +59,12 @@ public final class TrackedDevice extends ForwardingDevice {
     /// @return whether everything written before is durable now; false when nothing was written since the last flush
     boolean flushIfWritten() throws DeviceException {
         if (!written.getAndSet(false)) return false;
-        flush();
+        try {
+            flush();
+        } catch (ShutOutException e) {
+            written.set(true);
+            throw e;
+        }
         return true;
     }
 

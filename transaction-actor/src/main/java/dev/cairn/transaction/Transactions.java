@@ -37,6 +37,8 @@ final class Transactions {
     /// what is worth keeping in its state.
     static final int INLINE_COMMITS_MAX = 96;
     static final int CARRIED_BYTES_MAX = 256 << 10;
+    /// Of all mounts together: every mount gets the whole manifest from a new server.
+    static final int MANIFEST_INLINE_BYTES_MAX = 2 << 20;
 
     final MountShare share;
     final LockClient locks = new LockClient();
@@ -233,7 +235,7 @@ final class Transactions {
     /// would hold nothing but what is carried.
     boolean fitsInline() {
         return frozen.items.isEmpty() || carriedRuns.size() < INLINE_COMMITS_MAX && carried.bytesInRun() <= CARRIED_BYTES_MAX && frozen.items.bytesInRun() <= INLINE_BYTES_MAX
-                && InlineRun.fits(frozen.items.size(), frozen.items.bytesInRun());
+                && runs.inlineBytes() < MANIFEST_INLINE_BYTES_MAX && InlineRun.fits(frozen.items.size(), frozen.items.bytesInRun());
     }
 
     /// What a run for the frozen transaction holds: its own items over those carried from inline commits. Neither is changed

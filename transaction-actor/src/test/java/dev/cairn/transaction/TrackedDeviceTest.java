@@ -1,13 +1,16 @@
 package dev.cairn.transaction;
 
+import static org.assertj.core.api.Assertions.assertThat;
+
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.ForwardingDevice;
+import dev.cairn.block.ShutOutException;
 import java.lang.foreign.Arena;
+import java.lang.foreign.MemorySegment;
 import java.lang.reflect.Proxy;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
-
-import static org.assertj.core.api.Assertions.assertThat;
 
 class TrackedDeviceTest {
     private final ArrayList<String> calls = new ArrayList<>();
@@ -26,6 +29,20 @@ class TrackedDeviceTest {
         tracked.flushIfWritten();
         write(1, 128 << 10);
         assertThat(calls).isEqualTo(List.of("startWriteBack", "flush"));
+    }
+
+    @Test
+    void a_flush_that_was_shut_out_fails_the_commit_but_not_the_mount_and_is_still_owed() throws Exception {
+        var shutOut = new TrackedDevice(new ForwardingDevice(device) {
+            @Override
+            public void flush() throws ShutOutException {
+                throw new ShutOutException("reservation conflict");
+            }
+        }, Runnable::run);
+        shutOut.write(0, MemorySegment.NULL);
+        var outcomes = new ArrayList<CommitWriter.Written>();
+        for (int n = 0; n < 2; n++) new CommitWriter(1, 1, device, shutOut, Runnable::run).write(1, List.of(), null, outcomes::add);
+        assertThat(outcomes).hasSize(2).allMatch(one -> one.error() != null && !one.dataLost());
     }
 
     private void write(int times, int bytes) throws Exception {

@@ -65,6 +65,7 @@ public final class Calls implements Server {
     private volatile boolean ending;
     final WriteGate gate = new WriteGate();
     final StalePages stalePages;
+    final KillWatch kills;
     final Reclaimer reclaimer;
     public final Coherence coherence;
     /// For file data that has to wait for the disk, and for whatever else may wait.
@@ -91,6 +92,7 @@ public final class Calls implements Server {
         var threads = new AtomicInteger();
         background = Executors.newFixedThreadPool(Math.max(4, 2 * Runtime.getRuntime().availableProcessors()),
                 task -> Thread.ofPlatform().daemon().name("cairn-fuse-io-" + threads.getAndIncrement()).unstarted(task));
+        kills = new KillWatch(submitter);
         stalePages = new StalePages(kernelCache::contentsChanged);
         reclaimer = new Reclaimer(fileSystem, submitter, background, known, this::unlinkedElsewhere, kernelCache::attributesChanged);
         coherence = new Coherence(known, kernelCache, reclaimer, new Growth(submitter));
@@ -143,7 +145,7 @@ public final class Calls implements Server {
         if (cpuLatency != null && isAwaited) cpuLatency.requestCame();
     }
 
-    /// A signal came for whoever made this request. Only what waits for other programs ends by it.
+    /// A signal came for whoever made this request. Only what waits for other programs ends by it; see also [KillWatch].
     void stopWaiting(long request) {
         interrupted.add(request);
         if (interrupted.size() > INTERRUPTED_MAX) interrupted.pollFirst();
@@ -199,7 +201,7 @@ public final class Calls implements Server {
         if (!reclaimer.awaitIdle(timeout)) log.info("{}: deleted files are still being freed; the next mount goes on with it", settings.mount());
         reclaimer.stop();
         if (answered && reclaimer.awaitIdle(timeout)) background.shutdown();
-        return answered & stalePages.stop(timeout) & coherence.stop(timeout);
+        return answered & kills.stop(timeout) & stalePages.stop(timeout) & coherence.stop(timeout);
     }
 
     public void closeMetrics() {

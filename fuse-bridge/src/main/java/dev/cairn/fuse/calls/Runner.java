@@ -3,8 +3,10 @@ package dev.cairn.fuse.calls;
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
 import dev.cairn.filesystem.DataPlan;
+import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.KillPriv;
 import dev.cairn.filesystem.Offline;
+import dev.cairn.filesystem.OperationKind;
 import dev.cairn.fuse.transport.ReplyLine;
 import dev.cairn.fuse.transport.Server;
 import dev.cairn.fuse.wire.FuseProtocol;
@@ -55,6 +57,7 @@ final class Runner extends Operation implements Server.Request, WriteGate.Writer
     private final Coordinator.Commit commit = new Coordinator.Commit(this::operationEnded);
     private final Runnable goOn = this::goOnElsewhere;
 
+    private final KillWatch.Request watched;
     private Call call;
     /// How the last operation ended.
     Errno error;
@@ -72,6 +75,7 @@ final class Runner extends Operation implements Server.Request, WriteGate.Writer
     Runner(Calls calls, ReplyLine line) {
         this.calls = calls;
         this.line = line;
+        watched = calls.kills.newRequest(line);
         buffer = new RequestBuffer(calls.settings.cache(), calls.known::mayHaveHolePages);
         pageRead = calls.coherence.reads.newSlot();
         read = new ReadCall(this);
@@ -107,6 +111,9 @@ final class Runner extends Operation implements Server.Request, WriteGate.Writer
         error = null;
         committing = answered = inGate = privilegesTaken = false;
         call = callOf(buffer.opcode());
+        // Dirty pages belong to the file, whichever process has them written back.
+        boolean writeBack = call == write && buffer.has(IO_BYTES) && (buffer.argU32(IO_FLAGS) & IO_CACHE) != 0;
+        watched.open(buffer.unique(), writeBack || call == atOnce ? 0 : buffer.pid());
         access.begin(beganAt);
         archive.begin();
         var next = whole ? call.begin() : malformed();
@@ -336,7 +343,25 @@ final class Runner extends Operation implements Server.Request, WriteGate.Writer
     }
 
     @Override
+    public boolean isCancelled() {
+        // A write still gives its blocks back.
+        return watched.isCancelled() && (access.isNoting() || call.kind() != OperationKind.ABANDON_WRITE);
+    }
+
+    @Override
     public void run(Tx tx) {
+        // A write may stop anywhere. Any other change is finished and answered, or the kernel's caches would miss it.
+        boolean closed = call != write && call != copy && !access.isNoting() && hold() != Hold.READ && watched.close();
+        if (isCancelled()) throw Errno.EINTR.failure();
+        try {
+            attempt(tx);
+        } catch (NotReady | Errno.Failure undone) {
+            if (closed) watched.reopen();
+            throw undone;
+        }
+    }
+
+    private void attempt(Tx tx) {
         call.forgetAttempt();
         archive.forgetAttempt();
         try {
@@ -426,6 +451,8 @@ final class Runner extends Operation implements Server.Request, WriteGate.Writer
     }
 
     Next endWithoutReply() {
+        // The kernel takes it for failed, but some of its bytes may have arrived.
+        if (watched.end() && (call == write || call == copy)) calls.stalePages.dropLater(call.changes(), 0, FileSystem.FILE_BYTES_MAX);
         calls.metrics.ended(buffer.opcode(), System.nanoTime() - beganAt);
         return Next.ENDED;
     }

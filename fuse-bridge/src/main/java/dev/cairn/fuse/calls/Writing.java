@@ -135,7 +135,8 @@ final class Writing {
         }
         if (plan.bytes() == 0) return null;
         if (plan.needsFileAlone() && !runner.isAloneAtGate()) return abandon(null);
-        if (thread == On.COORDINATOR) return Next.ELSEWHERE;
+        // A reader must not wait for the network: a killed program cannot end until its FLUSH has been read.
+        if (thread == On.COORDINATOR || thread == On.READER && plan.pin().device().isRemote()) return Next.ELSEWHERE;
         try {
             DataIo.write(plan, zeroes() ? null : runner.buffer.payload().asSlice(written, plan.bytes()));
         } catch (DeviceException e) {

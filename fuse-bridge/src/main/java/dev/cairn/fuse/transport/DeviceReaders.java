@@ -4,6 +4,8 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.linux.Libc;
+import dev.cairn.transaction.Errno;
+import java.lang.foreign.Arena;
 import java.util.ArrayDeque;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.IntConsumer;
@@ -107,6 +109,18 @@ public final class DeviceReaders implements ReplyLine {
     @Override
     public long send(RequestBuffer buffer, int bytes) {
         return Libc.write(fd, buffer.reply(), bytes);
+    }
+
+    @Override
+    public void failEarly(long unique, Errno errno) {
+        try (var arena = Arena.ofConfined()) {
+            var out = arena.allocate(FuseProtocol.OUT_HEADER_BYTES, 8);
+            out.set(FuseProtocol.U32, FuseProtocol.OUT_LEN, FuseProtocol.OUT_HEADER_BYTES);
+            out.set(FuseProtocol.U32, FuseProtocol.OUT_ERROR, -errno.number());
+            out.set(FuseProtocol.U64, FuseProtocol.OUT_UNIQUE, unique);
+            long result = Libc.write(fd, out, out.byteSize());
+            if (result < 0 && !ReplyLine.isGone(-result)) log.error("{}: the kernel refused a reply: {}", mount, Libc.reason((int) -result));
+        }
     }
 
     @Override

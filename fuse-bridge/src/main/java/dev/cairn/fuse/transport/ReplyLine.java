@@ -3,6 +3,7 @@ package dev.cairn.fuse.transport;
 import dev.cairn.block.DeviceException;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.linux.Libc;
+import dev.cairn.transaction.Errno;
 
 /// Where a request came from, and where its reply goes: a descriptor of /dev/fuse or an entry of a ring.
 public interface ReplyLine {
@@ -31,6 +32,10 @@ public interface ReplyLine {
         /// @return false when not all of them are there
         boolean putInto(int pipe) throws DeviceException;
     }
+
+    /// Answers a request that still uses its buffer; its own reply then finds nobody waiting. A ring cannot: answering hands the buffer
+    /// back to the kernel.
+    default void failEarly(long unique, Errno errno) {}
 
     /// The request has ended on a thread that is not its reader's.
     void ended(Server.Request request);

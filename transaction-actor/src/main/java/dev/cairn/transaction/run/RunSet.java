@@ -54,6 +54,13 @@ public final class RunSet {
         return logs.length;
     }
 
+    /// What the commits that live in the manifest add to its size.
+    public long inlineBytes() {
+        long bytes = 0;
+        for (var log : logs) bytes += log.ref.getInlineBlock().size();
+        return bytes;
+    }
+
     public int treeRunCount() {
         return Arrays.stream(levels).mapToInt(level -> level.length).sum();
     }
