@@ -127,16 +127,21 @@ final class BlockStorage {
         Throwable first = null;
         // As the mount itself: a fence waits for the piece that is being discarded, and none comes after it.
         var device = gate.open(batch.caller());
-        long most = Math.max(1, device.discardBytesAtOnce() / device.blockBytes());
+        var pace = gate.discardPace();
         for (var extent : batch.extents())
-            for (var piece : extent.pieces(most)) {
+            for (long at = extent.start(); at < extent.end(); ) {
+                long most = Math.max(1, Math.min(device.discardBytesAtOnce(), pace.pieceBytes()) / device.blockBytes());
+                var piece = new Extent(at, Math.min(most, extent.end() - at));
+                at = piece.end();
                 long began = System.nanoTime();
                 try {
                     device.discard(piece);
                 } catch (DeviceException | RuntimeException e) {       // the others of the batch may still go well
                     if (first == null) first = e;
                 }
-                gate.discardPace().rest(System.nanoTime() - began, few);
+                long tookNanos = System.nanoTime() - began;
+                pace.discarded(piece.count() * device.blockBytes(), tookNanos);
+                pace.rest(tookNanos, few);
             }
         return first;
     }

@@ -11,9 +11,25 @@ final class DiscardPace {
     /// The time after an fsync in which the next one is expected.
     private static final long FSYNCS_NANOS = 50_000_000;
 
+    /// The kernel stops buffered reads and writes of a block device for as long as one discard takes.
+    private static final long PIECE_NANOS = 20_000_000;
+    private static final long PIECE_BYTES_MIN = 1 << 20, PIECE_BYTES_MAX = 64 << 20;
+
+    private volatile long pieceBytes = PIECE_BYTES_MIN;
     private volatile Thread resting;
     private volatile boolean hurries;
     private volatile long fsyncedAtNanos = System.nanoTime() - FSYNCS_NANOS;
+
+    /// How much to discard with the next call.
+    long pieceBytes() {
+        return pieceBytes;
+    }
+
+    /// Pieces grow slowly on a fast device, and shrink at once on a slow one.
+    void discarded(long bytes, long tookNanos) {
+        long fits = Long.highestOneBit(bytes * PIECE_NANOS / Math.max(1, tookNanos));
+        if (bytes >= pieceBytes || tookNanos > PIECE_NANOS) pieceBytes = Math.clamp(Math.min(fits, 2 * bytes), PIECE_BYTES_MIN, PIECE_BYTES_MAX);
+    }
 
     /// Somebody has waited for something to become durable.
     void fsynced() {

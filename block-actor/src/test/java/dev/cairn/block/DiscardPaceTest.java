@@ -48,6 +48,18 @@ class DiscardPaceTest {
         assertThat(pace.restNanos(LONG_NANOS, true, before)).isEqualTo(Duration.ofSeconds(1).toNanos());
     }
 
+    @Test
+    void pieces_follow_the_speed_of_the_device() {
+        assertThat(pace.pieceBytes()).isEqualTo(1 << 20);
+        for (int n = 0; n < 20; n++) pace.discarded(pace.pieceBytes(), 100_000);
+        pace.discarded(4096, 100_000);
+        assertThat(pace.pieceBytes()).as("on a fast device").isEqualTo(64 << 20);
+        pace.discarded(pace.pieceBytes(), Duration.ofMillis(320).toNanos());
+        assertThat(pace.pieceBytes()).as("what takes 20 ms").isEqualTo(4 << 20);
+        pace.discarded(pace.pieceBytes(), LONG_NANOS);
+        assertThat(pace.pieceBytes()).isEqualTo(1 << 20);
+    }
+
     private boolean rests() {
         var thread = Thread.ofPlatform().daemon().start(() -> pace.rest(LONG_NANOS, true));
         Awaitility.await().pollInterval(Duration.ofMillis(1)).until(() -> thread.getState() == Thread.State.TIMED_WAITING || !thread.isAlive());
