@@ -86,6 +86,7 @@ final class LocalVolume implements Volume {
     private final Presence presence;
     private final MeterRegistry meters;
     private final Consumer<Path> unmounted;
+    private volatile boolean mountingCancelled;
     private LocalMount mount;    // null: not mounted; guarded by this
 
     private LocalVolume(NodeConfig config, NodeDevices devices, NodeIdentity identity, ServerAccess server, Optional<SlotDoor> door,
@@ -380,7 +381,12 @@ final class LocalVolume implements Volume {
     /// @param who for the log and for errors
     VolumeClient client(String who, Preallocation preallocation) throws IOException {
         long cacheBytes = config.cacheBytes() > 0 ? config.cacheBytes() : Runtime.getRuntime().maxMemory() / DEFAULT_PART_OF_HEAP;
-        return VolumeClient.start(who, devices, identity, server, cacheBytes, preallocation, meters);
+        return VolumeClient.start(who, devices, identity, server, cacheBytes, preallocation, meters, () -> mountingCancelled);
+    }
+
+    @Override
+    public void cancelMounting() {
+        mountingCancelled = true;
     }
 
     NodeDevices devices() {

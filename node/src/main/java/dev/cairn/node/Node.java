@@ -15,9 +15,11 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -27,9 +29,11 @@ import org.slf4j.LoggerFactory;
 final class Node implements AdminHttp.Control, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Node.class);
 
+    private static final Duration CANCELLED_WITHIN = Duration.ofSeconds(30);
+
     /// Opens the volume; `unmounted` is told each mount that ended without being told to.
     interface Opener {
-        Volume open(NodeConfig config, StateDirectory state, PrometheusMeterRegistry meters, java.util.function.Consumer<Path> unmounted)
+        Volume open(NodeConfig config, StateDirectory state, PrometheusMeterRegistry meters, Consumer<Path> unmounted)
                 throws IOException;
     }
 
@@ -57,6 +61,12 @@ final class Node implements AdminHttp.Control, AutoCloseable {
 
     /// Returns when every configured mount serves.
     static Node start(NodeConfig config, StateDirectory state, PrometheusMeterRegistry meters, Opener opener) throws IOException {
+        return start(config, state, meters, opener, _ -> {});
+    }
+
+    /// @param stoppable gets the node as soon as it can be stopped, which may be long before the other slots let it mount
+    static Node start(NodeConfig config, StateDirectory state, PrometheusMeterRegistry meters, Opener opener, Consumer<Node> stoppable)
+            throws IOException {
         var node = new Node(config, state, meters);
         try {
             node.http = AdminHttp.start(config.http(), state, node);
@@ -66,7 +76,13 @@ final class Node implements AdminHttp.Control, AutoCloseable {
             LOG.info("volume {} on {}, {}", volume.fsid(), config.volume().source(), volume.server());
             NodeMetrics.bind(node, meters);
             node.history.start();
-            for (var mount : config.mounts()) node.mount(mount);
+            stoppable.accept(node);
+            try {
+                for (var mount : config.mounts()) node.mount(mount);
+            } catch (CancellationException stopped) {
+                LOG.info(stopped.getMessage());
+                state.reportFailure(stopped.getMessage());
+            }
             node.started.countDown();
             return node;
         } catch (IOException | RuntimeException | Error e) {
@@ -223,6 +239,10 @@ final class Node implements AdminHttp.Control, AutoCloseable {
 
     @Override
     public Optional<String> stop(boolean lazy) {
+        if (started.getCount() > 0 && volume != null) {
+            volume.cancelMounting();
+            awaitStart(CANCELLED_WITHIN);
+        }
         Optional<String> lost = Optional.empty();
         for (var dir : List.copyOf(mounted())) {
             var lostHere = takeAway(dir, lazy);
@@ -319,6 +339,7 @@ final class Node implements AdminHttp.Control, AutoCloseable {
             if (stopped) return;
             stopped = true;
         }
+        started.countDown();
         history.close();
         try {
             var open = volume;

@@ -56,8 +56,7 @@ public final class NodeRunner {
             }
             var started = new CompletableFuture<Node>();
             onSignals(started);
-            try (var node = Node.start(config, state, new PrometheusMeterRegistry(PrometheusConfig.DEFAULT), opener)) {
-                started.complete(node);
+            try (var node = Node.start(config, state, new PrometheusMeterRegistry(PrometheusConfig.DEFAULT), opener, started::complete)) {
                 service.ready(config.state());
                 logStart();
                 int code = node.end().join();

@@ -42,6 +42,9 @@ interface Volume {
     /// @return what has become of changes that could not be committed, for an operator; empty when all is durable
     Optional<String> unmount(Path dir, boolean lazy) throws IOException;
 
+    /// The node is about to end: a [#mount] that waits for the server, now or later, throws a CancellationException.
+    default void cancelMounting() {}
+
     /// Commits everything done so far through any mount.
     void sync() throws IOException;
 

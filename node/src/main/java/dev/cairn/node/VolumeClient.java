@@ -20,12 +20,14 @@ import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
@@ -49,7 +51,7 @@ record VolumeClient(MountClient mount, FileSystem fileSystem, KernelListener lis
     ///
     /// @param who for the log and for errors
     static VolumeClient start(String who, NodeDevices devices, NodeIdentity identity, ServerAccess server, long cacheBytes,
-                              Preallocation preallocation, MeterRegistry meters) throws IOException {
+                              Preallocation preallocation, MeterRegistry meters, BooleanSupplier cancelled) throws IOException {
         var registered = new CompletableFuture<Void>();
         var listener = listener(who, registered);
         long latest = System.nanoTime() + REGISTERED_WITHIN.toNanos();
@@ -61,6 +63,7 @@ record VolumeClient(MountClient mount, FileSystem fileSystem, KernelListener lis
             // `status` names them.
             while (!registered.isDone() && server.status().phase() != ServerStatus.Phase.REFUSED && System.nanoTime() < latest) {
                 if (server.waitsFor().isPresent()) latest = System.nanoTime() + REGISTERED_WITHIN.toNanos();
+                if (cancelled.getAsBoolean()) throw new CancellationException("the node was stopped before " + who + " was mounted");
                 LockSupport.parkNanos(5_000_000);
             }
             boolean refuses = !registered.isDone() && server.status().phase() == ServerStatus.Phase.REFUSED;

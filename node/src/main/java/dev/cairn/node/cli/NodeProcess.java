@@ -19,6 +19,7 @@ import java.util.Optional;
 /// Starts a node in the background and waits until its mounts are usable.
 final class NodeProcess {
     static final Duration USABLE_WITHIN = Duration.ofSeconds(90);
+    private static final Duration STOPS_WITHIN = Duration.ofSeconds(30);
     private static final long LOG_BYTES_MAX = 16 << 20;
     private static final String LAUNCHER = "cairn.launcher";
 
@@ -40,7 +41,27 @@ final class NodeProcess {
         builder.redirectErrorStream(true);
         builder.redirectOutput(ProcessBuilder.Redirect.appendTo(state.log().toFile()));
         var process = builder.start();
-        awaitUsable(process);
+        // The node has its own session, so Ctrl-C does not reach it: it would mount later, when nobody expects that.
+        var interrupted = new Thread(() -> stop(process), "cairn-interrupted");
+        Runtime.getRuntime().addShutdownHook(interrupted);
+        try {
+            awaitUsable(process);
+        } finally {
+            try {
+                Runtime.getRuntime().removeShutdownHook(interrupted);
+            } catch (IllegalStateException shuttingDown) {
+                // The hook is running.
+            }
+        }
+    }
+
+    private static void stop(Process node) {
+        node.destroy();
+        try {
+            if (!node.waitFor(STOPS_WITHIN)) node.destroyForcibly();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
     }
 
     /// Until a node that somebody has started takes orders.

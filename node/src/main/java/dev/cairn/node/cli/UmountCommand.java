@@ -2,6 +2,7 @@ package dev.cairn.node.cli;
 
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.NodeConfig;
+import dev.cairn.node.RunningNodes;
 import dev.cairn.node.ThisUser;
 import java.io.IOException;
 import java.net.SocketTimeoutException;
@@ -34,6 +35,7 @@ final class UmountCommand extends Cairn.Subcommand {
         var node = NodePort.serving(environment(), dir);
         if (node.isEmpty()) {
             if (StaleMounts.detach(dir, progress())) return Cairn.OK;
+            if (!MountTable.read().cairnAt(dir) && stopWaitingNode(dir, within)) return Cairn.OK;
             if (!MountTable.read().cairnAt(dir)) throw new CommandFailure(dir + " is not a Cairn mount");
             if (!ThisUser.isRoot()) throw new CommandFailure(dir + " is served by a node of another user: unmount it as that user");
             // Its node sees that the mount has gone, and commits.
@@ -56,5 +58,20 @@ final class UmountCommand extends Cairn.Subcommand {
             throw new CommandFailure(lost.orElse(dir + " is unmounted and committed") + "; its node is still stopping, see " + node.get().log());
         if (lost.isPresent()) throw new CommandFailure(lost.get());
         return Cairn.OK;
+    }
+
+    /// Stops the node of a `cairn mount` that still waits for other slots. Returns false when there is none.
+    private boolean stopWaitingNode(Path dir, Duration within) throws IOException {
+        for (var node : RunningNodes.of(environment().variables()).list()) {
+            var running = node.running();
+            if (running.isEmpty() || !node.exists()) continue;
+            var config = NodeConfig.load(node.config());
+            if (!config.stopWhenUnmounted() || config.mounts().stream().noneMatch(mount -> mount.dir().equals(dir))) continue;
+            new NodePort(running.get()).stop(lazy, within);
+            if (!progress().await(within, () -> "waiting for the node to end", () -> !node.nodeAlive()))
+                throw new CommandFailure("the node that was about to mount " + dir + " is still stopping, see " + node.log());
+            return true;
+        }
+        return false;
     }
 }
