@@ -49,7 +49,7 @@ final class DeletedFiles {
     static boolean keep(Tx tx, Inode inode) {
         if (inode.xattrs == 0) return false;
         byte[] name = tx.get(Keys.orphan(inode.ino));
-        if (name == null || name.length == 0 || !isWanted(tx, inode)) return false;
+        if (name == null || name.length == 0 || !isWanted(tx, inode, List.of())) return false;
         Xattrs.fileDeleted(tx, inode);
         Inodes.unlist(tx, inode);
         inode.flags = Inode.DELETED;
@@ -72,7 +72,7 @@ final class DeletedFiles {
         Inodes.lockBoth(tx, ino, dirIno, LockMode.WRITE);
         var old = load(tx, ino);
         if (old == null) throw ESTALE.failure();
-        var notes = Xattrs.notes(tx, ino);
+        var notes = Xattrs.notes(tx, old);
         var copy = old.isRegular() ? Copy.newest(notes) : null;
         if (copy == null && !isMarked(old, notes)) throw ENODATA.failure();
         var dir = Inodes.loadLiveDirectory(tx, dirIno);
@@ -104,7 +104,7 @@ final class DeletedFiles {
             if (old.project != 0) inode.project = old.project;
         }
         inode.xattrs = 0;
-        Xattrs.copy(tx, ino, inode);
+        Xattrs.copy(tx, old, inode);
         Directories.add(tx, dir, name, n, fresh, inode.type());
         dir.touched(now);
         Inodes.store(tx, dir);
@@ -122,21 +122,31 @@ final class DeletedFiles {
         var inode = load(tx, ino);
         if (inode == null) return true;
         for (var note : notes) Xattrs.removeNote(tx, inode, note);
-        boolean goes = force || !isWanted(tx, inode);
+        boolean goes = force || !isWanted(tx, inode, List.of());
         if (goes) forget(tx, inode);
         else Inodes.storeUnchanged(tx, inode);
         return goes;
     }
 
     private static void forget(Tx tx, Inode inode) {
-        while (!Xattrs.deleteStep(tx, inode)) {}
+        for (long from = 0; from != FileSystem.STEPS_DONE; ) from = Xattrs.deleteStep(tx, inode, from);
         if (inode.isSymlink()) tx.delete(Keys.symlink(inode.ino));
         tx.delete(Keys.deleted(inode.metaSeq, inode.ino));
         tx.delete(Keys.inode(inode.ino));
     }
 
-    private static boolean isWanted(Tx tx, Inode inode) {
-        var notes = Xattrs.notes(tx, inode.ino);
+    /// Precedes [#forget] with the same arguments: takes many attributes from a file that is about to go, in bounded steps.
+    static long shedStep(Tx tx, long ino, List<byte[]> notes, boolean force, long from) {
+        tx.lockInode(ino, LockMode.WRITE);
+        var inode = load(tx, ino);
+        if (inode == null || inode.xattrs <= Xattrs.PER_STEP || from == 0 && !force && isWanted(tx, inode, notes)) return FileSystem.STEPS_DONE;
+        long next = Xattrs.removeUntaggedStep(tx, inode, from);
+        Inodes.storeUnchanged(tx, inode);
+        return next;
+    }
+
+    private static boolean isWanted(Tx tx, Inode inode, List<byte[]> withoutNotes) {
+        var notes = Xattrs.notes(tx, inode).stream().filter(note -> withoutNotes.stream().noneMatch(name -> Arrays.equals(name, note.name()))).toList();
         return isMarked(inode, notes) || inode.isRegular() && notes.stream().anyMatch(note -> Copy.isNamed(note.name()));
     }
 
@@ -148,17 +158,20 @@ final class DeletedFiles {
 
     /// Deletes for good what has waited longest.
     ///
-    /// @return how many files; 0 when there are none
+    /// @return how many files; 0 when there are none; -1 when the first one needs more steps
     static int forgetOldest(Tx tx, int most) {
         var inos = new long[most];
         int count = 0;
         // As with orphans: what another machine takes away meanwhile is passed over.
         for (var oldest = tx.scan(Keys.deleted(0, 0), Keys.deleted(-1, -1)); count < most && oldest.next(); ) inos[count++] = oldest.key().second();
         Arrays.sort(inos, 0, count);
-        for (int i = 0; i < count; i++) {
-            tx.lockInode(inos[i], LockMode.WRITE);
+        for (int i = 0, xattrs = 0; i < count; i++) {
+            if (xattrs > Xattrs.PER_STEP) return i;
+            if (shedStep(tx, inos[i], List.of(), true, 0) != FileSystem.STEPS_DONE) return i == 0 ? -1 : i;
             var inode = load(tx, inos[i]);
-            if (inode != null) forget(tx, inode);
+            if (inode == null) continue;
+            xattrs += inode.xattrs;
+            forget(tx, inode);
         }
         return count;
     }
@@ -215,7 +228,7 @@ final class DeletedFiles {
         if (value == null) throw Inode.damaged(ino, "is in the list of deleted files, and has no item");
         var inode = Inode.decode(ino, value);
         var row = ListDeletedReply.Row.newBuilder().setDeletedSec(inode.ctimeSec).setMode(inode.mode).setUid(inode.uid).setGid(inode.gid);
-        var notes = Xattrs.notes(items, ino);
+        var notes = Xattrs.notes(items, inode);
         var copy = Copy.newest(notes);
         if (copy != null) row.setSize(copy.size());
         else if (isMarked(inode, notes)) row.setSize(0);

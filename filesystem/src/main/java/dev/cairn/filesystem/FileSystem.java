@@ -456,9 +456,14 @@ public final class FileSystem {
         return DeletedFiles.forget(tx, ino, notes, force);
     }
 
+    /// To be repeated before [#forgetDeleted], which then has little left to delete. `from` and the result as for [#truncateStep].
+    public long shedDeletedStep(Tx tx, long ino, List<byte[]> notes, boolean force, long from) {
+        return DeletedFiles.shedStep(tx, ino, notes, force, from);
+    }
+
     /// Of the deleted files those that have waited longest go for good, with their copies still there.
     ///
-    /// @return how many; 0 when none are left
+    /// @return how many; 0 when none are left; -1 when the first one needs more steps
     public int forgetOldestDeleted(Tx tx, int most) {
         return DeletedFiles.forgetOldest(tx, most);
     }

@@ -59,7 +59,8 @@ final class Orphans {
     }
 
     private static long deleteStep(Tx tx, Inode inode, long from) {
-        if (inode.isRegular()) {
+        boolean atXattrs = from < 0;
+        if (inode.isRegular() && !atXattrs) {
             long done = Extents.free(tx, inode, from, Extents.BLOCKS_MAX, Attributes.EXTENTS_PER_STEP);
             boolean all = done == Extents.BLOCKS_MAX;
             if (!all || from > 0 && inode.extents > 0) {
@@ -67,10 +68,11 @@ final class Orphans {
                 return all ? 0 : done;
             }
         }
-        if (DeletedFiles.keep(tx, inode)) return FileSystem.STEPS_DONE;
-        if (!Xattrs.deleteStep(tx, inode)) {
+        if (!atXattrs && DeletedFiles.keep(tx, inode)) return FileSystem.STEPS_DONE;
+        long next = Xattrs.deleteStep(tx, inode, atXattrs ? from : 0);
+        if (next != FileSystem.STEPS_DONE) {
             storeHalf(tx, inode);
-            return from;
+            return next;
         }
         if (inode.isSymlink()) tx.delete(Keys.symlink(inode.ino));
         Inodes.remove(tx, inode);

@@ -8,10 +8,12 @@ import static dev.cairn.transaction.Errno.ENOSPC;
 import static dev.cairn.transaction.Errno.EOPNOTSUPP;
 import static dev.cairn.transaction.Errno.ERANGE;
 
+import dev.cairn.transaction.Cursor;
 import dev.cairn.transaction.Item;
 import dev.cairn.transaction.Items;
 import dev.cairn.transaction.Key;
 import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.Selection;
 import dev.cairn.transaction.Tx;
 import java.io.ByteArrayOutputStream;
 import java.lang.invoke.MethodHandles;
@@ -20,6 +22,8 @@ import java.nio.ByteOrder;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.function.Function;
+import java.util.function.Predicate;
 
 /// Extended attributes. The bytes of one, cut into items of at most [Item#VALUE_BYTES_MAX] (part 0, 1, …):
 ///
@@ -35,6 +39,15 @@ final class Xattrs {
     private static final int NAME_BYTES_MAX = 255;
     /// Deleted by one operation.
     private static final int ITEMS_PER_STEP = 1000;
+    /// Attributes that fit into one step, however large they are.
+    static final int PER_STEP = ITEMS_PER_STEP / parts(NAME_AT + NAME_BYTES_MAX + FileSystem.XATTR_BYTES_MAX);
+    /// More names than a list has room for: the shortest one takes seven bytes.
+    private static final int NAMES_MAX = FileSystem.XATTR_LIST_BYTES_MAX / 7 + 1;
+    /// A copy is one operation, and so is in memory at once.
+    private static final int COPY_BYTES_MAX = 32 << 20;
+    private static final Function<Cursor, byte[]> KEYS = _ -> Inodes.EMPTY, NAMES = names(_ -> true),
+            HIDDEN_NAMES = names(Tags::isNote), VISIBLE_NAMES = names(name -> !Tags.isNote(name)),
+            TAGGED_NAMES = names(name -> Tags.of(name) != null), UNTAGGED_NAMES = names(name -> Tags.of(name) == null);
     private static final VarHandle U32 = MethodHandles.byteArrayViewVarHandle(int[].class, ByteOrder.LITTLE_ENDIAN);
     private static final VarHandle U64 = MethodHandles.byteArrayViewVarHandle(long[].class, ByteOrder.LITTLE_ENDIAN);
 
@@ -270,15 +283,9 @@ final class Xattrs {
     /// @param hidden those that are tagged so, or the others
     static byte[] list(Tx tx, long ino, boolean hidden) {
         tx.lockInode(ino, LockMode.READ);
-        if (Inodes.load(tx, ino).xattrs == 0) return new byte[0];
         var names = new ByteArrayOutputStream();
-        var cursor = tx.scan(Keys.xattr(ino, 0, 0, 0), Keys.xattr(ino, -1, -1, 0xff));
-        while (cursor.next()) {
-            if ((cursor.key().third() & 0xff) != 0) continue;
-            byte[] head = cursor.value();
-            checkHead(ino, head);
-            if (Tags.isNote(nameIn(head)) != hidden) continue;
-            names.write(head, NAME_AT, head[NAME_LENGTH_AT] & 0xff);
+        for (var row : select(tx, Inodes.load(tx, ino), 0, NAMES_MAX, hidden ? HIDDEN_NAMES : VISIBLE_NAMES)) {
+            names.writeBytes(row.picked());
             names.write(0);
             if (names.size() > FileSystem.XATTR_LIST_BYTES_MAX) throw E2BIG.failure();
         }
@@ -287,36 +294,50 @@ final class Xattrs {
 
     /// Deletes attributes of an inode that is about to go, up to a number of items.
     ///
-    /// @return whether that was all
-    static boolean deleteStep(Tx tx, Inode inode) {
-        if (inode.xattrs == 0) return true;
-        var items = items(tx, inode.ino, ITEMS_PER_STEP);
-        for (var item : items) {
-            if (item.head != null) untag(tx, inode, item.head);
-            tx.delete(item.key);
+    /// @param from 0, or what the step before returned
+    /// @return where the next step goes on, a number below [FileSystem#STEPS_DONE]; or that
+    static long deleteStep(Tx tx, Inode inode, long from) {
+        var rows = select(tx, inode, from, ITEMS_PER_STEP, KEYS);
+        for (var row : rows) if (isHead(row.key())) tx.want(row.key());
+        for (var row : rows) {
+            byte[] head = isHead(row.key()) ? tx.get(row.key()) : null;
+            if (head != null) untag(tx, inode, head);
+            tx.delete(row.key());
         }
-        return items.size() < ITEMS_PER_STEP;
+        return nextStep(rows, ITEMS_PER_STEP);
+    }
+
+    /// As [#deleteStep], but of whole attributes without tags, so that the inode stays valid. Storing it is the caller's.
+    static long removeUntaggedStep(Tx tx, Inode inode, long from) {
+        var rows = select(tx, inode, from, PER_STEP, UNTAGGED_NAMES);
+        for (var row : rows) remove(tx, inode, find(tx, inode.ino, row.picked()));
+        return nextStep(rows, PER_STEP);
+    }
+
+    // The upper 62 bits of the last hash, as a negative number: the steps of a deletion use the positive ones for blocks.
+    private static long nextStep(List<Selection.Row> rows, int limit) {
+        return rows.size() < limit ? FileSystem.STEPS_DONE : Long.MIN_VALUE | rows.getLast().key().second() >>> 2;
     }
 
     /// Whether an inode's attributes are no more than so many items.
     static boolean areFew(Tx tx, Inode inode, int most) {
-        return inode.xattrs == 0 || inode.xattrs <= most && items(tx, inode.ino, most + 1).size() <= most;
+        return inode.xattrs <= most && select(tx, inode, 0, most + 1, KEYS).size() <= most;
     }
 
     /// The file is deleted: see [Tags#outliveFile].
     static void fileDeleted(Tx tx, Inode inode) {
-        for (var item : items(tx, inode.ino, Integer.MAX_VALUE)) {
-            var tagged = item.head == null ? null : tagged(item.head);
-            if (tagged != null && !tagged.tags.outliveFile()) tagged.tags.changed(tx, inode.ino, tagged.id, tagged.name, tagged.value, null);
-        }
+        for (var tagged : allTagged(tx, inode))
+            if (!tagged.tags.outliveFile()) tagged.tags.changed(tx, inode.ino, tagged.id, tagged.name, tagged.value, null);
     }
 
-    /// Gives a new inode all that another one has.
-    static void copy(Tx tx, long from, Inode to) {
-        for (var item : items(tx, from, Integer.MAX_VALUE)) {
-            if (item.head == null) continue;
-            byte[] all = whole(tx, from, new Place(item.key.second(), item.key.third() >>> 8, item.head)), name = nameIn(all);
-            put(tx, to, name, Arrays.copyOfRange(all, NAME_AT + name.length, all.length));
+    /// Gives a new inode all that another one has. E2BIG when that is too much for one operation.
+    static void copy(Tx tx, Inode from, Inode to) {
+        long bytes = 0;
+        for (var row : select(tx, from, 0, Integer.MAX_VALUE, NAMES)) {
+            byte[] value = valueOrNull(tx, from, row.picked());
+            bytes += Item.bytesInRun(NAME_AT + row.picked().length + value.length);
+            if (bytes > COPY_BYTES_MAX) throw E2BIG.failure();
+            put(tx, to, row.picked(), value);
         }
     }
 
@@ -328,23 +349,38 @@ final class Xattrs {
     }
 
     /// The notes that archives have in an inode.
-    static List<Tagged> notes(Items items, long ino) {
-        var notes = new ArrayList<Tagged>();
-        for (var item : items(items, ino, Integer.MAX_VALUE)) {
-            var tagged = item.head == null ? null : tagged(item.head);
-            if (tagged != null && tagged.tags.hidden()) notes.add(tagged);
-        }
-        return notes;
+    static List<Tagged> notes(Items items, Inode inode) {
+        return allTagged(items, inode).stream().filter(tagged -> tagged.tags.hidden()).toList();
     }
 
-    /// @param head null for further parts
-    private record Part(Key key, byte[] head) {}
+    private static List<Tagged> allTagged(Items items, Inode inode) {
+        var all = new ArrayList<Tagged>();
+        for (var row : select(items, inode, 0, Integer.MAX_VALUE, TAGGED_NAMES)) {
+            byte[] head = items.get(row.key());
+            if (head != null) all.add(tagged(head));
+        }
+        return all;
+    }
 
-    private static List<Part> items(Items from, long ino, int limit) {
-        var cursor = from.scan(Keys.xattr(ino, 0, 0, 0), Keys.xattr(ino, -1, -1, 0xff));
-        var items = new ArrayList<Part>();
-        while (items.size() < limit && cursor.next()) items.add(new Part(cursor.key(), (cursor.key().third() & 0xff) == 0 ? cursor.value() : null));
-        return items;
+    private static boolean isHead(Key key) {
+        return (key.third() & 0xff) == 0;
+    }
+
+    private static Function<Cursor, byte[]> names(Predicate<byte[]> wanted) {
+        return item -> {
+            if (!isHead(item.key())) return null;
+            byte[] head = item.value();
+            checkHead(item.key().first(), head);
+            byte[] name = nameIn(head);
+            return wanted.test(name) ? name : null;
+        };
+    }
+
+    /// An inode's attributes may be larger than the heap. Its two counters tell whether a name has come or gone meanwhile.
+    private static List<Selection.Row> select(Items items, Inode inode, long step, int limit, Function<Cursor, byte[]> pick) {
+        if (inode.xattrs == 0) return List.of();
+        return items.select(new Selection(Keys.xattr(inode.ino, step << 2, 0, 0), Keys.xattr(inode.ino, -1, -1, 0xff), limit, pick,
+                List.of(inode.xattrs, inode.nextXattrId)));
     }
 
     private Xattrs() {}

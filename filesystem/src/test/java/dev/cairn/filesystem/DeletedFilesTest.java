@@ -86,6 +86,21 @@ class DeletedFilesTest {
     }
 
     @Test
+    void a_file_with_many_attributes_is_forgotten_in_steps() {
+        long ino = file(FileSystem.ROOT_INO, "file", COPY);
+        for (int i = 0; i < 200; i++) set(ino, "user." + i, "x".repeat(5000));
+        unlink(FileSystem.ROOT_INO, "file");
+        assertEquals(FileSystem.STEPS_DONE, (long) volume.calling(tx -> fs.shedDeletedStep(tx, ino, List.of(), false, 0)), "its copy stays");
+        long next = volume.calling(tx -> fs.shedDeletedStep(tx, ino, List.of(bytes(COPY)), false, 0));
+        volume.doing(tx -> fs.shedDeletedStep(tx, ino, List.of(bytes(COPY)), false, next));
+        for (int gone : new int[] {-1, 1, 0}) {
+            assertEquals(gone, (int) volume.calling(tx -> fs.forgetOldestDeleted(tx, 10)));
+            volume.commit();
+            Checker.check(volume);
+        }
+    }
+
+    @Test
     void a_file_with_a_copy_comes_back_with_all_that_it_had() {
         volume.notReady = 20;
         long dir = volume.calling(tx -> fs.mkdir(tx, 1, bytes("dir"), 0755, Caller.ROOT, volume.now())).ino;

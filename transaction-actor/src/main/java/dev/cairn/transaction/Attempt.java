@@ -163,6 +163,24 @@ final class Attempt implements Tx {
     }
 
     @Override
+    public List<Selection.Row> select(Selection selection) {
+        var progress = lacking.progress(selection);
+        if (progress.next == null) return progress.rows;
+        var cursor = (MergedCursor) scan(progress.next, selection.last());
+        try {
+            selection.fill(progress.rows, cursor);
+        } catch (NotReady missing) {
+            // Only after progress: an operation that lets go of blocks which it still needs would never end.
+            if (!cursor.rest().equals(progress.next)) lacking.needs.releaseIfMany();
+            progress.next = cursor.rest();
+            lacking.remember(selection, progress);
+            throw missing;
+        }
+        progress.next = null;
+        return progress.rows;
+    }
+
+    @Override
     public void put(Key key, byte[] value) {
         requireFit(key, value);
         mount.open.items.put(key, seq, value);

@@ -96,9 +96,8 @@ public final class CommittedItems implements Items {
                         key = cursor.key();
                         value = cursor.value();
                         from = key.next();
-                        if (value == null) continue;
                         lacking.clear();
-                        return true;
+                        if (value != null) return true;
                     }
                     return false;
                 } catch (NotReady _) {

@@ -1,5 +1,8 @@
 package dev.cairn.transaction;
 
+import java.util.ArrayList;
+import java.util.List;
+
 /// Items as they were at one moment: the newest version of each.
 public interface Items {
     /// The value of a key, or null when there is none. Not to be changed.
@@ -7,4 +10,9 @@ public interface Items {
 
     /// From `first` to `last`, both included.
     Cursor scan(Key first, Key last);
+
+    /// The rows are not to be changed.
+    default List<Selection.Row> select(Selection selection) {
+        return selection.fill(new ArrayList<>(), scan(selection.first(), selection.last()));
+    }
 }

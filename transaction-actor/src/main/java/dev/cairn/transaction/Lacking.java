@@ -4,7 +4,9 @@ import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.run.Needs;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.function.Consumer;
 
 /// What the last attempt of an operation lacked, and what it keeps until the next one; filled by the [Attempt] that threw
@@ -12,6 +14,8 @@ import java.util.function.Consumer;
 final class Lacking {
     /// BLOCKS unless something else was noted: missing blocks are noted in the needs.
     enum Kind { BLOCKS, LOCK, COMMIT, SPACE, DISCARD, FREED, SEQ, HORIZON, LIMIT, ANSWER }
+
+    private static final int SELECTIONS_MAX = 128;
 
     Kind kind = Kind.BLOCKS;
     Needs needs = new Needs();
@@ -38,6 +42,19 @@ final class Lacking {
     ServerReply answer;
     /// How many manifests were asked for in turn because blocks were stale.
     int staleManifests;
+    /// Selections that an attempt could not finish; null: none.
+    private Map<Selection, Selection.Progress> selections;
+
+    Selection.Progress progress(Selection selection) {
+        var progress = selections == null ? null : selections.get(selection);
+        return progress == null ? new Selection.Progress(selection.first()) : progress;
+    }
+
+    void remember(Selection selection, Selection.Progress progress) {
+        // Outdated versions pile up while a range keeps changing.
+        if (selections == null || selections.size() > SELECTIONS_MAX) selections = new HashMap<>();
+        selections.put(selection, progress);
+    }
 
     /// The attempt used these and is over. Those from `below` on are let go.
     void keepLocks(List<Lock> used, long below, Consumer<Lock> free) {
@@ -67,6 +84,7 @@ final class Lacking {
     void end(Consumer<Lock> free) {
         for (int i = locks.size() - 1; i >= 0; i--) letGo(locks.remove(i), free);
         needs.clear();
+        selections = null;
         mustPass = null;
         slowedDown = false;
         looksAhead = false;

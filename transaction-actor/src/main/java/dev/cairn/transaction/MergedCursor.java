@@ -78,6 +78,11 @@ final class MergedCursor implements Cursor {
         if (there) references[n] = walks[n].reference();
     }
 
+    /// Where another cursor continues after this one has thrown [NotReady]. Deletions count as passed.
+    Key rest() {
+        return started ? position.next() : position;
+    }
+
     @Override
     public Key key() {
         return position;

@@ -30,6 +30,7 @@ final class ArchiveCall extends Call {
     private enum Step { OPERATE, DROP_SOURCE, DROP_TARGET, COMMIT, ASK }
 
     private Step step;
+    private long nextStep;
     private AdminRequest request;
     private ServerReply said;
     /// The inode that is meant.
@@ -113,7 +114,9 @@ final class ArchiveCall extends Call {
             case UNDELETE -> fs.undelete(tx, request.getUndelete().getIno(), node, request.getUndelete().getName().toByteArray(), Calls.now());
             case FORGET_DELETED -> {
                 var forget = request.getForgetDeleted();
-                gone = fs.forgetDeleted(tx, forget.getIno(), forget.getNotesList().stream().map(ByteString::toByteArray).toList(), forget.getForce());
+                var notes = forget.getNotesList().stream().map(ByteString::toByteArray).toList();
+                nextStep = fs.shedDeletedStep(tx, forget.getIno(), notes, forget.getForce(), done);
+                if (nextStep == FileSystem.STEPS_DONE) gone = fs.forgetDeleted(tx, forget.getIno(), notes, forget.getForce());
             }
             default -> fs.requireContents(tx, node, request.getBringContents().getOffset(), request.getBringContents().getLength());
         }
@@ -148,6 +151,10 @@ final class ArchiveCall extends Call {
     private Next afterOperation(On thread) {
         if (runner.error != null) return answer(refused(runner.error, runner.error.name()));
         if (kind().hold() == Hold.READ) return answer(reply());
+        if (request.hasForgetDeleted() && nextStep != FileSystem.STEPS_DONE) {
+            done = nextStep;
+            return Next.SUBMIT;
+        }
         switch (request.getBodyCase()) {
             case RESTORE -> calls.kernelCache.attributesChanged(node);
             case WRITE_NOTES, FORGET_DELETED, PREPARE_STAGE -> {}

@@ -44,6 +44,8 @@ final class Reclaimer {
     private final LongConsumer onUsed, onTruncated;
     private final CompletableFuture<Void> leftOversReaped = new CompletableFuture<>();
     private final Executor later;
+    /// Small files do not queue behind large ones.
+    private final Throttle steps, batches;
     // All guarded by this.
     private int active;
     private boolean stopped;
@@ -62,6 +64,8 @@ final class Reclaimer {
         this.background = background;
         this.known = known;
         this.onTruncated = onTruncated;
+        steps = new Throttle(submitter, background);
+        batches = new Throttle(submitter, background);
         later = CompletableFuture.delayedExecutor(GATHER.toNanos(), TimeUnit.NANOSECONDS, background);
     }
 
@@ -97,7 +101,7 @@ final class Reclaimer {
     private void deleteUnused(long[] inos) {
         submitter.submit(new Coordinator.FindUsers(inos, used -> {
             var unused = used.length == 0 ? inos : Arrays.stream(inos).filter(ino -> Arrays.stream(used).noneMatch(user -> user == ino)).toArray();
-            if (unused.length > 0) submitter.submit(new Batch(unused));
+            if (unused.length > 0) batches.submit(new Batch(unused));
             if (used.length > 0) end(inos.length - unused.length);
         }));
     }
@@ -223,7 +227,7 @@ final class Reclaimer {
 
         @Override
         public void run() {
-            submitter.submit(this);
+            steps.submit(this);
         }
 
         @Override
@@ -233,6 +237,7 @@ final class Reclaimer {
 
         @Override
         public void done() {
+            steps.ended();
             from = next;
             if (from != FileSystem.STEPS_DONE && !stopped()) background.execute(this);
             else finish();
@@ -240,6 +245,7 @@ final class Reclaimer {
 
         @Override
         public final void failed(Errno errno) {
+            steps.ended();
             log.warn("inode {}: {} failed with {}; what it should have freed stays in use until the volume is mounted again",
                     ino, name(), errno);
             finish();
@@ -281,6 +287,7 @@ final class Reclaimer {
 
         @Override
         public void done() {
+            batches.ended();
             for (long ino : left) delete(ino);
             if (low) makeRoom();
             end(inos.length);
@@ -393,7 +400,7 @@ final class Reclaimer {
 
         @Override
         public void done() {
-            gone += found;
+            gone += Math.max(0, found);
             super.done();
         }
 
@@ -427,6 +434,7 @@ final class Reclaimer {
 
         @Override
         public void done() {
+            steps.ended();
             if (found == 0 || stopped()) {
                 finish();
                 return;

@@ -21,6 +21,8 @@ public final class Needs {
 
     record BlockId(long runId, int ordinal) {}
 
+    private static final int MANY_BLOCKS = 32;
+
     private final Map<BlockId, Need> missing = new LinkedHashMap<>();
     /// Of the missing, those that no answer depends on yet: what is wrong with them is not told.
     private final Set<BlockId> ahead = new HashSet<>();
@@ -38,6 +40,11 @@ public final class Needs {
         missing.clear();
         ahead.clear();
         held.clear();
+    }
+
+    /// A long scan has passed most of the blocks that are held. What it needs again is in the cache, or is read again.
+    public void releaseIfMany() {
+        if (held.size() > MANY_BLOCKS) held.clear();
     }
 
     /// Nothing was found missing in this attempt.
