@@ -26,6 +26,8 @@ final class Lock {
     long changedIn;
     /// Attempts that used it, and how many there were at the last look: whether it is busy just now, for [LockClient#STAY].
     int uses, usesSeen;
+    /// Writers that wait for other mounts to hear of a new size.
+    int questions;
     long grantedAtNanos;
     /// Of an inode group that this mount fills: the number after the last file's; 0: none. Under another grant somebody else may have used it.
     long nextFile;

@@ -550,6 +550,7 @@ public final class MountCore {
     /// @param body a request with only its body set
     public void ask(ServerRequest body, Consumer<ServerReply> then) {
         if (failure != null) then.accept(null);
+        else if (body.getFindUsers().hasGrew()) link.await(body.toBuilder(), revocations.busyUntil(body.getFindUsers().getGrew().getIno(), then));
         else link.await(body.toBuilder(), then);
     }
 

@@ -9,6 +9,7 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.function.Consumer;
 
 /// Gives locks back that other mounts want, and those that are too many. On the mount's thread.
 ///
@@ -79,10 +80,22 @@ final class Revocations {
         surroundings.later(this::nextIdle);
     }
 
+    /// A writer that waits for an answer is not idle. Otherwise machines that append in turn would hand the lock over at every write.
+    <T> Consumer<T> busyUntil(long ino, Consumer<T> answered) {
+        var lock = transactions.locks.get(LockClient.id(LockName.Kind.INODE_GROUP, ino / InodeGroups.INODES));
+        transactions.locks.forget(lock);        // in case it has gone already
+        lock.questions++;
+        return answer -> {
+            lock.questions--;
+            lock.uses++;
+            answered.accept(answer);
+        };
+    }
+
     private boolean staysBusy(Lock lock, RevokeLock revoke) {
         if (lock.revoked || lock.held == null || revoke.getSeq() != lock.seq
                 || surroundings.nanoTime() - lock.grantedAtNanos >= LockClient.STAY.toNanos()) return false;
-        boolean used = lock.uses != lock.usesSeen;
+        boolean used = lock.uses != lock.usesSeen || lock.questions > 0;
         lock.usesSeen = lock.uses;
         return used;
     }
