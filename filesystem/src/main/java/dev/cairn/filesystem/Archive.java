@@ -253,7 +253,7 @@ final class Archive {
             var other = Inodes.loadOrNull(tx, whileExists);
             if (other == null || other.nlink == 0) throw ESTALE.failure();
         }
-        if (loadRegular(tx, ino).dataVersion != version) throw ESTALE.failure();
+        if (Inodes.load(tx, ino).dataVersion != version) throw ESTALE.failure();
         for (var note : expected)
             if (!Arrays.equals(Xattrs.valueOrNull(tx, Inodes.load(tx, ino), note.name()), note.value())) throw ESTALE.failure();
         for (var note : notes) {

@@ -521,7 +521,7 @@ public final class FileSystem {
         return Changes.list(items, asked, horizon, asked.getBelow() ? top : ROOT_INO, bytesMax);
     }
 
-    /// Files as find(1) finds them, as many as fit in `bytesMax`. ENAMETOOLONG when one does not; EINVAL for a pattern that is none.
+    /// Files as find(1) finds them, as many as fit in `bytesMax`, and at least one. EINVAL for a pattern that is none.
     ///
     /// @param top where the search begins
     public FindReply find(Items items, Find asked, long top, int bytesMax) {

@@ -230,8 +230,8 @@ final class LocalVolume implements Volume {
         var slots = label.slots();
         if (hosts.isEmpty() && !slots.isShared())
             throw new IOException(("volume %s has one quorum slot, whose node has the devices for itself. Take that slot (quorum_slot_nr=%d), or mount "
-                    + "over the network: cairn mount -o secret=FILE %s:%d:/ DIR").formatted(label.fsidText(), slots.all().getFirst().nr(),
-                    slots.all().getFirst().address(), slots.all().getFirst().port()));
+                    + "over the network: cairn mount -o secret=FILE %s:/ DIR").formatted(label.fsidText(), slots.all().getFirst().nr(),
+                    slots.all().getFirst().hostAndPort()));
         return RemoteQuorum.start(label.fsid(), VolumeSecret.of(label).key(), hosts, slots, mounts);
     }
 
@@ -287,7 +287,7 @@ final class LocalVolume implements Volume {
     @Override
     public void describe(NodeReport.Builder report) {
         server.slots().ifPresent(quorum -> quorum.slots().forEach(slot -> report.addSlotsBuilder().setNr(slot.slot().nr())
-                .setAddress(slot.slot().address() + ":" + slot.slot().port()).setUp(slot.up())
+                .setAddress(slot.slot().hostAndPort()).setUp(slot.up())
                 .setLeadsJournal(quorum.leader().equals(OptionalInt.of(slot.slot().nr()))).setHasServer(quorum.server().equals(OptionalInt.of(slot.slot().nr())))
                 .setVotes(slot.votes() && !quorum.isOut(slot.slot().nr())).setBehind(slot.behind())));
         try {

@@ -1,6 +1,7 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.filesystem.FileSystem;
+import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
@@ -34,7 +35,7 @@ public final class StagingFile implements AutoCloseable {
 
     /// @param dir any directory of the mount
     public static StagingFile in(Path dir) throws IOException {
-        int fd = Libc.open(dir.toString(), Libc.O_TMPFILE | FLAGS);
+        int fd = Libc.open(FileNames.text(dir), Libc.O_TMPFILE | FLAGS);
         // FUSE has O_TMPFILE from Linux 6.1 on.
         return fd == -Libc.EOPNOTSUPP ? unlinkedIn(dir) : opened(dir, fd);
     }
@@ -43,7 +44,7 @@ public final class StagingFile implements AutoCloseable {
     public static StagingFile unlinkedIn(Path dir) throws IOException {
         var named = Files.createTempFile(dir, ".cairn-staging-", "");
         try {
-            return opened(dir, Libc.open(named.toString(), FLAGS));
+            return opened(dir, Libc.open(FileNames.text(named), FLAGS));
         } finally {
             Files.delete(named);
         }

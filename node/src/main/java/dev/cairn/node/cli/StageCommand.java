@@ -1,6 +1,7 @@
 package dev.cairn.node.cli;
 
 import dev.cairn.fuse.calls.StagingFile;
+import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.MapExtents;
 import dev.cairn.proto.StatMore;
@@ -53,12 +54,12 @@ final class StageCommand extends ArchiveCommand {
 
     private int fromTiers() {
         var starts = paths.stream().map(environment()::absolute).toList();
-        for (var start : starts) if (!recursive && Files.isDirectory(start)) throw new CommandFailure(start + " is a directory: -r brings everything below it");
+        for (var start : starts) if (!recursive && stat(start).isDirectory()) throw new CommandFailure(start + " is a directory: -r brings everything below it");
         return new WantedFiles(this, starts).bring(progress()) ? Cairn.OK : Cairn.FAILED;
     }
 
     private void fromFile(Path archive, Path path) throws IOException {
-        var target = Libc.stat(path.toString());
+        var target = Libc.stat(FileNames.text(path));
         if (target.errno() != 0) throw new CommandFailure(path + ": " + Libc.reason(target.errno()));
         long from = size("-o", offset), bytes = length != null ? size("-l", length) : Math.max(0, target.stat().bytes() - from);
         long rest = target.stat().bytes() - from, ino = target.stat().inode();
@@ -100,7 +101,7 @@ final class StageCommand extends ArchiveCommand {
 
     /// The first byte at which the file differs, or -1. The read is direct, because read-ahead would wait for the blocks that follow.
     private static long mismatch(Path path, long from, MemorySegment expected) {
-        int fd = Libc.open(path.toString(), Libc.O_RDONLY | Libc.O_DIRECT | Libc.O_NOATIME | Libc.O_CLOEXEC);
+        int fd = Libc.open(FileNames.text(path), Libc.O_RDONLY | Libc.O_DIRECT | Libc.O_NOATIME | Libc.O_CLOEXEC);
         if (fd < 0) throw new CommandFailure("cannot open " + path + ": " + Libc.reason(-fd));
         try (var arena = Arena.ofConfined()) {
             var found = arena.allocate(expected.byteSize(), BLOCK);

@@ -1,8 +1,10 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.linux.FileNames;
+import dev.cairn.linux.Libc;
+import dev.cairn.linux.ShortPath;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import picocli.CommandLine.Command;
@@ -18,9 +20,10 @@ final class SyncCommand extends Cairn.Subcommand {
     @Override
     public Integer call() {
         var path = environment().absolute(dir);
-        if (!Files.isDirectory(path)) throw new CommandFailure(path + ": no such directory");
+        var found = Libc.stat(FileNames.text(path));
+        if (found.errno() != 0 || !found.stat().isDirectory()) throw new CommandFailure(path + ": no such directory");
         // fsync of a directory commits the mount's whole transaction.
-        try (var channel = FileChannel.open(path, StandardOpenOption.READ)) {
+        try (var near = new ShortPath(path); var channel = FileChannel.open(near.path(), StandardOpenOption.READ)) {
             channel.force(true);
         } catch (IOException e) {
             throw new CommandFailure(path + " could not be committed: " + e.getMessage() + "; the node's log says why", e);

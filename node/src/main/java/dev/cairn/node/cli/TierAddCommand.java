@@ -1,10 +1,11 @@
 package dev.cairn.node.cli;
 
-import dev.cairn.node.tier.Policy;
+import dev.cairn.node.tier.BucketUsers;
 import dev.cairn.node.tier.Tier;
 import dev.cairn.node.tier.TierDirectory;
 import dev.cairn.node.tier.store.Bucket;
 import dev.cairn.node.tier.store.S3Store;
+import dev.cairn.proto.StatVolume;
 import java.io.IOException;
 import java.nio.file.Path;
 import picocli.CommandLine.Command;
@@ -57,6 +58,9 @@ final class TierAddCommand extends VolumeCommand.Mounted {
             var found = store.probe();
             print("works      %s", String.join(", ", found.works()));
             found.warnings().forEach(warning -> print("warning    %s", warning));
+            long fsid = ask(mount(dir), request -> request.setStatVolume(StatVolume.getDefaultInstance())).getStatVolume().getFsid();
+            new BucketUsers(store, Long.toHexString(fsid)).others().forEach((other, last) ->
+                    print("warning    volume %s uses this prefix (last write %s): unless you want to restore it, choose another prefix", other, last));
         }
         tier.make(bucket);
         print("policy     %s", tier.policyFile());

@@ -1,6 +1,5 @@
 package dev.cairn.node.cli;
 
-import dev.cairn.node.Bytes;
 import java.io.IOException;
 import picocli.CommandLine.Command;
 
@@ -11,11 +10,11 @@ final class TierRemoveCommand extends TierCommand.OfOneTier {
     @Override
     public Integer call() throws IOException {
         var tier = tier();
-        var report = TierStatusCommand.report(this, mount(dir));
+        var report = TierStatusCommand.report(this, mount(dir), false);
         var own = report.getTiersList().stream().filter(one -> one.getName().equals(name)).findFirst().orElseThrow();
         if (own.getAgentsCount() > 0) throw new CommandFailure("an agent works for it: process " + own.getAgents(0).getPid() + " on " + own.getAgents(0).getNode());
-        if (own.getCopiedFiles() > 0 && report.getOfflineBytes() > 0)
-            throw new CommandFailure(Bytes.human(report.getOfflineBytes()) + " of the volume's files are offline, and may be in this tier alone: 'cairn stage -r' brings them back");
+        if (own.getUnreadableFiles() > 0)
+            throw new CommandFailure(own.getUnreadableFiles() + " files cannot be read from this tier: repair or delete them first; 'cairn tier status' names them");
         tier.remove();
         print("removed    tier %s; what is in %s stays there until you delete it", name, own.getUrl());
         return Cairn.OK;

@@ -99,6 +99,7 @@ public final class Agent {
             start("tier-expiry", () -> repeat(Task.EXPIRY, EXPIRY_EVERY, new Semaphore(0), () -> {
                 expiry.round(policy().keepDeleted());
                 leftovers.round();
+                KeptInodes.catchUp(volume, dir.path(), tier, policy().copy());
             }));
             start("tier-full", this::answerWhenFull);
         }

@@ -66,10 +66,12 @@ final class Copier {
         for (var line : batch.lines)
             if (line.getDeleted() != 0) volume.forgetDeleted(line.getDeleted(), line.getNotesList());
         var files = new ArrayList<StatMoreReply>();
+        var kept = new KeptInodes(volume, tier, wanted);
         var elsewhere = new ArrayList<StatMoreReply>();
         for (var change : batch.changes.values())
             try {
                 var file = volume.look(change.getIno());
+                if (file != null) kept.changed(file, change);
                 if (file == null || !isToCopy(batch, file, wanted)) continue;
                 if (isReadable(file)) files.add(file);
                 // Contents in an archive that is no tier are copied when somebody has recalled them.

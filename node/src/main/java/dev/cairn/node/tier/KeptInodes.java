@@ -7,17 +7,20 @@ import dev.cairn.proto.ListChangesReply.Row;
 import dev.cairn.proto.Note;
 import dev.cairn.proto.StatMoreReply;
 import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
 
-/// Marks the inodes of one batch that have no contents to copy: directories, symbolic links, special and empty files. The volume keeps
+/// Marks the inodes that have no contents to copy: directories, symbolic links, special and empty files. The volume keeps
 /// a marked inode after its deletion as it keeps a copied file, so `cairn undelete` finds the permissions that it had last.
 public final class KeptInodes {
     /// The tier's name follows. The value is the inode's data_version.
     public static final String NOTE = "cairn.hide.srch.kept.";
     /// Older nodes take every deleted inode for a regular file with a copy.
     private static final int FORMAT_MIN = 3;
+    private static final int SEEN_MAX = 100_000;
 
     private final MountedVolume volume;
     private final Tier tier;
@@ -32,10 +35,25 @@ public final class KeptInodes {
         allowed = volume.volume().getFormat() >= FORMAT_MIN;
     }
 
+    /// Marks, once, what agents passed before the volume was upgraded.
+    static void catchUp(MountedVolume volume, Path dir, Tier tier, Policy.Copying wanted) throws IOException {
+        var done = dir.resolve("inodes-marked");
+        if (Files.exists(done)) return;
+        var kept = new KeptInodes(volume, tier, wanted);
+        if (!kept.allowed) return;
+        // No policy has this fingerprint, so every inode counts as unfinished.
+        Batches.unfinished(volume, dir, "all", change -> {
+            var inode = volume.look(change.getIno());
+            if (inode != null) kept.changed(inode, change);
+        });
+        new StateFile(done).create();
+    }
+
     void changed(StatMoreReply inode, Row change) throws IOException {
         if (!allowed || change.getDir() == 0 || !wanted.covers(change.getPath().toStringUtf8(), inode.getProject())) return;
         if (!TreeReader.isFile(inode.getMode()) || (inode.getSize() == 0 && tier.copy(inode) == null)) mark(inode);
         // A busy directory is never quiet long enough to get into a batch by itself.
+        if (seenDirectories.size() > SEEN_MAX) seenDirectories.clear();
         long dir = change.getDir();
         while (dir > MountedVolume.ROOT && seenDirectories.add(dir)) {
             var parent = volume.look(dir);

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import dev.cairn.block.Formats;
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.fuse.calls.AdminIoctl;
+import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
 import dev.cairn.proto.AdminReply;
@@ -36,6 +37,7 @@ import java.util.List;
 /// A mounted volume as an agent uses it. Files are called by their inode numbers, whatever their names are meanwhile.
 final class MountedVolume implements AutoCloseable {
     static final long ROOT = 1;
+    private static final int PATH_MAX = 4096;
 
     final Path root;
     private final int fd;
@@ -56,7 +58,9 @@ final class MountedVolume implements AutoCloseable {
 
     static Path rootOf(Path dir) throws IOException {
         var table = MountTable.read();
-        for (var at = dir.toRealPath(); at != null; at = at.getParent()) if (table.cairnAt(at)) return at;
+        var resolvable = dir;
+        while (FileNames.bytes(resolvable).length >= PATH_MAX) resolvable = resolvable.getParent();
+        for (var at = resolvable.toRealPath(); at != null; at = at.getParent()) if (table.cairnAt(at)) return at;
         throw new IOException(dir + " is not on a mounted Cairn volume; 'cairn status' shows what is mounted");
     }
 

@@ -100,7 +100,8 @@ public record Tier(String name, int index) {
     }
 
     private boolean isOurs(String note) {
-        return note.equals(Copy.attribute(name)) || note.equals(lost()) || note.equals(damaged()) || isPosition(note) || note.startsWith("cairn.hide.srch.totl.") && note.endsWith("." + index + ".0.0");
+        return note.equals(Copy.attribute(name)) || note.equals(lost()) || note.equals(damaged()) || note.equals(KeptInodes.NOTE + name)
+                || isPosition(note) || note.startsWith("cairn.hide.srch.totl.") && note.endsWith("." + index + ".0.0");
     }
 
     private boolean isPosition(String note) {

@@ -1,5 +1,6 @@
 package dev.cairn.node.tier;
 
+import dev.cairn.node.ConfigText;
 import dev.cairn.node.tier.store.Bucket;
 import dev.cairn.node.tier.store.ObjectStore;
 import dev.cairn.proto.BatchLine;
@@ -25,6 +26,8 @@ import java.util.stream.IntStream;
 public record TierDirectory(Path path) {
     private static final FileAttribute<Set<PosixFilePermission>> FOR_ROOT = PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------"));
     static final int INDEX_MAX = 255;
+    /// An empty file that tiers of older versions lack: see [PolicyValues]. Older agents would refuse a new setting in the policy.
+    private static final String STRICT = "strict-policy";
     private static final Pattern IDENTITY = Pattern.compile("identity\\.([a-z0-9-]+)\\.([0-9]{1,3})");
 
     /// @param dir any directory of a mounted volume
@@ -58,7 +61,7 @@ public record TierDirectory(Path path) {
 
     public Policy policy() throws IOException {
         try {
-            return Policy.parse(Files.readString(policyFile()));
+            return Policy.parse(ConfigText.read(policyFile()), Files.exists(path.resolve(STRICT)));
         } catch (Policy.Invalid e) {
             throw new IOException(policyFile() + ": " + e.getMessage(), e);
         }
@@ -180,6 +183,10 @@ public record TierDirectory(Path path) {
                 return needsTier.holds(file);
             });
             if (offline != null) throw new IOException(volume.path(offline.getIno()) + " is offline and needs this tier: 'cairn stage -r' brings it back");
+            volume.having(KeptInodes.NOTE + name(), ino -> {
+                var inode = volume.look(ino);
+                if (inode != null) volume.note(inode, tier.forgotten(inode), 0);
+            });
             // Nothing would bring them back any more.
             volume.deleted(row -> {
                 var notes = tier.forgotten(StatMoreReply.newBuilder().addAllNotes(row.getNotesList()).build()).stream().map(Note::getName).toList();
@@ -236,6 +243,7 @@ public record TierDirectory(Path path) {
         int index = known != null ? known.index() : IntStream.iterate(INDEX_MAX, free -> free > 0, free -> free - 1).filter(free -> !used.contains(free)).findFirst()
                 .orElseThrow(() -> new IOException("the volume has as many tiers as it can have"));
         pin(new Tier(name(), index));
+        new StateFile(path.resolve(STRICT)).create();
         var fresh = path.resolve("policy.conf.new");
         Files.writeString(fresh, Policy.text(index, bucket));
         Files.move(fresh, policyFile());
