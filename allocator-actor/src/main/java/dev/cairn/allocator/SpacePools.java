@@ -41,6 +41,7 @@ public final class SpacePools {
     private final TreeMap<HolderId, Share> shares = new TreeMap<>();
     private long metadataUsed;
     private long dataUsed;
+    private final SnapshotBlocks metadataSnapshots = new SnapshotBlocks(), dataSnapshots = new SnapshotBlocks();
 
     /// A fresh volume: everything from the first usable block on is free.
     public SpacePools(long metadataBlocks, long metadataFirst, long dataBlocks, long dataFirst) {
@@ -228,31 +229,48 @@ public final class SpacePools {
     public void useMetadata(HolderId holder, Extent extent) {
         share(holder).metadata.remove(extent);
         metadataUsed += extent.count();
+        metadataSnapshots.use(extent);
     }
 
     public void useData(HolderId holder, Extent extent) {
         share(holder).data.remove(extent);
         dataUsed += extent.count();
+        dataSnapshots.use(extent);
     }
 
     public void freeMetadata(Extent extent) {
         if (!metadataIsUsed(extent)) throw new IllegalStateException("metadata blocks " + extent + " are freed but not in use");
-        metadataFreed.add(extent);
-        metadataUsed -= extent.count();
+        metadataUsed -= addAll(metadataFreed, metadataSnapshots.free(extent));
     }
 
     public void freeData(Extent extent) {
         if (!dataIsUsed(extent)) throw new IllegalStateException("data blocks " + extent + " are freed but not in use");
-        dataFree.add(extent);
-        dataUsed -= extent.count();
+        dataUsed -= addAll(dataFree, dataSnapshots.free(extent));
     }
 
     /// Blocks in use are so no longer, and belong to the holder's share: it discards them on the device before anybody
     /// writes to them again.
     public void freeDataInto(HolderId holder, Extent extent) {
         if (!dataIsUsed(extent)) throw new IllegalStateException("data blocks " + extent + " are freed but not in use");
-        share(holder).data.add(extent);
-        dataUsed -= extent.count();
+        dataUsed -= addAll(share(holder).data, dataSnapshots.free(extent));
+    }
+
+    private static long addAll(ExtentSet pool, List<Extent> extents) {
+        long before = pool.blocks();
+        extents.forEach(pool::add);
+        return pool.blocks() - before;
+    }
+
+    /// The blocks that are in use now stay in use until the snapshot is deleted, whoever frees them.
+    public void createSnapshot() {
+        metadataSnapshots.create();
+        dataSnapshots.create();
+    }
+
+    /// @param index counted from the oldest
+    public void deleteSnapshot(int index) {
+        metadataUsed -= addAll(metadataFreed, metadataSnapshots.delete(index));
+        dataUsed -= addAll(dataFree, dataSnapshots.delete(index));
     }
 
     /// The holder gives blocks of its share back. No manifest has ever named them, so they can be granted at once.
@@ -280,12 +298,12 @@ public final class SpacePools {
     /// Within the device, behind the labels, and neither free nor in a share.
     public boolean metadataIsUsed(Extent extent) {
         return extent.start() >= metadataFirst && extent.end() <= policy.metadataBlocks()
-                && !metadataAvail.overlaps(extent) && !metadataFreed.overlaps(extent)
+                && !metadataAvail.overlaps(extent) && !metadataFreed.overlaps(extent) && !metadataSnapshots.kept().overlaps(extent)
                 && shares.values().stream().noneMatch(share -> share.metadata.overlaps(extent));
     }
 
     public boolean dataIsUsed(Extent extent) {
-        return extent.start() >= dataFirst && extent.end() <= policy.dataBlocks() && !dataFree.overlaps(extent)
+        return extent.start() >= dataFirst && extent.end() <= policy.dataBlocks() && !dataFree.overlaps(extent) && !dataSnapshots.kept().overlaps(extent)
                 && shares.values().stream().noneMatch(share -> share.data.overlaps(extent));
     }
 
@@ -301,8 +319,26 @@ public final class SpacePools {
         return dataFree;
     }
 
+    public SnapshotBlocks metadataSnapshots() {
+        return metadataSnapshots;
+    }
+
+    public SnapshotBlocks dataSnapshots() {
+        return dataSnapshots;
+    }
+
+    /// Without one block for each that the live volume shares with a snapshot: a merge that rewrites such a block frees nothing.
     public long metadataFreeBlocks() {
+        return Math.max(0, metadataInPools() - metadataSnapshots.shared(metadataUsed));
+    }
+
+    private long metadataInPools() {
         return metadataAvail.blocks() + metadataFreed.blocks();
+    }
+
+    /// Positive when metadata would be low after a new snapshot, which shares every live block.
+    public long metadataMissingForSnapshot(int mounts) {
+        return metadataUsed - metadataSnapshots.kept().blocks() + policy.reserve(mounts) + 1 - metadataInPools();
     }
 
     public long metadataUsedBlocks() {
@@ -328,15 +364,15 @@ public final class SpacePools {
             metadataHeld += share.metadata.blocks();
             dataHeld += share.data.blocks();
         }
-        long reserved = Math.min(metadataFreeBlocks(), policy.reserve(mounts));
+        long free = Math.max(0, metadataFreeBlocks() - policy.reserve(mounts));
         return SpaceReport.newBuilder()
                 .setMetadata(Space.newBuilder().setBlockBytes(METADATA_BLOCK_BYTES)
-                        .setTotal(policy.metadataBlocks()).setUsed(metadataUsed + metadataFirst)
-                        .setFree(metadataFreeBlocks() - reserved).setReserved(reserved).setHeld(metadataHeld))
+                        .setTotal(policy.metadataBlocks()).setUsed(metadataUsed + metadataFirst).setSnapshots(metadataSnapshots.kept().blocks())
+                        .setFree(free).setReserved(metadataInPools() - free).setHeld(metadataHeld))
                 .setData(Space.newBuilder().setBlockBytes(DATA_BLOCK_BYTES)
-                        .setTotal(policy.dataBlocks()).setUsed(dataUsed + dataFirst)
+                        .setTotal(policy.dataBlocks()).setUsed(dataUsed + dataFirst).setSnapshots(dataSnapshots.kept().blocks())
                         .setFree(dataFree.blocks() - dataReserved()).setReserved(dataReserved()).setHeld(dataHeld))
-                .setInodeCount(inodes)
+                .setInodeCount(inodes).setSnapshotCount(dataSnapshots.count())
                 .build();
     }
 
@@ -351,6 +387,7 @@ public final class SpacePools {
         shares.forEach((holder, share) ->
                 share.metadata.forEach((start, count) -> place(metadata, "the share of " + holder, start, count)));
         long unused = metadata.blocks();
+        metadataSnapshots.kept().forEach((start, count) -> place(metadata, "snapshots", start, count));
         usedMetadata.accept((owner, extent) -> place(metadata, owner, extent.start(), extent.count()));
         var all = new Extent(metadataFirst, policy.metadataBlocks() - metadataFirst);
         if (!metadata.contains(all) || metadata.blocks() != all.count())

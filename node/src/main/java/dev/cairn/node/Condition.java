@@ -30,6 +30,7 @@ public record Condition(Name name, String what) {
         METADATA_LOW(Severity.WARNING, "creating files fails with ENOSPC until something is deleted"),
         DATA_LOW(Severity.WARNING, "writing new data fails with ENOSPC until something is deleted"),
         LIMIT_EXCEEDED(Severity.WARNING, "nothing is refused yet: delete something, or raise the limit with: cairn quota set"),
+        SNAPSHOT_MISSED(Severity.WARNING, "follow the message; the server keeps trying"),
         TIER_TROUBLE(Severity.WARNING, "'cairn tier status' says what is not copied yet, which files cannot be read, and what to do"),
         NO_AGENT(Severity.WARNING, "if they are in a tier, start an agent: cairn tier run; 'cairn data-waiting' lists the calls, which go on when their contents come"),
         MERGE_BEHIND(Severity.WARNING, "writers are slowed down until merging has caught up");

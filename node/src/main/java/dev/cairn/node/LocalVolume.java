@@ -325,6 +325,7 @@ final class LocalVolume implements Volume {
         var hosted = server.status();
         hosted.problem().ifPresent(problem -> conditions.add(new Condition(Condition.Name.SERVER_TROUBLE, problem)));
         if (hosted.metadataLow()) conditions.add(new Condition(Condition.Name.METADATA_LOW, "what is free of the metadata device is within the reserve"));
+        if (!hosted.scheduleTrouble().isEmpty()) conditions.add(new Condition(Condition.Name.SNAPSHOT_MISSED, hosted.scheduleTrouble()));
         if (hosted.dataLow()) conditions.add(new Condition(Condition.Name.DATA_LOW, "the data device is full"
                 + (hosted.dataComes() ? "; an archive's agent is freeing blocks, and who writes waits for them" : "")));
         if (!hosted.exceeded().isEmpty())

@@ -75,8 +75,7 @@ final class HorizonDesk {
     /// @param allKnown every mount has said which seqs it has
     void answer(Step step, long next, boolean allKnown) {
         if (questions.isEmpty() || !allKnown) return;
-        long horizon = next - 1;
-        for (var own : seqs.values()) if (!own.isEmpty()) horizon = Math.min(horizon, own.first() - 1);
+        long horizon = now(next);
         for (var question : List.copyOf(questions)) {
             if (question.through > horizon) continue;
             questions.remove(question);
@@ -84,6 +83,13 @@ final class HorizonDesk {
             step.reply(question.rid, question.requestNr, ServerReply.newBuilder().setHorizon(
                     Horizon.newBuilder().setSeq(horizon).setManifestVersion(state.runs().version())));
         }
+    }
+
+    /// Everything up to this seq is committed, provided that every mount has said which seqs it has.
+    long now(long next) {
+        long horizon = next - 1;
+        for (var own : seqs.values()) if (!own.isEmpty()) horizon = Math.min(horizon, own.first() - 1);
+        return horizon;
     }
 
     int waiting() {

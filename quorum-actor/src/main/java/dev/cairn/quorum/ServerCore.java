@@ -75,6 +75,7 @@ public final class ServerCore {
     private final ServerClock clock;
     private final LeaseDesk leases;
     private final SizeDesk size;
+    private final SnapshotDesk snapshots;
     private final FormatDesk formats;
     private final HandoverDesk handovers = new HandoverDesk();
     /// A program has asked for a file lock before all mounts had said what they hold.
@@ -102,6 +103,7 @@ public final class ServerCore {
         clock = new ServerClock(state, timeOfDay);
         leases = new LeaseDesk(state, settings, locks);
         size = new SizeDesk(state, capacity);
+        snapshots = new SnapshotDesk(state, () -> locks.allKnown() ? horizon.now(seqs.next()) : 0);
         formats = new FormatDesk(state);
     }
 
@@ -197,6 +199,7 @@ public final class ServerCore {
         archive.tick(step, nowNanos);
         freeing.tick(step, nowNanos);
         clock.tick(step, nowNanos);
+        if (locks.allKnown()) snapshots.tick(step, clock.now(nowNanos).getUnixSeconds());
         horizon.answer(step, seqs.next(), locks.allKnown());
         merges.offer(step, 0, nowNanos);
         manifest.tellAll(step);
@@ -242,6 +245,10 @@ public final class ServerCore {
         }
         seen.getMountsBuilderList().forEach(formats::describe);
         return seen.setFormat(state.format()).addAllAgents(archive.agents()).build();
+    }
+
+    String scheduleTrouble() {
+        return snapshots.trouble();
     }
 
     boolean dataComes(long nowNanos) {
@@ -308,6 +315,7 @@ public final class ServerCore {
             }
             case AWAIT_CONTENTS, CONTENTS_CAME, LIST_WAITS, TAKE_WAITS, FAIL_WAITS -> archive.heard(step, request, nowNanos);
             case AWAIT_FULL -> freeing.heard(request, nowNanos);
+            case GET_SNAPSHOTS -> step.reply(rid, nr, ServerReply.newBuilder().setSnapshots(snapshots.list(request.getGetSnapshots())));
             default -> {
                 if (kept != null) {
                     repeat(step, rid, nr, kept);
@@ -322,6 +330,12 @@ public final class ServerCore {
                     case REGISTER_MOUNT -> registerAgain(step, request, request.getRegisterMount());
                     case COMMIT_LOG -> commit(step, request, request.getCommitLog(), nowNanos);
                     case REFILL -> refill(step, rid, nr, request.getRefill(), nowNanos);
+                    case CHANGE_SNAPSHOTS -> {
+                        var reply = ServerReply.newBuilder().setSnapshotsChanged(
+                                snapshots.change(step, request.getChangeSnapshots(), clock.now(nowNanos).getUnixSeconds()));
+                        step.keep(rid, nr, reply);
+                        step.reply(rid, nr, reply);
+                    }
                     case SET_LIMITS -> {
                         step.emit(ServerEvent.newBuilder().setLimitsSet(ServerEvent.LimitsSet.newBuilder().setTotal(request.getSetLimits().getTotal())));
                         var reply = ServerReply.newBuilder().setLimitsSet(LimitsSet.newBuilder().setLimitsNr(state.limits().setBy()));
@@ -466,7 +480,7 @@ public final class ServerCore {
                         pools.dataShare(holder).blocks() < pools.policy().dataLowMark(), nowNanos))
                 .setManifestVersion(state.runs().version())
                 .setSlowDownPercent(merges.slowDownPercent()).setInodeCount(state.totals().inodes())
-                .addAllLimited(state.limits().among(commit.getTotalsList()));
+                .addAllLimited(state.limits().among(commit.getTotalsList())).addAllDataKept(snapshots.kept(commit.getDataFreedList()));
         if (commit.getWantsInodes()) committed.setInodes(step.inodes(INODE_GROUPS));
         locks.fresh(rid, committed.getInodes());
         horizon.passed(rid, commit.getTransactionSeq());

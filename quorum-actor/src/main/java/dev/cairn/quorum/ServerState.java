@@ -13,6 +13,7 @@ import dev.cairn.proto.MergeTask;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.proto.SpaceReport;
+import dev.cairn.proto.StoredSnapshots;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.transaction.Totals;
 import java.util.ArrayList;
@@ -40,6 +41,7 @@ public final class ServerState {
     private long clockSeconds;
     private final LimitTable limits = new LimitTable(totals);
     private SpacePools pools;
+    private SnapshotTable snapshots;
     private RunTable runs = new RunTable();
     private final TreeMap<Long, MountRecord> mounts = new TreeMap<>(Long::compareUnsigned);
     private final TreeMap<Long, MergeTask> tasks = new TreeMap<>();
@@ -85,6 +87,9 @@ public final class ServerState {
             case VOLUME_GROWN -> grow(event.getVolumeGrown());
             case FORMAT_RAISED -> geometry = geometry.toBuilder().setFormat(event.getFormatRaised().getFormat()).build();
             case CLOCK_REACHED -> clockSeconds = event.getClockReached().getUnixSeconds();
+            case SNAPSHOT_CREATED -> snapshots.create(event.getSnapshotCreated(), runs.manifest());
+            case SNAPSHOT_DELETED -> snapshots.delete(event.getSnapshotDeleted());
+            case SNAPSHOTS_SCHEDULED -> snapshots.setSchedule(event.getSnapshotsScheduled());
             case LIMITS_SET -> limits.set(event.getLimitsSet().getTotal(), event.getNr());
             case TOTALS_MENDED -> {
                 totals.add(event.getTotalsMended().getMissingList());
@@ -99,6 +104,7 @@ public final class ServerState {
     private void initialize(VolumeGeometry made) {
         geometry = made;
         pools = new SpacePools(made.getMetadataBlocks(), made.getMetadataFirst(), made.getDataBlocks(), made.getDataFirst());
+        snapshots = new SnapshotTable(pools, StoredSnapshots.getDefaultInstance());
     }
 
     private void grow(ServerEvent.VolumeGrown grown) {
@@ -192,6 +198,7 @@ public final class ServerState {
         if (geometry != null)
             snapshot.setGeometry(geometry).setMetadataAvail(encode(pools.metadataAvail()))
                     .setMetadataFreed(encode(pools.metadataFreed())).setDataFree(encode(pools.dataFree()));
+        if (geometry != null) snapshots.store().ifPresent(snapshot::setVolumeSnapshots);
         for (var mount : mounts.values()) {
             var holder = HolderId.mount(mount.rid);
             var one = ServerSnapshot.MountSnapshot.newBuilder().setRid(mount.rid).setNodeId(mount.nodeId)
@@ -223,6 +230,7 @@ public final class ServerState {
         state.pools = new SpacePools(made.getMetadataBlocks(), made.getMetadataFirst(), made.getDataBlocks(),
                 made.getDataFirst(), decode(snapshot.getMetadataAvail()), decode(snapshot.getMetadataFreed()),
                 decode(snapshot.getDataFree()));
+        state.snapshots = new SnapshotTable(state.pools, snapshot.getVolumeSnapshots());
         for (var mount : snapshot.getMountsList()) {
             var record = new MountRecord(mount.getRid(), mount.getNodeId(), mount.getNodeIncarnation(), mount.getServed());
             record.restore(mount.getForgottenNr(), mount.getKeptList());
@@ -328,6 +336,10 @@ public final class ServerState {
         return pools;
     }
 
+    SnapshotTable snapshots() {
+        return snapshots;
+    }
+
     RunTable runs() {
         return runs;
     }
@@ -358,6 +370,7 @@ public final class ServerState {
     /// Tells every data block that no file has: whose it is, and where.
     public void unusedData(BiConsumer<String, Extent> visitor) {
         pools.dataFree().forEach((start, count) -> visitor.accept("free", new Extent(start, count)));
+        pools.dataSnapshots().kept().forEach((start, count) -> visitor.accept("kept for a snapshot", new Extent(start, count)));
         for (var holder : pools.holders())
             pools.dataShare(holder).forEach((start, count) -> visitor.accept("in the share of " + holder, new Extent(start, count)));
     }

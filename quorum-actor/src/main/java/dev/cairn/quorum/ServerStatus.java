@@ -16,9 +16,10 @@ import java.util.Optional;
 /// @param mergeJobs   that are out with mounts
 /// @param exceeded    soft limits, in words
 /// @param archive     files that are elsewhere, and their agents
+/// @param scheduleTrouble why a scheduled snapshot cannot be made; empty when all are
 public record ServerStatus(Phase phase, Optional<String> problem, Instant since, long term, int slot, int mounts,
         SpaceReport space, boolean metadataLow, boolean dataLow, boolean dataComes, List<Integer> runsByLevel, long mergeDebt,
-        int mergeJobs, long requests, long batches, List<String> exceeded, ArchiveStatus archive) {
+        int mergeJobs, long requests, long batches, List<String> exceeded, ArchiveStatus archive, String scheduleTrouble) {
     public enum Phase {
         /// Recovering from the journal, or waiting before it is tried again.
         STARTING,
@@ -30,11 +31,11 @@ public record ServerStatus(Phase phase, Optional<String> problem, Instant since,
 
     public static ServerStatus of(Phase phase, Optional<String> problem, int slot) {
         return new ServerStatus(phase, problem, Instant.now(), 0, slot, 0, SpaceReport.getDefaultInstance(), false, false, false,
-                List.of(), 0, 0, 0, 0, List.of(), ArchiveStatus.NONE);
+                List.of(), 0, 0, 0, 0, List.of(), ArchiveStatus.NONE, "");
     }
 
     ServerStatus withProblem(Optional<String> other) {
         return other.isEmpty() ? this : new ServerStatus(phase, other, since, term, slot, mounts, space, metadataLow, dataLow, dataComes,
-                runsByLevel, mergeDebt, mergeJobs, requests, batches, exceeded, archive);
+                runsByLevel, mergeDebt, mergeJobs, requests, batches, exceeded, archive, scheduleTrouble);
     }
 }

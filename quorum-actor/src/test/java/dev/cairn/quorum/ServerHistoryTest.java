@@ -188,7 +188,7 @@ class ServerHistoryTest {
         for (int step = 0; step < steps; step++) step(volume, step, volume.random.nextInt(120));
     }
 
-    private static void step(SimulatedVolume volume, int step, int dice) {
+    static void step(SimulatedVolume volume, int step, int dice) {
         var random = volume.random;
         boolean filling = volume.filling;
         // Five mounts have four tenths of the little device in reserve.

@@ -5,6 +5,7 @@ import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.HolderId;
 import dev.cairn.allocator.MountShare;
 import dev.cairn.block.Extent;
+import dev.cairn.block.Formats;
 import dev.cairn.proto.AbandonMerge;
 import dev.cairn.proto.AcquireLock;
 import dev.cairn.proto.ClaimMerge;
@@ -66,9 +67,13 @@ final class SimulatedVolume {
     int lowData;
 
     SimulatedVolume(long seed) {
+        this(seed, GEOMETRY);
+    }
+
+    SimulatedVolume(long seed, VolumeGeometry geometry) {
         random = new SplittableRandom(seed);
         core = new ServerCore(state, ServerSettings.DEFAULT);
-        done(core.startTerm(GEOMETRY, 0, now));
+        done(core.startTerm(geometry, 0, now));
     }
 
     final class Mount {
@@ -142,9 +147,9 @@ final class SimulatedVolume {
         var metadata = grant.getReport().getMetadata();
         long target = 32, lowMark = 16, job = 16, log = 32, dataTarget = 512, dataLowMark = 128;     // of GEOMETRY
         long reserve = Math.min(512, 2 * job + Math.max(1, state.mountCount()) * (target + log + job));
-        long free = metadata.getFree() + metadata.getReserved();
+        long shared = sharedWithSnapshots(), free = metadata.getFree() + metadata.getReserved() - shared;
         check(grant.getMetadataLow() == (free <= reserve), "metadata low flag %s at %d free, reserve %d".formatted(grant.getMetadataLow(), free, reserve));
-        check(metadata.getReserved() == Math.min(free, reserve), "reserved is the reserve");
+        check(metadata.getReserved() == Math.min(free, reserve) + shared, "reserved is the reserve");
         var holder = HolderId.mount(message.getRid());
         long has = state.pools().metadataShare(holder).blocks(), hasData = state.pools().dataShare(holder).blocks();
         check(grant.getDataLow() == (hasData < dataLowMark), "data low flag %s with %d in the share".formatted(grant.getDataLow(), hasData));
@@ -170,6 +175,14 @@ final class SimulatedVolume {
                 .formatted(hasData, givenData, mount.share.dataBlocks(), mount.share.dataBlocksInUse()));
         check(has == given + mount.share.metadataBlocks(), "metadata in the share: %d, %d of them new; the mount has %d"
                 .formatted(has, given, mount.share.metadataBlocks()));
+    }
+
+    /// A run that is live and in any snapshot is in the newest, and has only lost blocks since.
+    private long sharedWithSnapshots() {
+        return state.snapshots().all().reduce((_, newer) -> newer).stream()
+                .flatMap(newest -> state.snapshots().manifest(newest.getNr()).getRunsList().stream())
+                .map(run -> state.runs().get(run.getRunId())).filter(run -> run != null)
+                .flatMap(run -> Runs.liveBlocks(run).stream()).mapToLong(Extent::count).sum();
     }
 
     private Mount mount(long rid) {
@@ -213,7 +226,7 @@ final class SimulatedVolume {
         var mount = new Mount(node, incarnation);
         mounts.add(mount);
         var registered = mount.ask(ServerRequest.newBuilder().setRegisterMount(
-                RegisterMount.newBuilder().setNodeId("node" + node).setNodeIncarnation(incarnation))).getRegistered();
+                RegisterMount.newBuilder().setFormatMax(Formats.NEWEST).setNodeId("node" + node).setNodeIncarnation(incarnation))).getRegistered();
         mount.seqs.add(registered.getFirstSeq());
         mount.seqs.add(registered.getSecondSeq());
         mount.share.granted(registered.getSpace());
@@ -282,7 +295,8 @@ final class SimulatedVolume {
         check(reply.hasCommitted(), "a good commit is taken: " + reply.getRefused().getWhy());
         mount.share.granted(reply.getCommitted().getSpace());
         // In the mount's share now, and discarded at once.
-        for (var extent : commit.getDataFreedList()) mount.share.keptData(new Extent(extent.getStart(), extent.getCount()));
+        var inSnapshots = new ExtentSet(Runs.extents(reply.getCommitted().getDataKeptList()));
+        for (var extent : commit.getDataFreedList()) inSnapshots.outside(Runs.extent(extent)).forEach(mount.share::keptData);
         for (var version : mount.dirty.values())
             if (version.deleted()) committed.remove(version.key());
             else committed.put(version.key(), version.seq());
@@ -376,9 +390,9 @@ final class SimulatedVolume {
         check(replayed.snapshot().toByteString().equals(before.toByteString()), "a replay gives the same state to the byte");
         state = replayed;
         core = new ServerCore(state, ServerSettings.DEFAULT);
-        done(core.startTerm(GEOMETRY, 0, now));
+        done(core.startTerm(state.geometry(), 0, now));
         for (var mount : List.copyOf(mounts)) {
-            var register = RegisterMount.newBuilder().setNodeId("node" + mount.node).setNodeIncarnation(mount.incarnation)
+            var register = RegisterMount.newBuilder().setFormatMax(Formats.NEWEST).setNodeId("node" + mount.node).setNodeIncarnation(mount.incarnation)
                     .setAgain(true).setTerm(state.term()).addAllSeqs(mount.seqs);
             mount.locks.forEach((name, seq) -> register.addHeld(HeldLock.newBuilder().setName(name).setMode(LockMode.LOCK_WRITE).setSeq(seq)));
             check(mount.ask(ServerRequest.newBuilder().setRegisterMount(register)).hasRegistered(), "a living mount comes back");
@@ -472,7 +486,7 @@ final class SimulatedVolume {
         var report = state.report();
         for (var space : List.of(report.getMetadata(), report.getData()))
             check(space.getUsed() + space.getFree() + space.getReserved() + space.getHeld() == space.getTotal(), "counts add up: " + space);
-        check(report.getData().getUsed() == usedData.blocks() + 1, "data in use is what items refer to");
+        check(report.getData().getUsed() - report.getData().getSnapshots() == usedData.blocks() + 1, "data in use is what items refer to");
     }
 
     static void check(boolean holds, String what) {

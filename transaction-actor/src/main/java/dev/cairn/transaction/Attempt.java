@@ -7,6 +7,7 @@ import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.TotalCounts;
+import dev.cairn.transaction.run.RunSet;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -218,6 +219,11 @@ final class Attempt implements Tx {
     @Override
     public CommittedItems committed() {
         return new CommittedItems(mount.runs(), mount.cache);
+    }
+
+    @Override
+    public Tx snapshot(RunSet runs, long seq) {
+        return new SnapshotTx(new CommittedItems(runs, mount.cache), seq, mount.data, space(), volumeSeconds());
     }
 
     @Override

@@ -184,6 +184,7 @@ final class Commits {
     private void passed(LogCommitted answer, List<Long> replacedRuns) {
         var run = written.run();
         server.inodes(answer.getInodes());
+        for (var kept : answer.getDataKeptList()) transactions.frozen.dataFreed.remove(kept.getStart(), kept.getCount());
         transactions.share.granted(answer.getSpace());
         transactions.counted(answer.getInodeCount());
         transactions.limits.counted(answer.getLimitedList());

@@ -5,6 +5,7 @@ import dev.cairn.block.Formats;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.TotalCounts;
+import dev.cairn.transaction.run.RunSet;
 
 /// What an [Operation] sees of the volume while it runs: the newest state of every item, its own changes included.
 /// One thread, one attempt. Any method may throw [NotReady]; then the attempt leaves no trace and is made again later.
@@ -53,6 +54,11 @@ public interface Tx extends Items {
     /// All that is committed, on every mount up to the [#horizon] when that has been asked before: for a long look at the volume by a thread
     /// that may wait, after the attempt. It takes no locks and holds up nobody, and what it shows is not lost with any mount.
     CommittedItems committed();
+
+    /// The volume as a snapshot with this manifest has it, for use after the attempt: see [SnapshotTx].
+    default Tx snapshot(RunSet runs, long seq) {
+        throw Errno.EOPNOTSUPP.failure();
+    }
 
     /// The first number of a fresh group of 1024 inode numbers. This mount holds the group's lock to write, and nobody has to be
     /// asked for it.

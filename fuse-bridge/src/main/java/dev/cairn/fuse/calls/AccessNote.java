@@ -25,7 +25,7 @@ final class AccessNote {
 
     void begin(long nanoTime) {
         beganAt = nanoTime;
-        step = readsNode() && runner.calls.accessTimes.mayMove(isListing(), nanoTime) ? Step.LOOK : Step.NONE;
+        step = readsNode() && !SnapshotCall.takes(runner.buffer) && runner.calls.accessTimes.mayMove(isListing(), nanoTime) ? Step.LOOK : Step.NONE;
     }
 
     /// Whether the request reads what it is sent to, and not for who wants no trace of that. A copy reads its source; it does not

@@ -28,6 +28,8 @@ public final class AdminIoctl {
     /// `_IOWR(0xCA, 4, char[8192])` takes a long look at the volume ([LookCall]).
     static final int QUESTION = 3 << 30 | BUFFER_BYTES << 16 | 0xCA << 8 | 1, ORDER = QUESTION + 1, ARCHIVE = QUESTION + 2,
             LOOK = QUESTION + 3;
+    /// `_IOWR(0xCA, 8, char[8192])` is about snapshots ([SnapshotCall]).
+    static final int SNAPSHOTS = QUESTION + 7;
     static final int PROTOCOL = 1;
 
     private static final ValueLayout.OfInt LENGTH = ValueLayout.JAVA_INT_UNALIGNED.withOrder(ByteOrder.BIG_ENDIAN);
@@ -80,6 +82,7 @@ public final class AdminIoctl {
         return switch (request.getBodyCase()) {
             case SET_PROJECT, SET_LIMITS, SET_RETENTION, FORGET_NAMES -> ORDER;
             case LIST_CHANGES, FIND, LIST_DELETED, SUM_TREE -> LOOK;
+            case GET_SNAPSHOTS, CHANGE_SNAPSHOTS, SEARCH_SNAPSHOTS -> SNAPSHOTS;
             case RELEASE, MOVE_BLOCKS, PUNCH_OFFLINE, RESTORE, WRITE_NOTES, BRING_CONTENTS, LIST_WAITS, TAKE_WAITS, FAIL_WAITS, AWAIT_FULL, UNDELETE,
                     FORGET_DELETED, PREPARE_STAGE -> ARCHIVE;
             default -> QUESTION;

@@ -67,6 +67,10 @@ public final class Calls implements Server {
     final StalePages stalePages;
     final KillWatch kills;
     final Reclaimer reclaimer;
+    final Snapshots snapshots;
+    final RecallFiles recallFiles;
+    /// Requests below `.snapshots` wait for the server, which the few threads of `background` must not do.
+    final ExecutorService snapshotThreads = Executors.newCachedThreadPool(Thread.ofPlatform().daemon().name("cairn-snapshot-", 0).factory());
     public final Coherence coherence;
     /// For file data that has to wait for the disk, and for whatever else may wait.
     final ExecutorService background;
@@ -95,6 +99,8 @@ public final class Calls implements Server {
         kills = new KillWatch(submitter);
         stalePages = new StalePages(kernelCache::contentsChanged);
         reclaimer = new Reclaimer(fileSystem, submitter, background, known, this::unlinkedElsewhere, kernelCache::attributesChanged);
+        snapshots = new Snapshots(submitter);
+        recallFiles = new RecallFiles(snapshots, reclaimer::delete);
         coherence = new Coherence(known, kernelCache, reclaimer, new Growth(submitter));
         coherence.keepPruning();
     }
@@ -198,6 +204,7 @@ public final class Calls implements Server {
     /// @return false when somebody may still use the connection
     public boolean end(boolean answered, Duration timeout) throws InterruptedException {
         for (long ino : known.drainUnlinked()) reclaimer.delete(ino);
+        if (answered) recallFiles.deleteAll();
         if (!reclaimer.awaitIdle(timeout)) log.info("{}: deleted files are still being freed; the next mount goes on with it", settings.mount());
         reclaimer.stop();
         if (answered && reclaimer.awaitIdle(timeout)) background.shutdown();

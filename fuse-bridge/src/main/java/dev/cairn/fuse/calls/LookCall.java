@@ -50,6 +50,17 @@ final class LookCall extends Call {
         return Next.SUBMIT;
     }
 
+    /// Puts the answer of a snapshot into the buffer, on a thread that may wait.
+    void answerFrom(Tx snapshot) {
+        request = AdminService.request(buffer);
+        if (request.getProtocol() != AdminIoctl.PROTOCOL) throw Errno.EPROTO.failure();
+        if (!AdminService.isOperator(buffer) && !request.hasSumTree()) throw Errno.EPERM.failure();
+        looks = 0;
+        node = AdminService.node(request, buffer);
+        attempt(snapshot);
+        AdminService.answer(buffer, look.get());
+    }
+
     private Next answer(AdminReply reply) {
         AdminService.answer(buffer, reply);
         return runner.answer(null);

@@ -331,6 +331,7 @@ final class PlainCall extends Call {
         }
         if (outcome == Outcome.AGAIN) return Next.SUBMIT;
         if (absent) {
+            if (SnapshotCall.namesDirectory(buffer)) return runner.lookUpSnapshots();
             if (!calls.settings.cache().names()) return runner.answer(Errno.ENOENT);
             buffer.replyNoEntry();
             return runner.answer(null);

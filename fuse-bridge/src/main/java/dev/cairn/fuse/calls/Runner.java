@@ -50,7 +50,7 @@ final class Runner extends Operation implements Server.Request, WriteGate.Writer
     final ReplyLine line;
     final DataPlan plan = new DataPlan();
     final PageReads.Slot pageRead;
-    private final Call read, write, copy, allocate, seek, sync, locks, archiveCall, look, plain, atOnce;
+    private final Call read, write, copy, allocate, seek, sync, locks, archiveCall, look, plain, snapshot, atOnce;
     private final AccessNote access = new AccessNote(this);
     private final ArchiveWait archive = new ArchiveWait(this);
     private final WriteGate.Place place = new WriteGate.Place(this);
@@ -87,7 +87,9 @@ final class Runner extends Operation implements Server.Request, WriteGate.Writer
         locks = new LockCall(this);
         archiveCall = new ArchiveCall(this);
         plain = new PlainCall(this);
-        look = new LookCall(this);
+        var looking = new LookCall(this);
+        look = looking;
+        snapshot = new SnapshotCall(this, plain, looking);
         atOnce = new AnsweredAtOnce(this);
     }
 
@@ -110,7 +112,7 @@ final class Runner extends Operation implements Server.Request, WriteGate.Writer
         calls.requestCame(!FuseProtocol.isOneWay(buffer.opcode()));
         error = null;
         committing = answered = inGate = privilegesTaken = false;
-        call = callOf(buffer.opcode());
+        call = SnapshotCall.takes(buffer) ? snapshot : callOf(buffer.opcode());
         // Dirty pages belong to the file, whichever process has them written back.
         boolean writeBack = call == write && buffer.has(IO_BYTES) && (buffer.argU32(IO_FLAGS) & IO_CACHE) != 0;
         watched.open(buffer.unique(), writeBack || call == atOnce ? 0 : buffer.pid());
@@ -126,6 +128,12 @@ final class Runner extends Operation implements Server.Request, WriteGate.Writer
             calls.cameBack();
         }
         return true;
+    }
+
+    /// A lookup has not found `.snapshots` among the live files.
+    Next lookUpSnapshots() {
+        call = snapshot;
+        return call.begin();
     }
 
     private Call callOf(int opcode) {
@@ -467,7 +475,7 @@ final class Runner extends Operation implements Server.Request, WriteGate.Writer
         log.warn("malformed {} request for inode {}: {} bytes of arguments", name(), buffer.node(), buffer.argumentBytes());
     }
 
-    private void unexpected(Throwable e) {
+    void unexpected(Throwable e) {
         calls.metrics.unexpectedFailure();
         log.error("{} of inode {} failed unexpectedly, it is answered with EIO", name(), buffer.node(), e);
     }

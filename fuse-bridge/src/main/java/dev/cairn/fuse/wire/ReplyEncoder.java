@@ -18,6 +18,9 @@ final class ReplyEncoder {
     private static final long METADATA_BYTES_PER_FILE = 1024;
 
     private final CachePolicy cache;
+    /// See [RequestBuffer#inSnapshot].
+    long inoPrefix;
+    boolean cacheable = true;
     private final LongPredicate mayHaveDirtyPages;
 
     ReplyEncoder(CachePolicy cache, LongPredicate mayHaveDirtyPages) {
@@ -27,7 +30,7 @@ final class ReplyEncoder {
 
     /// @param changed the reply is to a change of an inode that others may know: see [CachePolicy#changedAttributeNanos]
     int entry(MemorySegment out, long at, Inode inode, boolean changed) {
-        out.set(U64, at + ENTRY_NODE, inode.ino);
+        out.set(U64, at + ENTRY_NODE, inoPrefix | inode.ino);
         out.set(U64, at + ENTRY_GENERATION, 0);         // inode numbers are never reused
         valid(out, at + ENTRY_VALID, at + ENTRY_VALID_NSEC, cache.nameNanos());
         valid(out, at + ENTRY_ATTR_VALID, at + ENTRY_ATTR_VALID_NSEC, changed ? cache.changedAttributeNanos() : cache.attributeNanos());
@@ -56,7 +59,8 @@ final class ReplyEncoder {
         return ATTR_OUT_BYTES;
     }
 
-    private static void valid(MemorySegment out, long secondsAt, long nanosAt, long nanos) {
+    private void valid(MemorySegment out, long secondsAt, long nanosAt, long nanos) {
+        if (!cacheable) nanos = 0;
         out.set(U64, secondsAt, nanos / 1_000_000_000);
         out.set(U32, nanosAt, (int) (nanos % 1_000_000_000));
     }
@@ -68,7 +72,7 @@ final class ReplyEncoder {
     }
 
     private void attributes(MemorySegment out, long at, Inode inode) {
-        out.set(U64, at + ATTR_INO, inode.ino);
+        out.set(U64, at + ATTR_INO, inoPrefix | inode.ino);
         out.set(U64, at + ATTR_SIZE, inode.size);
         out.set(U64, at + ATTR_BLOCKS, sectors(inode));
         out.set(U64, at + ATTR_ATIME, inode.atimeSec);
@@ -96,7 +100,7 @@ final class ReplyEncoder {
         out.set(U32, to + STX_UID, inode.uid);
         out.set(U32, to + STX_GID, inode.gid);
         out.set(U16, to + STX_MODE, (short) inode.mode);
-        out.set(U64, to + STX_INO, inode.ino);
+        out.set(U64, to + STX_INO, inoPrefix | inode.ino);
         out.set(U64, to + STX_SIZE, inode.size);
         out.set(U64, to + STX_BLOCKS, sectors(inode));
         time(out, to + STX_ATIME, inode.atimeSec, inode.atimeNsec);

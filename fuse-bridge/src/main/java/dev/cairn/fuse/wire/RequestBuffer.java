@@ -6,6 +6,7 @@ import dev.cairn.filesystem.DirectorySink;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.SnapshotNodes;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
@@ -93,6 +94,8 @@ public final class RequestBuffer implements DirectorySink {
         opcode = in.get(U32, inAt + IN_OPCODE);
         unique = in.get(U64, inAt + IN_UNIQUE);
         node = in.get(U64, inAt + IN_NODE);
+        encoder.inoPrefix = 0;
+        encoder.cacheable = true;
         uid = in.get(U32, inAt + IN_UID);
         gid = in.get(U32, inAt + IN_GID);
         pid = in.get(U32, inAt + IN_PID);
@@ -114,6 +117,13 @@ public final class RequestBuffer implements DirectorySink {
     /// The inode that the request is about.
     public long node() {
         return node;
+    }
+
+    /// From now on [#node] is a number within this snapshot, and so are the numbers that go into the reply.
+    public void inSnapshot(int nr, boolean cacheable) {
+        node = SnapshotNodes.ino(node);
+        encoder.inoPrefix = SnapshotNodes.prefix(nr);
+        encoder.cacheable = cacheable;
     }
 
     public int uid() {
@@ -284,7 +294,7 @@ public final class RequestBuffer implements DirectorySink {
                 give(inode);
             }
         }
-        ReplyEncoder.dirent(out, at, ino, type, cookie, name);
+        ReplyEncoder.dirent(out, at, encoder.inoPrefix | ino, type, cookie, name);
         bodyBytes += bytes;
         return true;
     }

@@ -45,6 +45,7 @@ final class DfCommand extends VolumeCommand.AtPath {
                 row("MetaData", metadata),
                 row("Data", data));
         table(rows);
+        if (volume.getSpace().getSnapshotCount() > 0) print("%s", SnapshotCommand.held(volume.getSpace()));
         return Cairn.OK;
     }
 

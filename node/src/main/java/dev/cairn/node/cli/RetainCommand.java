@@ -55,7 +55,7 @@ final class RetainCommand extends VolumeCommand.Printing {
             show();
             return Cairn.OK;
         }
-        long until = what.end ? 0 : seconds(what.until);
+        long until = what.end ? 0 : seconds(this, what.until);
         for (var file : files) {
             var at = environment().absolute(file);
             if (recursive) FilesBelow.change(at, (path, inos) -> set(path, until, inos));
@@ -68,16 +68,16 @@ final class RetainCommand extends VolumeCommand.Printing {
         ask(at, request -> request.setSetRetention(SetRetention.newBuilder().setUntil(until).addAllInos(inos)));
     }
 
-    private long seconds(String date) {
+    static long seconds(Cairn.Subcommand command, String date) {
         if (date.equals("forever")) return WITHOUT_END;
         LocalDateTime time;
         try {
             time = date.contains("T") ? LocalDateTime.parse(date) : LocalDate.parse(date).plusDays(1).atStartOfDay();
         } catch (DateTimeParseException e) {
-            throw usage("--until: '" + date + "' is not a date like 2035-12-31, or a time like 2035-12-31T18:00");
+            throw command.usage("--until: '" + date + "' is not a date like 2035-12-31, or a time like 2035-12-31T18:00");
         }
         long seconds = time.atZone(ZoneId.systemDefault()).toEpochSecond();
-        if (seconds <= Instant.now().getEpochSecond()) throw usage("--until: " + date + " is over; --end ends a retention");
+        if (seconds <= Instant.now().getEpochSecond()) throw command.usage("--until: " + date + " is over; --end ends a retention");
         return seconds;
     }
 
@@ -87,7 +87,7 @@ final class RetainCommand extends VolumeCommand.Printing {
         for (var file : files) {
             var stat = ask(environment().absolute(file), request -> request.setStatMore(StatMore.getDefaultInstance())).getStatMore();
             if (json) json(stat);
-            else rows.add(new String[] {FileNames.text(file), state(stat), until(stat)});
+            else rows.add(new String[] {FileNames.text(file), state(stat), date(stat.getRetainedUntil())});
         }
         if (!json) table(rows);
     }
@@ -97,10 +97,9 @@ final class RetainCommand extends VolumeCommand.Printing {
         return stat.getRetainedUntil() > Instant.now().getEpochSecond() ? "settling" : "open";
     }
 
-    private static String until(StatMoreReply stat) {
-        if (stat.getRetainedUntil() == 0) return "-";
-        return stat.getRetainedUntil() == WITHOUT_END ? "forever"
-                : SHOWN.format(Instant.ofEpochSecond(stat.getRetainedUntil()).atZone(ZoneId.systemDefault()));
+    static String date(long seconds) {
+        if (seconds == 0) return "-";
+        return seconds == WITHOUT_END ? "forever" : SHOWN.format(Instant.ofEpochSecond(seconds).atZone(ZoneId.systemDefault()));
     }
 
     @Override

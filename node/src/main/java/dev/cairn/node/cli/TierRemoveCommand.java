@@ -15,6 +15,9 @@ final class TierRemoveCommand extends TierCommand.OfOneTier {
         if (own.getAgentsCount() > 0) throw new CommandFailure("an agent works for it: process " + own.getAgents(0).getPid() + " on " + own.getAgents(0).getNode());
         if (own.getUnreadableFiles() > 0)
             throw new CommandFailure(own.getUnreadableFiles() + " files cannot be read from this tier: repair or delete them first; 'cairn tier status' names them");
+        for (var snapshot : SnapshotCommand.all(this, mount(dir)).getSnapshotsList())
+            if (snapshot.getOfflineBlocks() > 0)
+                throw new CommandFailure("snapshot " + snapshot.getName() + " has offline files, which may be in this tier alone: delete it first");
         tier.remove();
         print("removed    tier %s; what is in %s stays there until you delete it", name, own.getUrl());
         return Cairn.OK;

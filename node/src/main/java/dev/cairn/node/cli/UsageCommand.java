@@ -1,5 +1,6 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.proto.StatVolume;
 import dev.cairn.proto.SumTree;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.proto.TotalCounts.Kind;
@@ -42,6 +43,10 @@ final class UsageCommand extends TotalsCommand {
         report.getGroupsList().forEach(usage -> rows.add(row("group ", usage)));
         report.getProjectsList().forEach(usage -> rows.add(row("project ", usage)));
         table(rows);
+        if (all && !trees) {
+            var space = ask(mount(null), request -> request.setStatVolume(StatVolume.getDefaultInstance())).getStatVolume().getSpace();
+            if (space.getSnapshotCount() > 0) print("%s", SnapshotCommand.held(space));
+        }
         return Cairn.OK;
     }
 

@@ -277,7 +277,7 @@ final class Copier {
     /// The only place that deletes an object which a file may have referred to. The order of the questions matters:
     ///
     /// 1. Is the batch that stored it done? Otherwise it may still note the object in a file.
-    /// 2. Does no file refer to it? Asking commits all notes.
+    /// 2. Does no file refer to it, not even in a snapshot? Asking commits all notes.
     /// 3. Does the catalogue know that? Otherwise a restore would look for it.
     /// 4. Is this volume alone in the bucket? A volume that comes later reads that catalogue. If it is not, [Leftovers] finds the object again.
     private void deleteUnused(Batch batch, Set<String> loose) throws IOException {
@@ -286,7 +286,7 @@ final class Copier {
         var unused = new ArrayList<String>();
         for (var object : loose) {
             if (batches.exists(Upload.batch(object))) batch.putOff(object);
-            else if (!volume.has(tier.reference(object))) unused.add(object);
+            else if (!volume.hasOrHad(tier.reference(object))) unused.add(object);
         }
         if (unused.isEmpty()) return;
         unused.removeAll(batches.beingReplaced());

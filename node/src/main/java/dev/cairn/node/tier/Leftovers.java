@@ -86,7 +86,7 @@ final class Leftovers {
 
     private boolean isUnused(String object, Map<TierDirectory, Tier> tiers) throws IOException {
         for (var one : tiers.entrySet())
-            if (one.getKey().hasBatch(Upload.batch(object)) || volume.has(one.getValue().reference(object))) return false;
+            if (one.getKey().hasBatch(Upload.batch(object)) || volume.hasOrHad(one.getValue().reference(object))) return false;
         return true;
     }
 }

@@ -207,6 +207,12 @@ final class MountedVolume implements AutoCloseable {
         return get(AdminRequest.newBuilder().setSearchXattrs(SearchXattrs.newBuilder().setName(ByteString.copyFromUtf8(attribute)))).getSearchXattrs().getInosCount() > 0;
     }
 
+    /// Whether a file has the attribute, now or in a snapshot. Snapshots come last: one that is made after the first answer lacks it, too.
+    boolean hasOrHad(String attribute) throws IOException {
+        return has(attribute) || hasFormat3()
+                && get(AdminRequest.newBuilder().setSearchSnapshots(ByteString.copyFromUtf8(attribute))).hasSnapshots();
+    }
+
     interface FileSink {
         /// @return false when it has enough
         boolean file(long ino, long usedSeconds) throws IOException;

@@ -1,0 +1,83 @@
+package dev.cairn.fuse.calls;
+
+import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.StandIns;
+import dev.cairn.transaction.Operation.Hold;
+import dev.cairn.transaction.Tx;
+import java.util.LinkedHashMap;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.function.LongConsumer;
+
+/// Finds or makes the live file into which agents stage the offline contents of a snapshot. That is the file itself while it is
+/// unchanged. Otherwise it is a nameless stand-in ([StandIns]), which is deleted soon after its last read.
+final class RecallFiles {
+    private static final long IDLE_SECONDS = 10;
+    /// Agents cannot release stand-ins, so the copy of a large tree must not leave many behind.
+    private static final int IDLE_MAX = 4;
+
+    /// A live file that has the wanted contents for as long as it has this version.
+    record Source(long ino, long dataVersion) {}
+
+    private static final class StandIn {
+        final long original;
+        final Source source;
+        int readers = 1;
+        long lastUse;
+
+        StandIn(long original, Source source) {
+            this.original = original;
+            this.source = source;
+        }
+    }
+
+    private final Snapshots snapshots;
+    private final LongConsumer delete;
+    /// By inode number, the least recently used first.
+    private final LinkedHashMap<Long, StandIn> standIns = new LinkedHashMap<>();
+    private long uses;
+
+    RecallFiles(Snapshots snapshots, LongConsumer delete) {
+        this.snapshots = snapshots;
+        this.delete = delete;
+    }
+
+    /// `file` is of the snapshot `view`, and has offline blocks of `version`. [#close] must follow.
+    synchronized Source open(Tx view, Inode file, long version) {
+        if (snapshots.operate(Hold.READ, tx -> StandIns.isUnchanged(tx, file))) return new Source(file.ino, file.dataVersion);
+        var contents = StandIns.contents(view, file, version);
+        for (var standIn : standIns.values())
+            if (standIn.original == file.ino && standIn.source.dataVersion == contents.version()) {
+                standIn.readers++;
+                return standIn.source;
+            }
+        var now = Calls.now();
+        var source = new Source(snapshots.operate(Hold.ALLOCATE, tx -> StandIns.create(tx, contents, now)), contents.version());
+        standIns.put(source.ino, new StandIn(file.ino, source));
+        return source;
+    }
+
+    /// `gone`: a mount has taken the stand-in for the orphan of a dead one.
+    synchronized void close(Source source, boolean gone) {
+        var standIn = standIns.remove(source.ino);
+        if (standIn == null || gone) return;
+        standIns.put(source.ino, standIn);
+        standIn.readers--;
+        long use = ++uses;
+        standIn.lastUse = use;
+        var idle = standIns.values().stream().filter(each -> each.readers == 0).toList();
+        if (idle.size() > IDLE_MAX) expire(idle.getFirst(), idle.getFirst().lastUse);
+        CompletableFuture.delayedExecutor(IDLE_SECONDS, TimeUnit.SECONDS).execute(() -> expire(standIn, use));
+    }
+
+    private synchronized void expire(StandIn standIn, long use) {
+        if (standIn.readers == 0 && standIn.lastUse == use && standIns.remove(standIn.source.ino) != null)
+            delete.accept(standIn.source.ino);
+    }
+
+    /// The mount ends, and has answered all requests.
+    synchronized void deleteAll() {
+        standIns.keySet().forEach(delete::accept);
+        standIns.clear();
+    }
+}

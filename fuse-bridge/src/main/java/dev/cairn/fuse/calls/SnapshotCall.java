@@ -1,0 +1,305 @@
+package dev.cairn.fuse.calls;
+
+import static dev.cairn.fuse.wire.FuseProtocol.BATCH_FORGET;
+import static dev.cairn.fuse.wire.FuseProtocol.COPY_FILE_RANGE;
+import static dev.cairn.fuse.wire.FuseProtocol.COPY_FILE_RANGE_64;
+import static dev.cairn.fuse.wire.FuseProtocol.COPY_TO_NODE;
+import static dev.cairn.fuse.wire.FuseProtocol.CREATE;
+import static dev.cairn.fuse.wire.FuseProtocol.FALLOCATE;
+import static dev.cairn.fuse.wire.FuseProtocol.FLUSH;
+import static dev.cairn.fuse.wire.FuseProtocol.FORGET;
+import static dev.cairn.fuse.wire.FuseProtocol.FSYNC;
+import static dev.cairn.fuse.wire.FuseProtocol.FSYNCDIR;
+import static dev.cairn.fuse.wire.FuseProtocol.GETATTR;
+import static dev.cairn.fuse.wire.FuseProtocol.GETLK;
+import static dev.cairn.fuse.wire.FuseProtocol.GETXATTR;
+import static dev.cairn.fuse.wire.FuseProtocol.INTERRUPT;
+import static dev.cairn.fuse.wire.FuseProtocol.IOCTL;
+import static dev.cairn.fuse.wire.FuseProtocol.IOCTL_BYTES;
+import static dev.cairn.fuse.wire.FuseProtocol.IOCTL_COMMAND;
+import static dev.cairn.fuse.wire.FuseProtocol.IO_BYTES;
+import static dev.cairn.fuse.wire.FuseProtocol.IO_OFFSET;
+import static dev.cairn.fuse.wire.FuseProtocol.IO_SIZE;
+import static dev.cairn.fuse.wire.FuseProtocol.LINK;
+import static dev.cairn.fuse.wire.FuseProtocol.LINK_OLD_NODE;
+import static dev.cairn.fuse.wire.FuseProtocol.LISTXATTR;
+import static dev.cairn.fuse.wire.FuseProtocol.LOOKUP;
+import static dev.cairn.fuse.wire.FuseProtocol.LSEEK;
+import static dev.cairn.fuse.wire.FuseProtocol.LSEEK_BYTES;
+import static dev.cairn.fuse.wire.FuseProtocol.LSEEK_OFFSET;
+import static dev.cairn.fuse.wire.FuseProtocol.LSEEK_WHENCE;
+import static dev.cairn.fuse.wire.FuseProtocol.MKDIR;
+import static dev.cairn.fuse.wire.FuseProtocol.MKNOD;
+import static dev.cairn.fuse.wire.FuseProtocol.NOTIFY_REPLY;
+import static dev.cairn.fuse.wire.FuseProtocol.OPEN;
+import static dev.cairn.fuse.wire.FuseProtocol.OPENDIR;
+import static dev.cairn.fuse.wire.FuseProtocol.OPEN_BYTES;
+import static dev.cairn.fuse.wire.FuseProtocol.OPEN_FLAGS;
+import static dev.cairn.fuse.wire.FuseProtocol.O_ACCMODE;
+import static dev.cairn.fuse.wire.FuseProtocol.O_RDONLY;
+import static dev.cairn.fuse.wire.FuseProtocol.READ;
+import static dev.cairn.fuse.wire.FuseProtocol.READDIR;
+import static dev.cairn.fuse.wire.FuseProtocol.READDIRPLUS;
+import static dev.cairn.fuse.wire.FuseProtocol.READLINK;
+import static dev.cairn.fuse.wire.FuseProtocol.RELEASE;
+import static dev.cairn.fuse.wire.FuseProtocol.RELEASEDIR;
+import static dev.cairn.fuse.wire.FuseProtocol.REMOVEXATTR;
+import static dev.cairn.fuse.wire.FuseProtocol.RENAME;
+import static dev.cairn.fuse.wire.FuseProtocol.RENAME2;
+import static dev.cairn.fuse.wire.FuseProtocol.RENAME_NEW_DIR;
+import static dev.cairn.fuse.wire.FuseProtocol.RMDIR;
+import static dev.cairn.fuse.wire.FuseProtocol.SETATTR;
+import static dev.cairn.fuse.wire.FuseProtocol.SETLK;
+import static dev.cairn.fuse.wire.FuseProtocol.SETLKW;
+import static dev.cairn.fuse.wire.FuseProtocol.SETXATTR;
+import static dev.cairn.fuse.wire.FuseProtocol.STATFS;
+import static dev.cairn.fuse.wire.FuseProtocol.STATX;
+import static dev.cairn.fuse.wire.FuseProtocol.SYMLINK;
+import static dev.cairn.fuse.wire.FuseProtocol.TMPFILE;
+import static dev.cairn.fuse.wire.FuseProtocol.UNLINK;
+import static dev.cairn.fuse.wire.FuseProtocol.WRITE;
+
+import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.OperationKind;
+import dev.cairn.fuse.calls.Runner.Next;
+import dev.cairn.fuse.calls.Runner.On;
+import dev.cairn.fuse.wire.RequestBuffer;
+import dev.cairn.proto.AdminReply;
+import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.GetSnapshots;
+import dev.cairn.transaction.CommittedItems;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.Operation.Hold;
+import dev.cairn.transaction.SnapshotNodes;
+import dev.cairn.transaction.Tx;
+import java.nio.charset.StandardCharsets;
+import java.util.Arrays;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// Every request about `.snapshots` and what is below it. It runs on a thread of its own, which waits for the server and the devices.
+final class SnapshotCall extends Call {
+    private static final Logger log = LoggerFactory.getLogger(SnapshotCall.class);
+    private static final byte[] DIRECTORY = ".snapshots".getBytes(StandardCharsets.UTF_8);
+    /// The cookies of `.` and `..` come before those of the snapshots.
+    private static final int DOTS = 2;
+
+    private final Call plain;
+    private final LookCall look;
+    private long node;
+    /// Null unless the request reads a file.
+    private SnapshotRead read;
+    /// The last step was an operation on the live volume.
+    private boolean recalling;
+
+    SnapshotCall(Runner runner, Call plain, LookCall look) {
+        super(runner);
+        this.plain = plain;
+        this.look = look;
+    }
+
+    /// Whether a request names a file of a snapshot in any place.
+    static boolean takes(RequestBuffer request) {
+        return switch (request.opcode()) {
+            // These do not look at the file.
+            case FORGET, BATCH_FORGET, INTERRUPT, NOTIFY_REPLY, OPENDIR, RELEASEDIR, FLUSH, RELEASE, GETLK, SETLK, SETLKW, FSYNC,
+                    FSYNCDIR -> false;
+            case RENAME, RENAME2 -> either(request, RENAME_NEW_DIR);
+            case LINK -> either(request, LINK_OLD_NODE);
+            case COPY_FILE_RANGE, COPY_FILE_RANGE_64 -> either(request, COPY_TO_NODE);
+            case IOCTL -> SnapshotNodes.isInSnapshot(request.node()) || ioctl(request) == AdminIoctl.SNAPSHOTS;
+            default -> SnapshotNodes.isInSnapshot(request.node());
+        };
+    }
+
+    private static boolean either(RequestBuffer request, int otherAt) {
+        return SnapshotNodes.isInSnapshot(request.node())
+                || (request.has(otherAt + Long.BYTES) && SnapshotNodes.isInSnapshot(request.argU64(otherAt)));
+    }
+
+    private static int ioctl(RequestBuffer request) {
+        return request.opcode() == IOCTL && request.has(IOCTL_BYTES) ? request.argU32(IOCTL_COMMAND) : 0;
+    }
+
+    static boolean namesDirectory(RequestBuffer lookup) {
+        return lookup.node() == FileSystem.ROOT_INO && Arrays.equals(lookup.name(0), DIRECTORY);
+    }
+
+    @Override
+    Next begin() {
+        node = buffer.node();
+        read = null;
+        recalling = false;
+        return switch (buffer.opcode()) {
+            case OPEN -> calls.settings.negotiated().zeroMessageOpen() ? runner.answer(Errno.ENOSYS) : elsewhere(this::serve);
+            case LOOKUP, GETATTR, STATX, READLINK, STATFS, GETXATTR, LISTXATTR, READDIR, READDIRPLUS, READ, LSEEK, IOCTL ->
+                    elsewhere(this::serve);
+            // After EXDEV the kernel copies by reading and writing.
+            case LINK, COPY_FILE_RANGE, COPY_FILE_RANGE_64 -> runner.answer(Errno.EXDEV);
+            case SETATTR, SYMLINK, MKNOD, MKDIR, UNLINK, RMDIR, RENAME, RENAME2, CREATE, TMPFILE, WRITE, FALLOCATE, SETXATTR,
+                    REMOVEXATTR -> runner.answer(Errno.EROFS);
+            default -> runner.answer(Errno.ENOSYS);
+        };
+    }
+
+    private Next elsewhere(Runnable work) {
+        return runner.awaiting(then -> calls.snapshotThreads.execute(() -> {
+            runner.error = Errno.EIO;
+            try {
+                work.run();
+                runner.error = null;
+            } catch (Errno.Failure e) {
+                runner.error = e.errno();
+            } catch (CommittedItems.Unreadable e) {
+                log.error("{} in a snapshot gets EIO: {}", runner.name(), e.getMessage());
+            } catch (RuntimeException e) {
+                runner.unexpected(e);
+            } finally {
+                then.run();
+            }
+        }));
+    }
+
+    private void serve() {
+        if (ioctl(buffer) == AdminIoctl.SNAPSHOTS) AdminService.answer(buffer, administer(AdminService.request(buffer)));
+        else if (!SnapshotNodes.isInSnapshot(node)) buffer.replyEntry(directory(true));
+        else if (SnapshotNodes.nr(node) == 0) serveDirectory();
+        else serveFile(SnapshotNodes.nr(node));
+    }
+
+    private AdminReply administer(AdminRequest request) {
+        if (request.getProtocol() != AdminIoctl.PROTOCOL) return AdminService.otherProtocol(request);
+        var reply = AdminReply.newBuilder();
+        if (request.hasGetSnapshots())
+            return reply.setSnapshots(calls.snapshots.list(request.getGetSnapshots().toBuilder().clearManifest())).build();
+        if (!AdminService.isOperator(buffer)) return AdminService.refused(Errno.EPERM, "only root and the node's user may do this");
+        if (request.hasChangeSnapshots()) return reply.setSnapshotsChanged(calls.snapshots.change(request.getChangeSnapshots())).build();
+        byte[] name = request.getSearchSnapshots().toByteArray();
+        for (var snapshot : calls.snapshots.all()) {
+            try {
+                calls.fileSystem.searchXattrs(calls.snapshots.open(snapshot.getNr()), name, 0, _ -> {
+                    reply.getSnapshotsBuilder().addSnapshots(snapshot);
+                    return false;
+                });
+            } catch (Errno.Failure e) {
+                // ESTALE: the snapshot has just been deleted.
+                if (e.errno() != Errno.ESTALE) throw e;
+            }
+            if (reply.hasSnapshots()) break;
+        }
+        return reply.build();
+    }
+
+    // ---- the directory of snapshots. No lock says when it changes, so the kernel may cache neither its names nor its attributes.
+
+    private Inode directory(boolean onlyWithSnapshots) {
+        var list = calls.snapshots.list(GetSnapshots.newBuilder());
+        if (onlyWithSnapshots && list.getSnapshotsCount() == 0) throw Errno.ENOENT.failure();
+        var inode = calls.snapshots.operate(Hold.READ, tx -> calls.fileSystem.getattr(tx, FileSystem.ROOT_INO));
+        inode.mode = Inode.S_IFDIR | 0555;
+        inode.nlink = 1;
+        inode.size = 0;
+        // The kernel drops its cached listing when the mtime changes.
+        inode.mtimeNsec = (int) list.getChanges();
+        buffer.inSnapshot(0, false);
+        return inode;
+    }
+
+    private void serveDirectory() {
+        switch (buffer.opcode()) {
+            case GETATTR -> buffer.replyAttributes(directory(false), false);
+            case STATX -> buffer.replyStatx(directory(false));
+            case STATFS -> buffer.replyStatfs(calls.snapshots.operate(Hold.READ, Tx::space));
+            case LOOKUP -> {
+                var found = calls.snapshots.list(GetSnapshots.newBuilder().setName(new String(buffer.name(0), StandardCharsets.UTF_8)));
+                if (found.getSnapshotsCount() == 0) throw Errno.ENOENT.failure();
+                int nr = found.getSnapshots(0).getNr();
+                buffer.inSnapshot(nr, false);
+                buffer.replyEntry(calls.fileSystem.getattr(calls.snapshots.open(nr), FileSystem.ROOT_INO));
+            }
+            case READDIR, READDIRPLUS -> list();
+            case GETXATTR -> throw Errno.ENODATA.failure();
+            case LISTXATTR -> {
+                buffer.need(Integer.BYTES);
+                if (buffer.argU32(0) == 0) buffer.replyNumber(0);
+            }
+            default -> throw Errno.ENOTTY.failure();
+        }
+    }
+
+    private void list() {
+        buffer.need(IO_BYTES);
+        long after = buffer.argU64(IO_OFFSET);
+        buffer.beginListing(buffer.opcode() == READDIRPLUS, buffer.argU32(IO_SIZE));
+        boolean room = entry(after, 1, node, ".") && entry(after, DOTS, FileSystem.ROOT_INO, "..");
+        for (var snapshot : calls.snapshots.all()) {
+            long root = SnapshotNodes.prefix(snapshot.getNr()) | FileSystem.ROOT_INO;
+            room = room && entry(after, DOTS + snapshot.getNr(), root, snapshot.getName());
+        }
+    }
+
+    private boolean entry(long after, int cookie, long ino, String name) {
+        return cookie <= after || buffer.entry(ino, Inode.S_IFDIR >>> 12, cookie, name.getBytes(StandardCharsets.UTF_8), null);
+    }
+
+    // ---- the files of one snapshot
+
+    private void serveFile(int nr) {
+        var view = calls.snapshots.open(nr);
+        buffer.inSnapshot(nr, true);
+        switch (buffer.opcode()) {
+            case READ -> {
+                read = new SnapshotRead(runner, nr, view);
+                read.proceed();
+            }
+            case LOOKUP -> buffer.replyEntry(calls.fileSystem.lookup(view, buffer.node(), buffer.name(0)));
+            case LSEEK -> {
+                buffer.need(LSEEK_BYTES);
+                buffer.replyNumber(calls.fileSystem.lseek(view, buffer.node(), buffer.argU64(LSEEK_OFFSET), buffer.argU32(LSEEK_WHENCE)));
+            }
+            case OPEN -> {
+                buffer.need(OPEN_BYTES);
+                if ((buffer.argU32(OPEN_FLAGS) & O_ACCMODE) != O_RDONLY) throw Errno.EROFS.failure();
+                asLive(view);
+            }
+            case IOCTL -> {
+                if (ioctl(buffer) == AdminIoctl.LOOK) look.answerFrom(view);
+                else if (ioctl(buffer) != AdminIoctl.ARCHIVE) asLive(view);
+                else AdminService.answer(buffer, AdminService.refused(Errno.EROFS, "a snapshot cannot be changed"));
+            }
+            default -> asLive(view);
+        }
+    }
+
+    private void asLive(Tx view) {
+        plain.begin();
+        plain.forgetAttempt();
+        plain.attempt(view);
+    }
+
+    @Override
+    OperationKind kind() {
+        return OperationKind.READ;
+    }
+
+    @Override
+    void attempt(Tx tx) {
+        read.planRecalled(tx);
+    }
+
+    @Override
+    Next after(On thread) {
+        if (recalling) {
+            recalling = false;
+            var error = runner.error;
+            return elsewhere(() -> read.recalled(error));
+        }
+        if (runner.error != null || read == null) return runner.answer(runner.error);
+        recalling = !read.isComplete();
+        if (recalling) return Next.SUBMIT;
+        calls.metrics.read(read.bytes());
+        buffer.finishPayload(read.bytes());
+        return runner.sent(runner.line.sendPayload(buffer, read.bytes()));
+    }
+}

@@ -1,0 +1,117 @@
+package dev.cairn.fuse.calls;
+
+import static dev.cairn.fuse.wire.FuseProtocol.IO_BYTES;
+import static dev.cairn.fuse.wire.FuseProtocol.IO_OFFSET;
+import static dev.cairn.fuse.wire.FuseProtocol.IO_SIZE;
+
+import dev.cairn.block.DeviceException;
+import dev.cairn.filesystem.DataIo;
+import dev.cairn.filesystem.DataPlan;
+import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.Offline;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.Tx;
+import java.lang.foreign.MemorySegment;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// One read of a file in a snapshot. Online parts come from the device. A snapshot cannot take staged blocks, so an offline part is read
+/// from a live file with the same contents ([RecallFiles]), and waits there like any other reader.
+final class SnapshotRead {
+    private static final Logger log = LoggerFactory.getLogger(SnapshotRead.class);
+    private static final int BLOCK = FileSystem.BLOCK_BYTES;
+    /// The live file may change or go while the read waits.
+    private static final int SOURCES_MAX = 4;
+
+    private final Calls calls;
+    private final DataPlan plan;
+    private final MemorySegment into;
+    private final int nr;
+    private final Tx view;
+    private final Inode inode;
+    private final long offset;
+    private final long end;
+    private long position;
+    private long offlineEnd;
+    private RecallFiles.Source source;
+    private int sourcesLost;
+
+    SnapshotRead(Runner runner, int nr, Tx view) {
+        var buffer = runner.buffer;
+        buffer.need(IO_BYTES);
+        this.nr = nr;
+        this.view = view;
+        calls = runner.calls;
+        plan = runner.plan;
+        into = buffer.payload();
+        inode = calls.fileSystem.getattr(view, buffer.node());
+        offset = buffer.argU64(IO_OFFSET);
+        position = offset;
+        end = offset + Math.clamp(inode.size - offset, 0, Math.min(Integer.toUnsignedLong(buffer.argU32(IO_SIZE)), into.byteSize()));
+    }
+
+    boolean isComplete() {
+        return position == end;
+    }
+
+    long bytes() {
+        return end - offset;
+    }
+
+    /// Reads to the end, or to the next offline block. Then [#planRecalled] and [#recalled] follow.
+    void proceed() {
+        while (position < end) {
+            try {
+                calls.fileSystem.planRead(view, inode.ino, position, end - position, plan);
+            } catch (Offline offline) {
+                if (offline.block * BLOCK <= position) {
+                    offlineEnd = Math.min(end, (offline.block + offline.count) * BLOCK);
+                    source = calls.recallFiles.open(view, inode, offline.version);
+                    return;
+                }
+                calls.fileSystem.planRead(view, inode.ino, position, offline.block * BLOCK - position, plan);
+            }
+            transfer();
+        }
+        calls.snapshots.require(nr, false);
+    }
+
+    void planRecalled(Tx live) {
+        if (calls.fileSystem.getattr(live, source.ino()).dataVersion != source.dataVersion()) throw Errno.ESTALE.failure();
+        calls.fileSystem.planRead(live, source.ino(), position, offlineEnd - position, plan);
+    }
+
+    /// `error` says how the operation of [#planRecalled] has ended.
+    void recalled(Errno error) {
+        calls.recallFiles.close(source, error == Errno.ESTALE);
+        if (error == null) {
+            // The file may have grown into the last block of its copy.
+            if (plan.bytes() == 0) {
+                zero(position, offlineEnd);
+                position = offlineEnd;
+            } else transfer();
+            zero(Math.max(offset, inode.zeroFrom), Math.min(position, Math.ceilDiv(inode.zeroFrom, BLOCK) * BLOCK));
+        } else if (error != Errno.ESTALE || ++sourcesLost == SOURCES_MAX) throw error.failure();
+        proceed();
+    }
+
+    private void zero(long from, long to) {
+        if (from < to) into.asSlice(from - offset, to - from).fill((byte) 0);
+    }
+
+    private void transfer() {
+        try {
+            DataIo.read(plan, into.asSlice(position - offset));
+            position += plan.bytes();
+        } catch (DeviceException e) {
+            plan.release();
+            // The blocks of a deleted snapshot are not damaged, they are another file's.
+            var name = calls.snapshots.require(nr, false).getSnapshots(0).getName();
+            log.error("snapshot {}, inode {}: cannot read at {}: {}", name, inode.ino, position, e.getMessage());
+            throw Errno.EIO.failure();
+        } finally {
+            plan.release();
+        }
+    }
+}

@@ -1,0 +1,112 @@
+package dev.cairn.fuse.calls;
+
+import dev.cairn.block.Formats;
+import dev.cairn.proto.ChangeSnapshots;
+import dev.cairn.proto.GetSnapshots;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.proto.SnapshotList;
+import dev.cairn.proto.SnapshotsChanged;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.Operation;
+import dev.cairn.transaction.Operation.Hold;
+import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.run.RunSet;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Function;
+import java.util.function.Supplier;
+
+/// A mount's access to the volume's snapshots. Every method waits for the server, and may throw [Errno.Failure].
+final class Snapshots {
+    private static final int MANIFESTS_CACHED = 64;
+
+    private final Submitter submitter;
+    /// By snapshot number, the least recently used first. Only operations touch it, and they run one at a time.
+    private final LinkedHashMap<Integer, RunSet> manifests = new LinkedHashMap<>(MANIFESTS_CACHED, 1, true);
+
+    Snapshots(Submitter submitter) {
+        this.submitter = submitter;
+    }
+
+    SnapshotList list(GetSnapshots.Builder asked) {
+        // The server of an older volume may not know the question.
+        return operate(Operation.Hold.READ, tx -> tx.format() < Formats.V3 ? SnapshotList.getDefaultInstance()
+                : tx.ask(ServerRequest.newBuilder().setGetSnapshots(asked)).getSnapshots());
+    }
+
+    /// Oldest first.
+    List<SnapshotInfo> all() {
+        var all = new ArrayList<SnapshotInfo>();
+        var next = GetSnapshots.newBuilder();
+        while (all.addAll(list(next).getSnapshotsList())) next.setAfterNr(all.getLast().getNr());
+        return all;
+    }
+
+    SnapshotsChanged change(ChangeSnapshots change) {
+        return operate(Operation.Hold.READ, tx -> {
+            if (tx.format() < Formats.V3)
+                return SnapshotsChanged.newBuilder().setRefused("snapshots need format 3: run 'cairn upgrade' first").build();
+            // Every mount commits what it has done so far.
+            if (change.hasCreate()) tx.horizon();
+            return tx.ask(ServerRequest.newBuilder().setChangeSnapshots(change)).getSnapshotsChanged();
+        });
+    }
+
+    /// ESTALE when the snapshot has been deleted.
+    SnapshotList require(int nr, boolean withManifest) {
+        var found = list(GetSnapshots.newBuilder().setNr(nr).setManifest(withManifest));
+        if (found.getSnapshotsCount() == 0) throw Errno.ESTALE.failure();
+        return found;
+    }
+
+    /// The volume as the snapshot has it, for the calling thread.
+    Tx open(int nr) {
+        var cached = operate(Operation.Hold.READ, _ -> manifests.get(nr));
+        var found = require(nr, cached == null);
+        var runs = cached != null ? cached : RunSet.of(found.getManifest());
+        return operate(Operation.Hold.READ, tx -> {
+            manifests.put(nr, runs);
+            if (manifests.size() > MANIFESTS_CACHED) manifests.pollFirstEntry();
+            return tx.snapshot(runs, found.getSnapshots(0).getSeq());
+        });
+    }
+
+    /// Runs an operation on the live volume.
+    <T> T operate(Operation.Hold hold, Function<Tx, T> body) {
+        var outcome = new CompletableFuture<Supplier<T>>();
+        submitter.submit(new Operation() {
+            private T result;
+
+            @Override
+            public String name() {
+                return "snapshot";
+            }
+
+            @Override
+            public Hold hold() {
+                return hold;
+            }
+
+            @Override
+            public void run(Tx tx) {
+                result = body.apply(tx);
+            }
+
+            @Override
+            public void done() {
+                outcome.complete(() -> result);
+            }
+
+            @Override
+            public void failed(Errno errno) {
+                outcome.complete(() -> {
+                    throw errno.failure();
+                });
+            }
+        });
+        return outcome.join().get();
+    }
+}

@@ -1,0 +1,62 @@
+package dev.cairn.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+/// Files that were offline when a snapshot was made.
+class OfflineSnapshotTest {
+    @TempDir
+    Path directory;
+
+    @Test
+    void a_snapshot_keeps_the_copies_of_files_that_are_deleted_or_changed_later() throws Exception {
+        var bucket = new MemoryBucket();
+        try (var volume = new TieredVolume(directory, 1, bucket)) {
+            volume.change("""
+                    noise 9000000 1 >deleted; noise 1500000 2 >replaced; noise 70000 3 >same; noise 70000 4 >mixed; noise 70000 5 >cut
+                    truncate -s 3M sparse; noise 5000 6 >>sparse""");
+            volume.archive();
+            volume.change("""
+                    noise 8192 7 | dd of=mixed bs=8192 seek=2 iflag=fullblock conv=notrunc status=none
+                    truncate -s 10000 cut; truncate -s 50000 cut""");
+            assertThat(volume.agent.stat("deleted").getOnlineBlocks()).isZero();
+            var object = volume.agent.copyOf("deleted").object();
+            OnTwoMounts.cairn(volume.mount, "snapshot", "create", "then").orFail();
+
+            volume.run("rm deleted mixed cut sparse; noise 100 8 >replaced").orFail();
+            Scratch.await(Duration.ofMinutes(1), "four deleted files", () -> {
+                var listed = OnTwoMounts.cairn(volume.mount, "undelete", "--list").out();
+                return Stream.of("deleted\n", "mixed", "cut", "sparse").allMatch(listed::contains);
+            });
+            sweep(volume);
+            volume.run("for f in $(ls ../plain); do cmp .snapshots/then/$f ../plain/$f; done").orFail();
+            assertThat(keys(bucket)).contains(object);
+
+            OnTwoMounts.cairn(volume.mount, "snapshot", "delete", "then").orFail();
+            sweep(volume);
+            assertThat(keys(bucket)).doesNotContain(object);
+        }
+    }
+
+    private static void sweep(TieredVolume volume) throws IOException {
+        volume.agent.copy();
+        volume.agent.expire();
+        volume.agent.copy();
+        volume.agent.findLeftovers();
+        volume.agent.copy();
+    }
+
+    private static List<String> keys(MemoryBucket bucket) throws IOException {
+        var keys = new ArrayList<String>();
+        bucket.list("files/", object -> keys.add(object.key()));
+        return keys;
+    }
+}
