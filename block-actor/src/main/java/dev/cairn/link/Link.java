@@ -175,7 +175,7 @@ public final class Link {
 
     void send(ByteBuf frame) {
         // What waits to be sent is bounded by those who wait for replies, but for what is only told.
-        if (!channel.isWritable() && channel.isActive()) end("it takes nothing of what is sent to it");
+        if (!channel.isWritable() && channel.isActive()) end("the peer has stopped reading");
         channel.writeAndFlush(frame, channel.voidPromise());
     }
 

@@ -121,7 +121,7 @@ public final class RemoteDevice implements BlockDevice {
         long begun = unflushed.flushBegins();
         var reply = call(DeviceRequest.newBuilder().setFlush(FlushDevice.getDefaultInstance()));
         if (!unflushed.flushed(reply.getIncarnation(), begun)) throw new DeviceException(name()
-                + ": its node has started anew since the last flush, so writes before that may be lost; nothing is promised until the device is opened again");
+                + ": its node has restarted since the last flush, so writes before that may be lost; nothing is promised until the device is opened again");
     }
 
     @Override

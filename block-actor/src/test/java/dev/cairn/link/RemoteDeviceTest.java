@@ -270,7 +270,7 @@ class RemoteDeviceTest {
         careful.flush();
         server.close();
         serve();
-        assertThatThrownBy(device::flush).isInstanceOf(DeviceException.class).hasMessageContaining("started anew");
+        assertThatThrownBy(device::flush).isInstanceOf(DeviceException.class).hasMessageContaining("has restarted");
         assertThatThrownBy(device::flush).isInstanceOf(DeviceException.class);
         careful.write(BLOCK, filled(1, 2));
         careful.flush();

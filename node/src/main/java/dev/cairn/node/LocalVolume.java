@@ -102,18 +102,18 @@ final class LocalVolume implements Volume {
         this.meters = meters;
         this.unmounted = unmounted;
         gauge("cairn.merge.debt", "Metadata blocks of commit logs that wait for a merge", ServerStatus::mergeDebt);
-        gauge("cairn.merge.jobs", "Merge jobs that are out with mounts", ServerStatus::mergeJobs);
+        gauge("cairn.merge.jobs", "Merge jobs that mounts are working on", ServerStatus::mergeJobs);
         gauge("cairn.server.requests", "Requests that this server has taken in its term", ServerStatus::requests);
-        gauge("cairn.server.batches", "Batches in which it journalled them", ServerStatus::batches);
+        gauge("cairn.server.batches", "Batches of requests that this server has journalled in its term", ServerStatus::batches);
         gauge("cairn.server.mounts", "Mounts that the server knows", ServerStatus::mounts);
         Gauge.builder("cairn.slots.behind", server, node -> node.slots().stream().flatMap(quorum -> quorum.slots().stream())
                         .mapToLong(QuorumStatus.Slot::behind).max().orElse(0))
-                .description("Journal entries that the slowest quorum slot has not heard of").register(meters);
+                .description("Journal entries that the slowest quorum slot lacks").register(meters);
         gauge("cairn.limits.exceeded", "Soft limits that are exceeded", status -> status.exceeded().size());
         gauge("cairn.contents.waits", "Calls that wait for contents from an archive, on all mounts of the volume", status -> status.archive().waits());
-        gauge("cairn.contents.waits.longest.seconds", "For how long the first of them has waited", status -> status.archive().longestWait().toMillis() / 1e3);
+        gauge("cairn.contents.waits.longest.seconds", "Age of the oldest call that waits for contents from an archive", status -> status.archive().longestWait().toMillis() / 1e3);
         gauge("cairn.tier.agents", "Agents of tiers that work for the volume", status -> status.archive().agents().size());
-        gauge("cairn.tier.agents.trouble", "Those that cannot do all that they have to", status -> status.archive().agentsInTrouble());
+        gauge("cairn.tier.agents.trouble", "Tier agents that report a problem", status -> status.archive().agentsInTrouble());
         files("online", ArchiveStatus::onlineBlocks);
         files("offline", ArchiveStatus::offlineBlocks);
         agents("copied", AgentReport::getCopiedBytes);
@@ -324,10 +324,10 @@ final class LocalVolume implements Volume {
             slot.ifPresent(lost -> conditions.add(new Condition(Condition.Name.SLOT_REMOVED, "slot %d has been removed from the volume, or replaced".formatted(lost.nr()))));
         var hosted = server.status();
         hosted.problem().ifPresent(problem -> conditions.add(new Condition(Condition.Name.SERVER_TROUBLE, problem)));
-        if (hosted.metadataLow()) conditions.add(new Condition(Condition.Name.METADATA_LOW, "what is free of the metadata device is within the reserve"));
+        if (hosted.metadataLow()) conditions.add(new Condition(Condition.Name.METADATA_LOW, "the metadata device has only its reserve left"));
         if (!hosted.scheduleTrouble().isEmpty()) conditions.add(new Condition(Condition.Name.SNAPSHOT_MISSED, hosted.scheduleTrouble()));
         if (hosted.dataLow()) conditions.add(new Condition(Condition.Name.DATA_LOW, "the data device is full"
-                + (hosted.dataComes() ? "; an archive's agent is freeing blocks, and who writes waits for them" : "")));
+                + (hosted.dataComes() ? "; a tier agent is freeing blocks, and writers wait for them" : "")));
         if (!hosted.exceeded().isEmpty())
             conditions.add(new Condition(Condition.Name.LIMIT_EXCEEDED, hosted.exceeded().getFirst()
                     + (hosted.exceeded().size() == 1 ? "" : ", and %d more".formatted(hosted.exceeded().size() - 1))));
@@ -448,7 +448,7 @@ final class LocalVolume implements Volume {
         if (found.getProblemCount() > found.getMissingCount() + found.getTreesCount()) throw new IOException("the volume has other problems; 'cairn check' names them");
         if (found.getTreesCount() > 0) {
             var mounted = mounted();
-            if (mounted == null) throw new IOException("the usage of directories is mended through a mount, and there is none here");
+            if (mounted == null) throw new IOException("recounting directories needs a mount, and this node has none");
             mounted.recount(found.getTreesList());
         }
         if (found.getMissingCount() == 0) return;

@@ -42,7 +42,7 @@ public record FencingCommand(String text) {
                 throw new QuorumException("the fence command has not ended within %d s".formatted(ENDS_WITHIN.toSeconds()));
             }
             if (process.exitValue() != 0)
-                throw new QuorumException("the fence command ended with %d; the node's log has what it said".formatted(process.exitValue()));
+                throw new QuorumException("the fence command ended with %d; its output is in the node's log".formatted(process.exitValue()));
         } catch (IOException e) {
             throw new QuorumException("the fence command cannot be run: " + e.getMessage(), e);
         } catch (InterruptedException e) {

@@ -138,8 +138,8 @@ final class LeaseDesk {
     /// @return what that means, for the log; empty when it has been said before, or the mount is in nobody's way any more
     Optional<String> notFenced(long rid, String why) {
         if (!givenUp.containsKey(rid)) return Optional.empty();
-        var text = ("mount %016x of node %s is given up, but it may still be writing: %s. Its locks and its space stay shut until that is certain. "
-                + "When that machine is off, say so, on any machine that has the volume mounted: cairn fence %016x").formatted(rid, state.mounts().get(rid).nodeId, why, rid);
+        var text = ("mount %016x of node %s is given up, but it may still be writing: %s. Its locks and space cannot be reused until it has certainly stopped. "
+                + "When that machine is off, confirm it on any machine that has the volume mounted: cairn fence %016x").formatted(rid, state.mounts().get(rid).nodeId, why, rid);
         return text.equals(inTheWay.put(rid, text)) ? Optional.empty() : Optional.of(text);
     }
 

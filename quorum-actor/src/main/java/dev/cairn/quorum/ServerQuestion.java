@@ -67,9 +67,9 @@ public final class ServerQuestion {
             throw new QuorumException("interrupted", e);
         } catch (ExecutionException e) {
             if (e.getCause() instanceof QuorumException why) throw why;
-            throw new QuorumException("the server has not answered: it may have carried it out or not; asking again does no harm", e.getCause());
+            throw new QuorumException("the server has not answered, so the outcome is unknown; repeating the command is safe", e.getCause());
         } catch (TimeoutException e) {
-            throw new QuorumException("the server has not answered: it may have carried it out or not; asking again does no harm", e);
+            throw new QuorumException("the server has not answered, so the outcome is unknown; repeating the command is safe", e);
         }
         if (reply.hasRefused()) throw new QuorumException(reply.getRefused().getWhy());
         return reply;

@@ -210,7 +210,7 @@ public final class MountCore {
             return true;
         } catch (RuntimeException bug) {
             attempt.undo();
-            log.error("{} ended by a defect; its caller gets EIO, nothing was changed", operation.name(), bug);
+            log.error("{} failed because of a bug; its caller gets EIO, nothing was changed", operation.name(), bug);
             end(operation, lacking, Errno.EIO);
             return true;
         }

@@ -205,7 +205,7 @@ public final class Calls implements Server {
     public boolean end(boolean answered, Duration timeout) throws InterruptedException {
         for (long ino : known.drainUnlinked()) reclaimer.delete(ino);
         if (answered) recallFiles.deleteAll();
-        if (!reclaimer.awaitIdle(timeout)) log.info("{}: deleted files are still being freed; the next mount goes on with it", settings.mount());
+        if (!reclaimer.awaitIdle(timeout)) log.info("{}: deleted files are still being freed; the next mount continues that", settings.mount());
         reclaimer.stop();
         if (answered && reclaimer.awaitIdle(timeout)) background.shutdown();
         return answered & kills.stop(timeout) & stalePages.stop(timeout) & coherence.stop(timeout);

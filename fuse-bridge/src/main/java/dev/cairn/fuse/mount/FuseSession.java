@@ -234,7 +234,7 @@ public final class FuseSession {
             try {
                 mount.unmount();
             } catch (IOException e) {
-                log.warn("{}: {}; who still uses it gets errors from now on", mount.point(), e.getMessage());
+                log.warn("{}: {}; processes that still use it get errors from now on", mount.point(), e.getMessage());
                 mount.abort();
             }
         }

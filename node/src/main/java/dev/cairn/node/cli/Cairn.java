@@ -21,8 +21,8 @@ import picocli.CommandLine.Spec;
 @Command(name = "cairn",
         description = "Cairn, a clustered archival file system.",
         synopsisSubcommandLabel = "COMMAND",
-        footer = {"", "'cairn COMMAND --help' explains each. On failure a command says why in one line and ends with 1,",
-                  "after a wrong command line with 2; CAIRN_DEBUG=1 adds the stack trace."},
+        footer = {"", "'cairn COMMAND --help' explains each. A command that fails says why in one line and exits with 1,",
+                  "or with 2 after a usage error; CAIRN_DEBUG=1 adds the stack trace."},
         versionProvider = Cairn.Version.class)
 public final class Cairn implements Callable<Integer> {
     public static final int OK = 0, FAILED = 1, USAGE = 2, NOT_RUNNING = 3;
@@ -37,7 +37,7 @@ public final class Cairn implements Callable<Integer> {
 
     final Environment environment;
 
-    @CommandLine.Option(names = {"-h", "--help"}, usageHelp = true, description = "Say what the command does and end.")
+    @CommandLine.Option(names = {"-h", "--help"}, usageHelp = true, description = "Show this help and exit.")
     boolean help;
 
     @CommandLine.Option(names = "--version", versionHelp = true, description = "Print the version and end.")
@@ -184,7 +184,7 @@ public final class Cairn implements Callable<Integer> {
         @Spec
         CommandSpec spec;
 
-        @CommandLine.Option(names = "--help", usageHelp = true, description = "Say what this command does and end.")
+        @CommandLine.Option(names = "--help", usageHelp = true, description = "Show this help and exit.")
         boolean help;
 
         Environment environment() {

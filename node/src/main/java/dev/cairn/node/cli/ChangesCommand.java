@@ -13,28 +13,28 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "changes",
-        description = {"Prints what has happened on a volume, on all machines, a JSON object in each line.", "",
+        description = {"Prints the changes of a volume, from all machines, as one JSON object per line.", "",
             "'what' is created, contents (of a file, perhaps other things as well), attributes, renamed or deleted. Paths are relative to",
-            "the volume's root: 'path' as it is now, 'old_path' as it was last. Each thing is told at least once, in order. A name may be in",
-            "use again by the time that it is told as deleted: 'ino' says which file had it.", "",
-            "'seq' is for --since, to go on behind that line. Needs root. Ends with 4 when so many names have been removed since then that the first",
-            "are forgotten: only a new start without --since tells what there is."})
+            "the volume's root: 'path' is the current one, 'old_path' the previous one. Each change appears at least once, in order. A name may be in",
+            "use again when its deletion is reported: 'ino' says which file had it.", "",
+            "Pass 'seq' to --since to continue after that line. Needs root. Exits with 4 when the volume no longer remembers all deletions",
+            "since then: start again without --since."})
 final class ChangesCommand extends VolumeCommand.AtPath {
     static final int FORGOTTEN = 4;
     /// Each look at a volume on which something has happened makes all mounts commit.
     private static final Duration LOOK_EVERY = Duration.ofSeconds(2);
 
     @Option(names = "--since", paramLabel = "SEQ", defaultValue = "0",
-            description = "The 'seq' of the last line that is known. Default: none, which lists all there is as created.")
+            description = "The 'seq' of the last line you have processed. Default: list every file as created.")
     String since;
 
-    @Option(names = "--follow", description = "Go on with what happens from now on.")
+    @Option(names = "--follow", description = "Keep running and print new changes.")
     boolean follow;
 
     @Option(names = "--forget", description = "Print nothing, and forget which names have been removed until now.")
     boolean forget;
 
-    @Parameters(index = "0", arity = "0..1", paramLabel = "DIR", description = "Only what is below this directory. Default: the whole volume; see --path.")
+    @Parameters(index = "0", arity = "0..1", paramLabel = "DIR", description = "Report only changes below this directory. Default: the whole volume; see --path.")
     Path dir;
 
     /// Where a reader is: it knows everything up to `since`, and of what came later the part before `from`.

@@ -13,8 +13,8 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "find",
-        description = {"Finds files as find(1) does, inside the volume: no request of the kernel for each file.", "",
-            "These of its words are known, with the same meaning:", "",
+        description = {"Finds files as find(1) does, but inside the volume, without a kernel request for each file.", "",
+            "It supports these expressions of find(1):", "",
             "  -name -iname -path GLOB      -type bcdpfls         -size N[cwbkMG]",
             "  -user NAME  -group NAME      -links N              -empty",
             "  -newer FILE -mmin N          -mtime N              -cmin N",
@@ -23,12 +23,12 @@ import picocli.CommandLine.Parameters;
             "  -offline                     some of it is only in the archive",
             "  -retained                    it has a retention that is not over",
             "  -changed-since SEQ           as 'cairn changes' has it: looks only at these", "",
-            "The order is another one than find's. It finds what was there when it began. Needs root."})
+            "The order differs from find's. It sees the volume as it was when the search began. Needs root."})
 final class FindCommand extends VolumeCommand.Printing {
     /// A request has room for this much of DIR.
     private static final int START_BYTES_MAX = 4096;
 
-    @Parameters(paramLabel = "[DIR] TEST", arity = "0..*", description = "Where to look, by default in the current directory, and for what.")
+    @Parameters(paramLabel = "[DIR] TEST", arity = "0..*", description = "The directory (default: the current one) and the expression.")
     List<String> words = new ArrayList<>();
 
     @Override

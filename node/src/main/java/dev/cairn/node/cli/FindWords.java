@@ -97,7 +97,7 @@ final class FindWords {
             case "-changed-since" -> found.setChangedSince(number(word, argument(word)));
             case "-maxdepth" -> depthMax = Math.toIntExact(Math.min(Integer.MAX_VALUE, number(word, argument(word))));
             case "-print0" -> endsWithZero = true;
-            default -> throw new IllegalArgumentException("'" + word + "' is not a test that it knows");
+            default -> throw new IllegalArgumentException("'" + word + "' is not a supported test");
         }
         return found.build();
     }

@@ -9,7 +9,7 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "ino-path",
         description = {"Prints every path of an inode, one in each line, relative to the volume's root.", "",
-            "Hard links have several. It costs what the paths cost, not a search of the volume. Needs root."})
+            "A file with hard links has several. The volume is not searched. Needs root."})
 final class InoPathCommand extends VolumeCommand.AtPath {
     @Parameters(index = "0", paramLabel = "INO", description = "Inode number, as printed by walk-inodes or ls -i.")
     String ino;

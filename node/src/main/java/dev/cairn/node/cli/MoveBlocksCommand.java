@@ -10,7 +10,7 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "move-blocks",
         description = {"Moves blocks from one file to a hole of another, without copying them.", "",
-            "FROM has a hole in their place. TO becomes so long at least. Offsets are whole blocks of 4K, and so is the length unless it",
+            "FROM gets a hole in their place, and TO grows if needed. Offsets are whole blocks of 4K, and so is the length unless it",
             "goes up to the end of FROM."})
 final class MoveBlocksCommand extends ArchiveCommand {
     @Option(names = {"-f", "--from-offset"}, required = true, paramLabel = "SIZE", description = "Where the blocks are in FROM.")
@@ -25,7 +25,7 @@ final class MoveBlocksCommand extends ArchiveCommand {
     @Parameters(index = "0", paramLabel = "FROM", description = "A regular file on a mounted volume.")
     Path from;
 
-    @Parameters(index = "1", paramLabel = "TO", description = "Another one on the same volume.")
+    @Parameters(index = "1", paramLabel = "TO", description = "Another file on the same volume.")
     Path to;
 
     @Override

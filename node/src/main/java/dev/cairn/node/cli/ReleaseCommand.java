@@ -10,13 +10,13 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "release",
         description = {"Frees the blocks of a file whose contents are in an archive.", "",
-            "The file keeps its size, times and names, and is offline: who reads it waits until it has been staged.",
+            "The file keeps its size, times and names, and is offline: a reader waits until it has been staged.",
             "If the file has changed since it had the data_version that was archived, nothing happens. Nobody but you knows whether",
             "the archive has the contents: without them they are lost."})
 final class ReleaseCommand extends ArchiveCommand {
     private static final long BLOCK = 4096;
 
-    @Option(names = {"-V", "--data-version"}, required = true, paramLabel = "VERSION", description = "That of the archived contents, as 'cairn stat' shows it.")
+    @Option(names = {"-V", "--data-version"}, required = true, paramLabel = "VERSION", description = "The data_version of the archived contents, as 'cairn stat' shows it.")
     long version;
 
     @Option(names = {"-o", "--offset"}, paramLabel = "SIZE", description = "Where to begin; whole blocks of 4K. Default: 0.")

@@ -22,9 +22,9 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "retain",
         description = {"Keeps files as they are until a date: nobody can write, rename, replace or delete them, or change their attributes.", "",
-            "Of a directory it keeps the name, and retains for as long what is made, moved or linked below it: each file as soon as it has not been",
-            "changed for an hour. Reading, further hard links and the archive's work go on. Needs root, who can also end it, but not on a volume",
-            "made with 'mkfs --compliance': there it can only be made longer."})
+            "A retained directory keeps its name. A file that is created, moved or linked below it is retained until the same date once it has not",
+            "changed for an hour. Reading, new hard links and archiving still work. Needs root. Root can end a retention, except on a volume",
+            "made with 'mkfs --compliance', where it can only be extended."})
 final class RetainCommand extends VolumeCommand.Printing {
     private static final long WITHOUT_END = Long.MAX_VALUE;
     private static final DateTimeFormatter SHOWN = DateTimeFormatter.ofPattern("yyyy-MM-dd HH:mm:ss");
@@ -43,7 +43,7 @@ final class RetainCommand extends VolumeCommand.Printing {
     @ArgGroup(multiplicity = "1")
     What what;
 
-    @Option(names = {"-r", "--recursive"}, description = "Also everything that is below a directory already.")
+    @Option(names = {"-r", "--recursive"}, description = "Include the existing files below a directory.")
     boolean recursive;
 
     @Parameters(arity = "1..*", paramLabel = "FILE", description = "Files and directories on a mounted volume.")

@@ -8,7 +8,7 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "search-xattrs",
         description = {"Prints the inodes that have an extended attribute of this name, one in each line.", "",
-            "For names with the tag 'srch.', as in cairn.srch.mine. It costs what is found, not a search of the volume. Needs root."})
+            "The name must have the tag 'srch.', as in cairn.srch.mine. An index answers; the volume is not searched. Needs root."})
 final class SearchXattrsCommand extends VolumeCommand.AtPath {
     @Parameters(paramLabel = "NAME", description = "The whole name of the attribute.")
     String name;
