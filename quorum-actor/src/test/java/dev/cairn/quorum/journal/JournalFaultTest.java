@@ -19,6 +19,8 @@ import java.util.Optional;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
+import jdk.jfr.Recording;
+import jdk.jfr.consumer.RecordingFile;
 import org.awaitility.core.ConditionFactory;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
@@ -163,8 +165,8 @@ class JournalFaultTest {
         // Enough for an image, so that the log's beginning is deleted.
         for (int i = 0; i < 8; i++) write(0, LARGE_BYTES);
         awaitSound(1);
-        stop(0);
-        stop(1);
+        SOON.ignoreExceptions().until(() -> !Journals.find(directory(0), "log_").getFileName().toString().startsWith("log_0-"));
+        IntStream.of(0, 1).parallel().forEach(this::stop);
         start(2);
         for (boolean restored : new boolean[] {true, false}) {
             stop(1);
@@ -174,10 +176,32 @@ class JournalFaultTest {
             assertNoMajority(2);
             awaitTrouble(1, 1, Health.FILES_LOST, "start slot 0");
         }
-        start(0);
-        awaitSound(1);
+        var synced = fsyncedDuring(() -> {
+            start(0);
+            awaitSound(1);
+        });
+        var group = RaftFiles.of(directory(1), Journals.FSID).group();
+        assertThat(synced).as("the leader's image, before it replaces anything")
+                .anyMatch(path -> path.startsWith(group.resolve("tmp")) && path.getFileName().toString().startsWith("snapshot."));
         stop(0);
         claim(1);
+
+        // A crash between the two renames that install an image.
+        stop(1);
+        Files.move(group.resolve("sm"), group.resolve("sm.tmp20260101"));
+        start(1);
+        awaitSound(1);
+    }
+
+    private List<Path> fsyncedDuring(Runnable work) throws IOException {
+        var file = temporary.resolve("fsyncs.jfr");
+        try (var recording = new Recording()) {
+            recording.enable("jdk.FileForce").withoutThreshold().withoutStackTrace();
+            recording.start();
+            work.run();
+            recording.dump(file);
+        }
+        return RecordingFile.readAllEvents(file).stream().map(event -> Path.of(String.valueOf(event.getString("path")))).toList();
     }
 
     @Test
