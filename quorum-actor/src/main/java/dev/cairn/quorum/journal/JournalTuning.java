@@ -63,6 +63,8 @@ final class JournalTuning {
         RaftServerConfigKeys.Log.setSegmentCacheSizeMax(properties, SizeInBytes.valueOf(8L << 20));
         // Ratis would let 1 ms pass between two entries to a follower. They are gathered before they come here (ServerEntity).
         RaftServerConfigKeys.Log.Appender.setWaitTimeMin(properties, TimeDuration.ZERO);
+        // Shorter than the election timeout. By default a leader waits 5 s after each mismatch with a slot that has been away.
+        RaftServerConfigKeys.Log.Appender.setRetryPolicy(properties, "1ms,10, 200ms,2000000000");
         RaftServerConfigKeys.Log.Appender.setBufferByteLimit(properties,
                 SizeInBytes.valueOf(RatisJournal.ENTRY_BYTES_MAX + (64L << 10)));
         RaftServerConfigKeys.Log.setWriteBufferSize(properties,

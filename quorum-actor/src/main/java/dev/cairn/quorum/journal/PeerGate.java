@@ -29,10 +29,16 @@ final class PeerGate implements ServerInterceptor {
     private final SlotPeer peer;
     private final SlotCore core;
     private volatile boolean rewriting;
+    private volatile long leaderCommit = Long.MAX_VALUE;
 
     PeerGate(SlotPeer peer, SlotCore core) {
         this.peer = peer;
         this.core = core;
+    }
+
+    /// The commit index that a leader named last; Long.MAX_VALUE before any has spoken.
+    long leaderCommit() {
+        return leaderCommit;
     }
 
     /// While true, Ratis' index of fsynced entries may refer to entries that it is about to replace.
@@ -59,6 +65,8 @@ final class PeerGate implements ServerInterceptor {
 
     private final class GatedCall<Q, R> extends SimpleForwardingServerCall<Q, R> {
         private volatile boolean closed;
+        /// From the requests. A reply has the term that this slot had before the request.
+        private volatile long leaderTerm;
         /// The request whose reply [#rewrite] waits for, or null.
         private volatile AppendEntriesRequestProto awaited;
         private volatile AppendEntriesReplyProto heldReply;
@@ -85,8 +93,8 @@ final class PeerGate implements ServerInterceptor {
 
         private boolean admits(Q request) {
             return switch (request) {
-                case AppendEntriesRequestProto append -> core.mayFollow(append.getLeaderTerm());
-                case InstallSnapshotRequestProto image -> core.mayFollow(image.getLeaderTerm());
+                case AppendEntriesRequestProto append -> follows(append.getLeaderTerm());
+                case InstallSnapshotRequestProto image -> follows(image.getLeaderTerm());
                 // A pre-vote names the term before the one that it asks about.
                 case RequestVoteRequestProto vote -> Survey.isQuestion(vote)
                         || core.mayVote(vote.getCandidateTerm() + (vote.getPreVote() ? 1 : 0),
@@ -95,7 +103,13 @@ final class PeerGate implements ServerInterceptor {
             };
         }
 
+        private boolean follows(long term) {
+            leaderTerm = term;
+            return core.hearLeader(term);
+        }
+
         private void append(AppendEntriesRequestProto sent, Listener<Q> ratis) {
+            leaderCommit = sent.getLeaderCommit();
             var request = sent.hasPreviousLog() ? sent : sent.toBuilder()
                     .setLeaderCommit(SlotCore.provenCommitIndex(sent.getLeaderCommit(), -1, sent.getEntriesCount())).build();
             if (request.getEntriesCount() > 0 && request.getEntries(0).getIndex() < peer.nextIndex()) {
@@ -152,7 +166,7 @@ final class PeerGate implements ServerInterceptor {
                     case RequestVoteReplyProto vote when vote.getServerReply().getSuccess() -> grant(vote);
                     case InstallSnapshotReplyProto image -> {
                         peer.files.syncImages();
-                        sendIf(peer.hasTerm(image.getTerm()), image);
+                        sendIf(peer.hasTerm(leaderTerm), image);
                     }
                     default -> send(reply);
                 }
@@ -168,8 +182,8 @@ final class PeerGate implements ServerInterceptor {
                 heldReply = reply;
                 return;
             }
-            boolean durable = reply.getResult() != AppendResult.SUCCESS || (isDurable(reply) && peer.hasTerm(reply.getTerm()));
-            if (reply.getTerm() < peer.term()) {
+            boolean durable = reply.getResult() != AppendResult.SUCCESS || (isDurable(reply) && peer.hasTerm(leaderTerm));
+            if (leaderTerm < peer.term()) {
                 // A later leader may have replaced these entries since.
                 send(reply.toBuilder().setResult(AppendResult.NOT_LEADER).setTerm(peer.term())
                         .setServerReply(reply.getServerReply().toBuilder().setSuccess(false)).build());

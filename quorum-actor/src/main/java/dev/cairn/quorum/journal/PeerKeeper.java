@@ -145,6 +145,8 @@ final class PeerKeeper {
                 }
                 if (peer.core.hasRecovered(peer.committed())) {
                     endRecovery();
+                } else if (peer.core.tick()) {
+                    peer.close(CLOSED_WITHIN);
                 } else if (catchingUp && peer.hasCaughtUp()) {
                     LOG.info("the journal of slot {} has caught up", settings.self());
                     catchingUp = false;

@@ -21,10 +21,13 @@ final class SlotCore {
     /// @param lost it has lost files and has not recovered yet
     record Holding(long term, LogPosition last, boolean lost) {}
 
+    private static final int TICKS_WITHOUT_LEADER_MAX = 40;
+
     private final LogPosition marked;
     private final LogPosition lastAtStart;
     private Phase phase;
     private long termFloor;
+    private int ticksWithoutLeader;
     private LogPosition target = LogPosition.NONE;
 
     /// @param files empty if the slot has no journal directory
@@ -73,8 +76,22 @@ final class SlotCore {
     }
 
     /// A deposed leader must not find a majority in a slot that has forgotten electing its successor.
-    synchronized boolean mayFollow(long leaderTerm) {
-        return phase == Phase.VOTING || (phase == Phase.RECOVERING && leaderTerm >= termFloor);
+    ///
+    /// @return whether this slot may follow that leader
+    synchronized boolean hearLeader(long leaderTerm) {
+        boolean follows = phase == Phase.VOTING || (phase == Phase.RECOVERING && leaderTerm >= termFloor);
+        if (follows) {
+            ticksWithoutLeader = 0;
+        }
+        return follows;
+    }
+
+    /// A survey can go out of date: a leader may crash before it has fsynced entries that it has shown to this slot. No candidate
+    /// is good enough then.
+    ///
+    /// @return whether the recovery has stalled, and must begin again with a new start
+    synchronized boolean tick() {
+        return phase == Phase.RECOVERING && ++ticksWithoutLeader > TICKS_WITHOUT_LEADER_MAX;
     }
 
     /// Entries in Ratis' cache do not count, though Ratis confirms them when a leader sends them twice.

@@ -22,7 +22,6 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.grpc.GrpcTlsConfig;
-import org.apache.ratis.proto.RaftProtos.CommitInfoProto;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.LeaderElectionManagementRequest;
@@ -196,9 +195,8 @@ final class SlotPeer implements JournalStateMachine.Listener {
 
     /// Whether this slot has applied what the group had committed at the previous call.
     boolean hasCaughtUp() {
-        if (applied().index() >= catchUpIndex) return true;
-        if (division.getInfo().getLeaderId() != null)
-            catchUpIndex = division.getCommitInfos().stream().mapToLong(CommitInfoProto::getCommitIndex).max().orElse(Long.MAX_VALUE);
+        if (applied().index() >= catchUpIndex || division.getInfo().isLeaderReady()) return true;
+        catchUpIndex = gate.leaderCommit();
         return false;
     }
 

@@ -151,7 +151,7 @@ final class SimulatedSlot {
     private record Append(int leader, long term, LogPosition previous, List<Long> entries, int committed, boolean image) {}
 
     private void append(Append sent) {
-        if (!core.mayFollow(sent.term) && !group.has(Fault.RECOVERING_SLOT_FOLLOWS_ANYBODY)) return;
+        if (!core.hearLeader(sent.term) && !group.has(Fault.RECOVERING_SLOT_FOLLOWS_ANYBODY)) return;
         int previous = (int) sent.previous.index();
         if (!accepts(sent.term) || previous >= log.size() || !at(previous).equals(sent.previous)) {
             answer(sent, false, Math.max(-1, Math.min(previous, log.size()) - 1));
@@ -221,7 +221,7 @@ final class SimulatedSlot {
             var entry = at(committed).max(new LogPosition(mark.entryTerm(), mark.entryIndex()));
             disk.mark = Optional.of(new SlotMark(stored().term, entry.term(), entry.index(), SlotMark.Health.SOUND));
         }
-        return recovered || (core.phase() == Phase.FAILED && !group.has(Fault.FAILED_SLOT_STAYS_OUT));
+        return recovered || core.tick() || (core.phase() == Phase.FAILED && !group.has(Fault.FAILED_SLOT_STAYS_OUT));
     }
 
     private void answerSurvey(SimulatedSlot asker) {
