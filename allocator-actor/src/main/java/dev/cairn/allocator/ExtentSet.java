@@ -46,6 +46,11 @@ public final class ExtentSet {
         return tree.extents();
     }
 
+    /// Whether there are so many consecutive blocks.
+    public boolean hasRun(long count) {
+        return blocks > 0 && tree.largest() >= count;
+    }
+
     public boolean isEmpty() {
         return blocks == 0;
     }

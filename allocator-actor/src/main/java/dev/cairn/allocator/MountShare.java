@@ -27,6 +27,9 @@ public final class MountShare {
     /// So many files have room at the same time, however little is in hand; room that others have used longer ago gives way.
     /// Without, files that are written faster than refills come would alternate block by block until the next one.
     private static final int ROOMS_AT_LEAST = 32;
+    /// Free extents below 64 KiB are fragments. Random overwrites leave many; a share with more extents than this returns them.
+    public static final int FRAGMENT_BLOCKS = 16;
+    private static final int EXTENTS_KEPT = 1024;
     /// The items of so many splits take a few metadata blocks.
     private static final int SPLITS_WHILE_SCARCE = 1024;
     private final ExtentSet metadata = new ExtentSet();
@@ -190,7 +193,27 @@ public final class MountShare {
         long surplus = dataSurplus();
         if (dataWanted || idle) roomAhead.giveAll(data::add);
         dataWanted = idle = false;
-        return surplus > 0 ? data.take(surplus, SURPLUS_EXTENTS_MAX) : List.of();
+        var taken = takeFragments();
+        for (var fragment : taken) surplus -= fragment.count();
+        if (surplus > 0) taken.addAll(data.take(surplus, SURPLUS_EXTENTS_MAX - taken.size()));
+        return taken;
+    }
+
+    /// Fragments would keep the share above its low mark, and large files would be made of them. The server grants them last.
+    private List<Extent> takeFragments() {
+        var taken = new ArrayList<Extent>();
+        if (dataLow || data.extents() <= EXTENTS_KEPT) return taken;
+        for (var extent : data.toList()) {
+            if (taken.size() == SURPLUS_EXTENTS_MAX / 2 || data.blocks() - FRAGMENT_BLOCKS < overwriteReserve) break;
+            if (extent.count() >= FRAGMENT_BLOCKS) continue;
+            data.remove(extent);
+            taken.add(extent);
+        }
+        return taken;
+    }
+
+    public boolean hasOnlyFragments() {
+        return !data.hasRun(FRAGMENT_BLOCKS);
     }
 
     private long dataSurplus() {

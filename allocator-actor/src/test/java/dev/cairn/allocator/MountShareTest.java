@@ -25,6 +25,16 @@ class MountShareTest {
     private static final SpaceReport REPORT = new SpacePools(1024, 2, 65536, 1).report(1, 0);
 
     @Test
+    void fragments_go_back_to_the_server_and_long_extents_stay() {
+        var share = new MountShare();
+        share.reported(REPORT);
+        share.keptData(new Extent(10_000, 500));
+        for (int i = 1; i <= 2000; i++) share.keptData(new Extent(2 * i, 1));
+        assertThat(share.takeDataSurplus()).hasSize(2000);
+        assertThat(share.dataInHand()).containsExactly(new Extent(10_000, 500));
+    }
+
+    @Test
     void an_idle_mount_keeps_no_more_than_its_target() {
         long target = new ReservePolicy(REPORT.getMetadata().getTotal(), REPORT.getData().getTotal()).dataTarget();
         var freeing = new MountShare();

@@ -48,6 +48,11 @@ public interface BlockDevice extends AutoCloseable {
         return false;
     }
 
+    /// As [#read], past this machine's page cache where that is possible. Whole blocks, into aligned memory.
+    default void readUncached(long byteOffset, MemorySegment into) throws DeviceException {
+        read(byteOffset, into);
+    }
+
     void write(long byteOffset, MemorySegment from) throws DeviceException;
 
     void flush() throws DeviceException;

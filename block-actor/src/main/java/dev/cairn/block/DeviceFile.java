@@ -152,6 +152,22 @@ final class DeviceFile implements AutoCloseable {
         }
     }
 
+    /// Reads a buffered device past the page cache. False when it has no direct I/O of this size, or is not buffered.
+    boolean readDirectly(long offset, MemorySegment into, int blockBytes) throws DeviceException {
+        if (shared) return false;
+        enter();
+        try {
+            int direct = Libc.open("/proc/self/fd/" + fd, Libc.O_RDONLY | Libc.O_DIRECT | Libc.O_CLOEXEC);
+            if (direct < 0) return false;
+            long count = Libc.pread(direct, into, into.byteSize(), offset);
+            Libc.close(direct);
+            if (count < 0 && count != -Libc.EINVAL) throw failed("read", offset, into.byteSize(), blockBytes, (int) -count);
+            return count == into.byteSize();
+        } finally {
+            leave();
+        }
+    }
+
     boolean readWithoutWaiting(long offset, MemorySegment into, int blockBytes) throws DeviceException {
         if (shared) return false;
         enter();

@@ -57,6 +57,11 @@ public abstract class ForwardingDevice implements BlockDevice {
     }
 
     @Override
+    public void readUncached(long byteOffset, MemorySegment into) throws DeviceException {
+        device.readUncached(byteOffset, into);
+    }
+
+    @Override
     public void write(long byteOffset, MemorySegment from) throws DeviceException {
         device.write(byteOffset, from);
     }

@@ -94,6 +94,12 @@ public final class LocalDevice implements BlockDevice {
     }
 
     @Override
+    public void readUncached(long byteOffset, MemorySegment into) throws DeviceException {
+        check("read", byteOffset, into);
+        if (!file.readDirectly(byteOffset, into, blockBytes)) read(byteOffset, into);
+    }
+
+    @Override
     public void write(long byteOffset, MemorySegment from) throws DeviceException {
         check("write", byteOffset, from);
         file.write(byteOffset, from, blockBytes);

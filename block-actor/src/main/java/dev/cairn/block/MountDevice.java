@@ -51,6 +51,14 @@ final class MountDevice extends ForwardingDevice {
     }
 
     @Override
+    public void readUncached(long byteOffset, MemorySegment into) throws DeviceException {
+        call("read", byteOffset, into.byteSize(), () -> {
+            device.readUncached(byteOffset, into);
+            return true;
+        });
+    }
+
+    @Override
     public void write(long byteOffset, MemorySegment from) throws DeviceException {
         call("write", byteOffset, from.byteSize(), () -> {
             device.write(byteOffset, from);

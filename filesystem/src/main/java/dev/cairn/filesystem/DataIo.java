@@ -47,7 +47,8 @@ public final class DataIo {
     }
 
     private static boolean readBlocks(DataPlan plan, long first, long place, MemorySegment blocks, boolean mayWait) throws DeviceException {
-        if (mayWait) plan.device().read(place * BLOCK, blocks);
+        if (plan.firstSums != null) plan.device().readUncached(place * BLOCK, blocks);
+        else if (mayWait) plan.device().read(place * BLOCK, blocks);
         else if (!plan.device().readWithoutWaiting(place * BLOCK, blocks)) return false;
         verify(plan, first, place, blocks, plan.sums, (int) (first - plan.offset / BLOCK));
         return true;
@@ -57,6 +58,7 @@ public final class DataIo {
         var bytes = blocks.asByteBuffer();
         for (int i = 0; i < bytes.capacity() / BLOCK; i++) {
             long sum = sums[sumsAt + i];
+            if (sum == Checksums.NONE && plan.firstSums != null) plan.firstSums[sumsAt + i] = Checksums.sum(BLOCK, crc(bytes, i));
             if (sum == Checksums.NONE) continue;
             zero(blocks, (long) i * BLOCK + Checksums.writtenBytes(sum), (i + 1L) * BLOCK);
             int found = crc(bytes, i);

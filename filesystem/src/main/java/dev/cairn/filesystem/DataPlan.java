@@ -62,6 +62,8 @@ public final class DataPlan {
     /// Of a read: the online blocks in the order of the file, and the sums from the block with the first byte on.
     final List<Extents.Mapping> stored = new ArrayList<>();
     long[] sums;
+    /// Of a scrub's read, else null: [DataIo] reads past the page cache, and computes here the sums of the blocks that have none.
+    long[] firstSums;
 
     final List<Piece> pieces = new ArrayList<>();
     final List<Edge> edges = new ArrayList<>();
@@ -136,6 +138,7 @@ public final class DataPlan {
         zeroFrom = inode.zeroFrom;
         dataVersion = inode.dataVersion;
         bytes = 0;
+        firstSums = null;
         stored.clear();
         pieces.clear();
         edges.clear();

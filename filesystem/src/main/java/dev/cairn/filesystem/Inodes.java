@@ -155,6 +155,7 @@ final class Inodes {
         tx.delete(Keys.index(false, inode.metaSeq, inode.ino));
         if (inode.isRegular()) tx.delete(Keys.index(true, inode.dataSeq, inode.ino));
         tx.delete(Keys.orphan(inode.ino));
+        if (inode.dataVersion > 0) Digests.remove(tx, inode.ino);
         inode.counted.takeFrom(tx::add);
     }
 

@@ -25,6 +25,7 @@ import dev.cairn.transaction.Key;
 ///     GAP       seq    0        0                 0
 ///     TREE      dir    0        inode group       0                 sums over inodes: see TreeUsage
 ///     CHECKSUMS ino    0        block / 128       0                 of file data: see Checksums
+///     DIGEST    ino    0        0                 0                 SHA-256 of the contents: see Digests
 ///
 /// * Entries and xattrs of equal hash are numbered 0, 1, 2… without gaps (deleting one moves the last into its place), so
 ///   a lookup is a get of one exact key, for missing names too: bloom filters answer it and nothing is scanned.
@@ -36,8 +37,8 @@ public final class Keys {
     /// Made by tags of xattrs: see [Tags].
     public static final byte ZONE_SEARCH = 8, ZONE_POSITION = 9;
     public static final byte ZONE_DELETED = 10, ZONE_LASTING = 11, ZONE_TREE = 12;
-    /// From format 3 on. A zone of their own, so that a walk over inodes does not read them.
-    public static final byte ZONE_CHECKSUMS = 13;
+    /// From format 3 on. Zones of their own, so that a walk over inodes does not read them.
+    public static final byte ZONE_CHECKSUMS = 13, ZONE_DIGEST = 14;
 
     /// One empty item on a volume that had format 1: see [Format1Items].
     static final byte ZONE_FORMAT_1 = 90;
@@ -64,6 +65,10 @@ public final class Keys {
 
     static Key checksums(long ino, long group) {
         return new Key(ZONE_CHECKSUMS, ino, (byte) 0, group, 0);
+    }
+
+    static Key digest(long ino) {
+        return new Key(ZONE_DIGEST, ino, (byte) 0, 0, 0);
     }
 
     static Key entry(long dir, long hash, long n) {

@@ -189,6 +189,11 @@ public final class VolumeCheck {
                 long stray = Checksums.firstStray(items, key.first(), key.second(), value);
                 if (stray >= 0) problem("inode %d has a checksum for block %d, which is not on the device", key.first(), stray);
             }
+            case Keys.ZONE_DIGEST -> {
+                var of = load(key.first());
+                if (of == null || of.deleted() || of.dataVersion < Digests.dataVersion(key.first(), value))
+                    problem("inode %d has a SHA-256 of contents that it does not have", key.first());
+            }
             case Keys.ZONE_GAP, Keys.ZONE_FORMAT_1 -> {}
             default -> problem("item %s is in a zone that this version does not know", key);
         }

@@ -294,7 +294,7 @@ final class Writes {
         return true;
     }
 
-    private static boolean isOnline(Tx tx, Inode inode, DataPlan plan) {
+    static boolean isOnline(Tx tx, Inode inode, DataPlan plan) {
         var walk = new Extents.Walk(tx, inode, plan.offset / BLOCK);
         for (long at = plan.offset / BLOCK; at < Extents.blocks(plan.end()); ) {
             var mapping = walk.next();

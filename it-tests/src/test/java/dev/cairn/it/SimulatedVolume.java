@@ -1,6 +1,5 @@
 package dev.cairn.it;
 
-import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.Formats;
 import dev.cairn.block.simulated.Recording;
@@ -190,12 +189,12 @@ final class SimulatedVolume implements AutoCloseable {
     // ---- operations, each waited for
 
     <T> T run(Operation.Hold hold, Function<Tx, T> body) {
-        return run(hold, null, body);
+        return run(mount, hold, null, body);
     }
 
-    private <T> T run(Operation.Hold hold, DataPin pin, Function<Tx, T> body) {
+    private <T> T run(MountClient through, Operation.Hold hold, DataPin pin, Function<Tx, T> body) {
         var outcome = new CompletableFuture<T>();
-        mount.submit(new Operation() {
+        through.submit(new Operation() {
             private T result;
             // The kernel's next request may be in the same object by then.
             private boolean over;
@@ -303,17 +302,21 @@ final class SimulatedVolume implements AutoCloseable {
     }
 
     void write(long ino, long offset, byte[] bytes) {
+        write(mount, ino, offset, bytes);
+    }
+
+    void write(MountClient through, long ino, long offset, byte[] bytes) {
         var plan = new DataPlan();
         try (var arena = Arena.ofConfined()) {
             for (int done = 0; done < bytes.length; ) {
                 int from = done;
                 plan.release();
-                if (run(Operation.Hold.ALLOCATE, tx -> files.planWrite(tx, ino, offset + from, bytes.length - from, plan)) == Outcome.AGAIN)
+                if (run(through, Operation.Hold.ALLOCATE, null, tx -> files.planWrite(tx, ino, offset + from, bytes.length - from, plan)) == Outcome.AGAIN)
                     continue;
                 var part = arena.allocate(plan.bytes(), 4096);
                 MemorySegment.copy(bytes, from, part, ValueLayout.JAVA_BYTE, 0, (int) plan.bytes());
                 DataIo.write(plan, part);
-                if (run(Operation.Hold.MODIFY, plan.pin(), tx -> files.finishWrite(tx, plan, now(), null)) == Outcome.DONE)
+                if (run(through, Operation.Hold.MODIFY, plan.pin(), tx -> files.finishWrite(tx, plan, now(), null)) == Outcome.DONE)
                     done += (int) plan.bytes();
             }
         } catch (IOException e) {

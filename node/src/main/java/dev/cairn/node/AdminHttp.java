@@ -3,6 +3,7 @@ package dev.cairn.node;
 import com.google.protobuf.MessageOrBuilder;
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
+import dev.cairn.node.scrub.Scrubber;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.HistoryReport;
@@ -38,6 +39,7 @@ import org.slf4j.LoggerFactory;
 ///     GET  /ready     the same; 503 instead of 200 until every configured mount serves and the server answers
 ///     GET  /history   [?since=MILLIS] the samples that the page draws, as JSON
 ///     POST /mount?dir=DIR, /unmount?dir=DIR[&lazy=true], /sync, /check[?recount=true], /stop[?lazy=true], /resize[?meta=BYTES][&data=BYTES],
+///     /scrub?do=start|status|stop[&rate=BYTES][&restart=true],
 ///     /fence?rid=RID, /slots?do=add|replace|remove&slot=SLOT, /upgrade
 ///                     only with `Authorization: Bearer` and the token of the state directory, which only its owner can
 ///                     read; the answer comes when it is done
@@ -68,6 +70,8 @@ final class AdminHttp implements AutoCloseable {
 
         /// Commits, and walks the volume as of then: see [CheckedVolume].
         CheckReport check(boolean recount);
+
+        Scrubber scrubber();
 
         /// See [Volume#resize].
         Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes);
@@ -171,13 +175,13 @@ final class AdminHttp implements AutoCloseable {
                     control.awaitStart(Duration.ofMillis(millis(query(exchange), "within")));
                     yield status(NodeStatus::ready);
                 }
-                case "/mount", "/unmount", "/sync", "/check", "/stop", "/resize", "/fence", "/slots", "/upgrade" -> refusal(405, "want POST");
+                case "/mount", "/unmount", "/sync", "/check", "/scrub", "/stop", "/resize", "/fence", "/slots", "/upgrade" -> refusal(405, "want POST");
                 case "/history" -> json(200, control.history(millis(query(exchange), "since")));
                 case "/" -> page(exchange);
                 default -> refusal(404, "there is no " + path);
             };
             case "POST" -> switch (path) {
-                case "/mount", "/unmount", "/sync", "/check", "/stop", "/resize", "/fence", "/slots", "/upgrade" -> authorized(exchange) ? order(path, query(exchange))
+                case "/mount", "/unmount", "/sync", "/check", "/scrub", "/stop", "/resize", "/fence", "/slots", "/upgrade" -> authorized(exchange) ? order(path, query(exchange))
                         : refusal(403, "this request needs the token from the state directory");
                 default -> refusal(404, "there is no " + path);
             };
@@ -198,6 +202,12 @@ final class AdminHttp implements AutoCloseable {
             }
             case "/unmount" -> done(control.unmount(dir(query), lazy));
             case "/check" -> json(200, control.check(Boolean.parseBoolean(query.get("recount"))));
+            case "/scrub" -> json(200, switch (query.getOrDefault("do", "")) {
+                case "start" -> control.scrubber().start(bytes(query, "rate").orElse(0), Boolean.parseBoolean(query.get("restart")));
+                case "status" -> control.scrubber().status();
+                case "stop" -> control.scrubber().stop();
+                default -> throw new IllegalArgumentException("want do=start, status or stop");
+            });
             case "/resize" -> json(200, control.resize(bytes(query, "meta"), bytes(query, "data")));
             case "/fence" -> {
                 control.fence(rid(query));

@@ -19,6 +19,7 @@ public record Condition(Name name, String what) {
         SLOTS_MISSING(Severity.CRITICAL, "start the named nodes; the volume then continues by itself"),
         SLOT_REMOVED(Severity.WARNING, "the mount keeps working; mount without quorum_slot_nr next time"),
         COMMIT_FAILED(Severity.CRITICAL, "changes are not becoming durable: look at the log for the device or server error"),
+        DATA_DAMAGED(Severity.CRITICAL, "'cairn scrub status' lists the files: restore or delete them, check the disk, and run 'cairn scrub start'"),
         DEVICE_ERROR(Severity.CRITICAL, "look at the log for the device and block, and at the kernel's log for the disk"),
         DEVICE_STALLED(Severity.CRITICAL, "the device does not answer: look at the kernel's log for the disk; nothing is lost, and work continues when it answers"),
         WAITING(Severity.CRITICAL, "the call continues as soon as the named resource is available; if no other condition explains the wait, look at the log"),

@@ -3,6 +3,7 @@ package dev.cairn.node;
 import dev.cairn.fuse.mount.FuseSession;
 import dev.cairn.fuse.mount.MountOptions;
 import dev.cairn.fuse.transport.Transport;
+import dev.cairn.node.scrub.Scrubber;
 import dev.cairn.proto.TreeCounts;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.MountStatus;
@@ -30,15 +31,17 @@ final class LocalMount {
     private final NodeConfig.Mount mount;
     private final VolumeClient client;
     private final FuseSession session;
+    final Scrubber scrubber;
     private final MeterRegistry meters;
     private final Set<Meter> metersBefore;
     private volatile boolean ordered;
     private final CompletableFuture<String> ended = new CompletableFuture<>();    // with null, or the reason when the last commit failed
 
-    private LocalMount(NodeConfig.Mount mount, VolumeClient client, FuseSession session, MeterRegistry meters, Set<Meter> metersBefore) {
+    private LocalMount(NodeConfig.Mount mount, VolumeClient client, FuseSession session, Scrubber scrubber, MeterRegistry meters, Set<Meter> metersBefore) {
         this.mount = mount;
         this.client = client;
         this.session = session;
+        this.scrubber = scrubber;
         this.meters = meters;
         this.metersBefore = metersBefore;
     }
@@ -59,7 +62,9 @@ final class LocalMount {
                     new FuseSession.Locks(client.listener(), client.mount()::leaseEndNanos, volume.devices().label().exclusive()));
             var session = FuseSession.start(settings, client.fileSystem(), client.mount()::submit, meters,
                     _ -> made.thenAccept(self -> self.sessionEnded(onEnd)));
-            var self = new LocalMount(mount, client, session, meters, before);
+            var scrubber = Scrubber.open(client.mount(), mount.readOnly(), volume.scrubState(), meters);
+            session.onDamage(damage -> scrubber.suspect(damage.ino(), damage.offset()));
+            var self = new LocalMount(mount, client, session, scrubber, meters, before);
             made.complete(self);
             return self;
         } catch (IOException | RuntimeException e) {
@@ -135,6 +140,7 @@ final class LocalMount {
 
     // The kernel's side has gone: nothing new can come, and what has come is made durable.
     private void sessionEnded(Consumer<LocalMount> onEnd) {
+        scrubber.close();
         client.mount().stop().whenComplete((errno, failure) -> {
             if (failure != null) LOG.error("{}: the mount could not be ended", mount.dir(), failure);
             if (errno != null) LOG.error("{}: the last changes could not be committed ({}): {}", mount.dir(), errno, why(errno));

@@ -6,6 +6,7 @@ import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.filesystem.Preallocation;
+import dev.cairn.node.scrub.Scrubber;
 import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.proto.FormatRaised;
@@ -343,6 +344,7 @@ final class LocalVolume implements Volume {
             if (status.slowDownPercent() > 0)
                 conditions.add(new Condition(Condition.Name.MERGE_BEHIND, status.slowDownPercent() + " % of allocating operations are delayed"));
         }
+        scrubber().flatMap(Scrubber::trouble).ifPresent(what -> conditions.add(new Condition(Condition.Name.DATA_DAMAGED, what)));
         var damaged = meters.find("cairn.metadata.damaged").counters().stream().mapToDouble(Counter::count).sum();
         if (damaged > 0)
             conditions.add(new Condition(Condition.Name.DEVICE_ERROR, "%.0f metadata blocks could not be trusted since the node started".formatted(damaged)));
@@ -388,6 +390,15 @@ final class LocalVolume implements Volume {
     @Override
     public void cancelMounting() {
         mountingCancelled = true;
+    }
+
+    Path scrubState() {
+        return config.state().resolve("scrub.json");
+    }
+
+    @Override
+    public Optional<Scrubber> scrubber() {
+        return Optional.ofNullable(mounted()).map(mounted -> mounted.scrubber);
     }
 
     NodeDevices devices() {

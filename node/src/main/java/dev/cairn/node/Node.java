@@ -1,5 +1,6 @@
 package dev.cairn.node;
 
+import dev.cairn.node.scrub.Scrubber;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.HistoryReport;
@@ -180,6 +181,11 @@ final class Node implements AdminHttp.Control, AutoCloseable {
         } catch (IOException e) {
             throw new IllegalStateException(e.getMessage(), e);
         }
+    }
+
+    @Override
+    public Scrubber scrubber() {
+        return open().scrubber().orElseThrow(() -> new IllegalStateException("a scrub needs a mount, and this node has none"));
     }
 
     @Override

@@ -1,5 +1,6 @@
 package dev.cairn.node;
 
+import dev.cairn.node.scrub.Scrubber;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.NodeReport;
@@ -52,6 +53,11 @@ interface Volume {
     ///
     /// @param recount add what totals lack; refused when anything else is wrong
     CheckReport check(boolean recount) throws IOException;
+
+    /// Empty while nothing is mounted.
+    default Optional<Scrubber> scrubber() {
+        return Optional.empty();
+    }
 
     /// Grows what the volume uses of its devices to so many bytes, rounded down to blocks; one that is not named stays as it
     /// is, and without any both grow to the size that the devices have.

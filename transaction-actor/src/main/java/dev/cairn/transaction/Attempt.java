@@ -1,5 +1,6 @@
 package dev.cairn.transaction;
 
+import dev.cairn.allocator.MountShare;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.BlockRange;
 import dev.cairn.proto.LockName;
@@ -336,6 +337,7 @@ final class Attempt implements Tx {
 
     @Override
     public Extent reserveData(long count, long goal, long lead, long room) {
+        avoidFragments(count);
         long spare = mount.share.dataBlocks() + replacements - mount.share.overwriteReserve();
         var extent = spare > 0 ? mount.share.reserveData(Math.min(count, spare), goal, lead, room) : null;
         if (extent == null) {
@@ -349,6 +351,7 @@ final class Attempt implements Tx {
 
     @Override
     public Extent reserveReplacement(long count, long goal) {
+        avoidFragments(count);
         var extent = mount.share.reserveReplacement(count, goal);
         if (extent == null) {
             failedAtFloor = 0;
@@ -357,6 +360,12 @@ final class Attempt implements Tx {
         reserved.add(extent);
         replacements += extent.count();
         return extent;
+    }
+
+    /// A large write rather takes long extents that wait for their discard.
+    private void avoidFragments(long count) {
+        if (count >= MountShare.FRAGMENT_BLOCKS && mount.share.hasOnlyFragments() && mount.discarding.hasRun(MountShare.FRAGMENT_BLOCKS))
+            throw lacking.discard();
     }
 
     @Override
@@ -382,7 +391,8 @@ final class Attempt implements Tx {
         }
         // Writes between plan and finish may hold the whole reserve. A commit waits for them.
         if (failedAtFloor == 0 && mount.setAside.get() > 0) return lacking.space(mount.open);
-        if (!mount.share.dataLow()) return lacking.space(mount.open);
+        // A grant has a bounded number of extents: of fragmented free space it leaves the share low, and the next one brings more.
+        if (!mount.share.dataLow() || mount.share.report().getData().getFree() > 0) return lacking.space(mount.open);
         return mount.share.dataComes() ? lacking.freed() : Errno.ENOSPC.failure();
     }
 

@@ -6,6 +6,7 @@ import dev.cairn.transaction.run.BlockCache;
 import dev.cairn.transaction.run.LoadResult;
 import dev.cairn.transaction.run.Needs;
 import dev.cairn.transaction.run.RunCursor;
+import dev.cairn.transaction.run.RunScrub;
 import dev.cairn.transaction.run.RunSet;
 import io.micrometer.core.instrument.Tags;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
@@ -40,6 +41,10 @@ public final class CommittedItems implements Items {
     CommittedItems(RunSet runs, BlockCache cache) {
         this.runs = runs;
         this.cache = cache;
+    }
+
+    public RunScrub scrub() {
+        return new RunScrub(runs, cache);
     }
 
     /// Of the manifest: while it is the same, nothing has been committed.

@@ -59,6 +59,12 @@ final class Lease {
         }
 
         @Override
+        public void readUncached(long byteOffset, MemorySegment into) throws DeviceException {
+            await(device);
+            super.readUncached(byteOffset, into);
+        }
+
+        @Override
         public void write(long byteOffset, MemorySegment from) throws DeviceException {
             await(device);
             super.write(byteOffset, from);

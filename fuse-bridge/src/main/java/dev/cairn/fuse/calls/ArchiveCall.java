@@ -3,6 +3,7 @@ package dev.cairn.fuse.calls;
 import static dev.cairn.fuse.calls.AdminService.refused;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.filesystem.Digests;
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.Restored;
@@ -77,7 +78,8 @@ final class ArchiveCall extends Call {
             case PREPARE_STAGE -> OperationKind.FALLOCATE;
             case RESTORE -> OperationKind.RESTORE;
             // Who releases takes notes away, and that makes room.
-            case WRITE_NOTES -> request.getWriteNotes().getNotesList().stream().anyMatch(Note::hasValue) ? OperationKind.SETXATTR : OperationKind.REMOVEXATTR;
+            case WRITE_NOTES -> request.getWriteNotes().getNotesList().stream().anyMatch(Note::hasValue) || !request.getWriteNotes().getSha256().isEmpty()
+                    ? OperationKind.SETXATTR : OperationKind.REMOVEXATTR;
             case UNDELETE -> OperationKind.UNDELETE;
             case FORGET_DELETED -> OperationKind.FORGET_DELETED;
             default -> OperationKind.REQUIRE_CONTENTS;
@@ -110,6 +112,7 @@ final class ArchiveCall extends Call {
             case WRITE_NOTES -> {
                 var write = request.getWriteNotes();
                 fs.note(tx, node, write.getDataVersion(), write.getWhileExists(), notes(write.getExpectedList()), notes(write.getNotesList()), Calls.now());
+                if (!write.getSha256().isEmpty()) Digests.record(tx, node, write.getDataVersion(), write.getSha256().toByteArray());
             }
             case UNDELETE -> fs.undelete(tx, request.getUndelete().getIno(), node, request.getUndelete().getName().toByteArray(), Calls.now());
             case FORGET_DELETED -> {

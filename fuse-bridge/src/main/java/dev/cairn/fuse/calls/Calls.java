@@ -1,5 +1,7 @@
 package dev.cairn.fuse.calls;
 
+import dev.cairn.block.DeviceException;
+import dev.cairn.filesystem.ChecksumException;
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Time;
 import dev.cairn.fuse.transport.CpuLatency;
@@ -24,6 +26,7 @@ import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Consumer;
 import java.util.function.LongSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -72,6 +75,7 @@ public final class Calls implements Server {
     /// Requests below `.snapshots` wait for the server, which the few threads of `background` must not do.
     final ExecutorService snapshotThreads = Executors.newCachedThreadPool(Thread.ofPlatform().daemon().name("cairn-snapshot-", 0).factory());
     public final Coherence coherence;
+    private volatile Consumer<ChecksumException> onDamage = _ -> {};
     /// For file data that has to wait for the disk, and for whatever else may wait.
     final ExecutorService background;
     /// How long a reader waits for an operation that another one runs; 0 where nobody can run it meanwhile.
@@ -114,12 +118,21 @@ public final class Calls implements Server {
         return new Runner(this, line);
     }
 
+    /// The listener hears of each request that meets a wrong checksum. It must not wait.
+    public void onDamage(Consumer<ChecksumException> listener) {
+        onDamage = listener;
+    }
+
     /// How many requests have come since the mount began.
     public long requests() {
         return metrics.requests();
     }
 
     // ---- for requests
+
+    void ioFailed(DeviceException why) {
+        if (why instanceof ChecksumException damage) onDamage.accept(damage);
+    }
 
     boolean has(long capability) {
         return settings.negotiated().has(capability);

@@ -114,6 +114,7 @@ final class CopyCall extends Call {
             try {
                 DataIo.read(plan, buffer.payload());
             } catch (DeviceException e) {
+                calls.ioFailed(e);
                 log.error("inode {}: {} bytes at {} cannot be read: {}", buffer.node(), plan.bytes(), plan.offset(), e.getMessage());
                 plan.release();
                 return ended(Errno.EIO);

@@ -77,6 +77,7 @@ final class ReadCall extends Call {
                 if (sent == 0 && thread == On.IO) DataIo.read(plan, buffer.payload());
                 else if (sent == 0 && !DataIo.tryReadNow(plan, buffer.payload())) return Next.ELSEWHERE;
             } catch (DeviceException e) {
+                calls.ioFailed(e);
                 log.error("inode {}: {} bytes at {} cannot be read: {}", buffer.node(), bytes, plan.offset(), e.getMessage());
                 plan.release();
                 return runner.answer(Errno.EIO);

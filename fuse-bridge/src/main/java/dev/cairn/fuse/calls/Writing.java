@@ -140,6 +140,7 @@ final class Writing {
         try {
             DataIo.write(plan, zeroes() ? null : runner.buffer.payload().asSlice(written, plan.bytes()));
         } catch (DeviceException e) {
+            calls.ioFailed(e);
             log.error("inode {}: {} bytes at {} cannot be written: {}", ino, plan.bytes(), plan.offset(), e.getMessage());
             return abandon(Errno.EIO);
         }

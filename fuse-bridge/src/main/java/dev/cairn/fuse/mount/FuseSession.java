@@ -2,6 +2,7 @@ package dev.cairn.fuse.mount;
 
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
+import dev.cairn.filesystem.ChecksumException;
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.fuse.calls.Calls;
 import dev.cairn.fuse.calls.Submitter;
@@ -189,6 +190,11 @@ public final class FuseSession {
     // ---- for others
 
     /// Where the volume is mounted, as an absolute path.
+    /// See [Calls#onDamage].
+    public void onDamage(Consumer<ChecksumException> listener) {
+        calls.onDamage(listener);
+    }
+
     public Path mountPoint() {
         return mount.point();
     }

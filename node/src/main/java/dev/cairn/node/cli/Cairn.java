@@ -33,7 +33,7 @@ public final class Cairn implements Callable<Integer> {
             SyncCommand.class, StatfsCommand.class, ReferringEntriesCommand.class,
             ReleaseCommand.class, StageCommand.class, UndeleteCommand.class, DataWaitingCommand.class, DataWaitErrCommand.class, PunchOfflineCommand.class,
             MoveBlocksCommand.class, SetattrCommand.class, SetAttrXCommand.class, GetAttrXCommand.class,
-            CheckCommand.class, UsageCommand.class, QuotaCommand.class, ProjectCommand.class, RetainCommand.class, RecountCommand.class, SearchXattrsCommand.class, HiddenXattrsCommand.class, XattrTotalsCommand.class, XattrIndexCommand.class, ResizeCommand.class, FenceCommand.class, QuorumCommand.class, UpgradeCommand.class, TierCommand.class, SnapshotCommand.class, BenchCommand.class, SecretCommand.class);
+            CheckCommand.class, ScrubCommand.class, SumCommand.class, UsageCommand.class, QuotaCommand.class, ProjectCommand.class, RetainCommand.class, RecountCommand.class, SearchXattrsCommand.class, HiddenXattrsCommand.class, XattrTotalsCommand.class, XattrIndexCommand.class, ResizeCommand.class, FenceCommand.class, QuorumCommand.class, UpgradeCommand.class, TierCommand.class, SnapshotCommand.class, BenchCommand.class, SecretCommand.class);
 
     final Environment environment;
 

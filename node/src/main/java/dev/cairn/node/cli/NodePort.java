@@ -10,6 +10,7 @@ import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.OrderReply;
 import dev.cairn.proto.Resized;
+import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.SlotsChanged;
 import java.io.IOException;
 import java.net.ConnectException;
@@ -129,6 +130,11 @@ final class NodePort {
     /// As [#unmount] of all there is.
     Optional<String> stop(boolean lazy, Duration within) throws IOException {
         return lost(order("/stop?lazy=" + lazy, within, OrderReply.newBuilder()));
+    }
+
+    /// @param action start, status or stop, with further parameters
+    ScrubReport scrub(String action) throws IOException {
+        return order("/scrub?do=" + action, Duration.ofMinutes(1), ScrubReport.newBuilder()).build();
     }
 
     /// What a check of the volume has found.

@@ -258,6 +258,7 @@ final class Copier {
                     contents.size() == file.getSize() ? "" : PartSums.of(MemorySegment.ofArray(map)));
             if (copy.hasSumsObject()) store.put(PartSums.besides(object), ObjectStore.Contents.of(contents.sums));
             if (copy.hasHoles()) store.put(Layout.besides(object), ObjectStore.Contents.of(map));
+            if ((copy.hasSumsObject() || copy.hasHoles()) && volume.hasFormat3()) contents.recordDigest();
             return Map.of(file, copy);
         } catch (FileContents.Changed e) {
             return Map.of();

@@ -1,6 +1,7 @@
 package dev.cairn.node.tier;
 
 import dev.cairn.linux.Libc;
+import dev.cairn.node.FileDigest;
 import dev.cairn.node.tier.store.ObjectStore;
 import dev.cairn.node.tier.store.StoreException;
 import dev.cairn.proto.StatMoreReply;
@@ -106,6 +107,13 @@ final class FileContents implements ObjectStore.Contents, AutoCloseable {
         }
         PartSums.sum(sums, layout, offset, into);
         progress.run();
+    }
+
+    /// Records the SHA-256 of the whole file for `cairn sum`. That takes a second read, because parts are sent in parallel.
+    void recordDigest() throws IOException {
+        if (FileDigest.isWorthReading(file.getSize(), file.getOnlineBlocks(), file.getOfflineBlocks())) {
+            FileDigest.record(fd, volume.root, file.getDataVersion(), FileDigest.compute(fd, file.getSize(), progress));
+        }
     }
 
     private void requireUnchanged() throws IOException {

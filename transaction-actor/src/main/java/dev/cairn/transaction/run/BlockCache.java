@@ -81,8 +81,8 @@ public final class BlockCache {
 
     private record Flight(Need need, CompletableFuture<Decoded> answer) {}
 
-    private final BlockDevice meta;
-    private final long fsid;
+    final BlockDevice meta;
+    final long fsid;
     private final long bytesMax;
     private final LongAdder hits = new LongAdder(), misses = new LongAdder(), evictions = new LongAdder(),
             damages = new LongAdder();

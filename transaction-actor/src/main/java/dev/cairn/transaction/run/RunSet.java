@@ -15,6 +15,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
+import java.util.stream.Stream;
 
 /// The live runs of a volume, as one version of the manifest lists them. Immutable.
 ///
@@ -59,6 +60,10 @@ public final class RunSet {
         long bytes = 0;
         for (var log : logs) bytes += log.ref.getInlineBlock().size();
         return bytes;
+    }
+
+    Stream<Run> all() {
+        return Stream.concat(Arrays.stream(logs), Arrays.stream(levels).flatMap(Arrays::stream));
     }
 
     public int treeRunCount() {

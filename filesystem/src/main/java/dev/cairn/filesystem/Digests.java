@@ -1,0 +1,62 @@
+package dev.cairn.filesystem;
+
+import static dev.cairn.transaction.Errno.EINVAL;
+import static dev.cairn.transaction.Errno.ESTALE;
+import static java.nio.charset.StandardCharsets.ISO_8859_1;
+
+import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.Tx;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
+import java.util.Arrays;
+import java.util.HexFormat;
+import java.util.regex.Pattern;
+
+/// The SHA-256 of one version of a file's contents, kept from format 3 on. A write leaves the item alone: its version no longer matches.
+/// It is not an xattr, because recording it must not move ctime or meta_seq. Little-endian:
+///
+///      0  u8   version of this layout
+///      1  u64  data_version
+///      9       SHA-256, 32 bytes
+public final class Digests {
+    private static final byte VERSION = 1;
+    private static final int SHA256_AT = 9;
+    private static final int BYTES = SHA256_AT + 32;
+    /// A tier's copy of one part and without holes is noted with its plain SHA-256.
+    private static final Pattern WHOLE_COPY = Pattern.compile("\\d+ \\d+ \\S+ \\d+ ([0-9a-f]{64})");
+
+    private Digests() {}
+
+    /// Null when the volume does not know the SHA-256 of the current contents. The caller has locked the inode.
+    public static byte[] known(Tx tx, Inode inode) {
+        byte[] value = tx.get(Keys.digest(inode.ino));
+        if (value != null && dataVersion(inode.ino, value) == inode.dataVersion) return Arrays.copyOfRange(value, SHA256_AT, BYTES);
+        if (inode.xattrs == 0) return null;
+        for (var note : Xattrs.notes(tx, inode)) {
+            if (!Copy.isNamed(note.name()) || !new Copy(inode.dataVersion, inode.size).equals(Copy.of(note.value()))) continue;
+            var match = WHOLE_COPY.matcher(new String(note.value(), ISO_8859_1));
+            if (match.matches()) return HexFormat.of().parseHex(match.group(1));
+        }
+        return null;
+    }
+
+    /// Keeps the first digest of a version: a later, different one is evidence of damage. ESTALE when the file has changed.
+    public static void record(Tx tx, long ino, long dataVersion, byte[] sha256) {
+        if (sha256.length != BYTES - SHA256_AT) throw EINVAL.failure();
+        tx.lockInode(ino, LockMode.WRITE);
+        var inode = FileData.loadRegular(tx, ino);
+        if (inode.dataVersion != dataVersion) throw ESTALE.failure();
+        if (!Checksums.areKept(tx) || known(tx, inode) != null) return;
+        var value = ByteBuffer.allocate(BYTES).order(ByteOrder.LITTLE_ENDIAN).put(VERSION).putLong(dataVersion).put(sha256);
+        tx.put(Keys.digest(ino), value.array());
+    }
+
+    static void remove(Tx tx, long ino) {
+        if (tx.get(Keys.digest(ino)) != null) tx.delete(Keys.digest(ino));
+    }
+
+    static long dataVersion(long ino, byte[] value) {
+        if (value.length != BYTES || value[0] != VERSION) throw Inode.damaged(ino, "its SHA-256 item is malformed");
+        return ByteBuffer.wrap(value).order(ByteOrder.LITTLE_ENDIAN).getLong(1);
+    }
+}

@@ -1,0 +1,170 @@
+package dev.cairn.node.scrub;
+
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.FencedException;
+import dev.cairn.filesystem.DataIo;
+import dev.cairn.filesystem.DataPlan;
+import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.Offline;
+import dev.cairn.filesystem.Outcome;
+import dev.cairn.filesystem.Scrubbing;
+import dev.cairn.filesystem.Time;
+import dev.cairn.transaction.DataPin;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.MountClient;
+import dev.cairn.transaction.Operation;
+import dev.cairn.transaction.Operation.Hold;
+import dev.cairn.transaction.Tx;
+import java.lang.foreign.MemorySegment;
+import java.nio.charset.StandardCharsets;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.function.Consumer;
+import java.util.function.Function;
+
+/// A mount for a thread that waits for each operation. `cairn status` shows such a wait under the name "scrub".
+final class BlockingMount {
+    final FileSystem files = new FileSystem();
+    final boolean readOnly;
+    private final MountClient mount;
+    private volatile boolean closed;
+
+    BlockingMount(MountClient mount, boolean readOnly) {
+        this.mount = mount;
+        this.readOnly = readOnly;
+    }
+
+    /// From now on only a write that has begun may finish. Other operations throw [CancellationException].
+    void close() {
+        closed = true;
+    }
+
+    /// Throws unless the mount works. Otherwise an error says nothing about the volume.
+    void requireWorking() {
+        var failure = mount.status().failure();
+        if (failure != null) throw new IllegalStateException(failure);
+    }
+
+    <T> T get(Function<Tx, T> body) {
+        return call(Hold.READ, null, body);
+    }
+
+    void run(Hold hold, Consumer<Tx> body) {
+        call(hold, null, tx -> {
+            body.accept(tx);
+            return null;
+        });
+    }
+
+    /// As [#run]. False when the file has changed, or the volume is full or read-only.
+    boolean tryChange(Consumer<Tx> body) {
+        if (readOnly) return false;
+        try {
+            run(Hold.ALLOCATE, body);
+            return true;
+        } catch (Errno.Failure e) {
+            if (e.errno() != Errno.ESTALE && e.errno() != Errno.ENOSPC) throw e;
+            return false;
+        }
+    }
+
+    /// Carries out and releases a read. Returns what is wrong with the blocks, or null.
+    String read(DataPlan plan, MemorySegment into) {
+        try {
+            DataIo.read(plan, into);
+            return null;
+        } catch (FencedException e) {
+            throw new IllegalStateException(e.getMessage(), e);
+        } catch (DeviceException e) {
+            return e.getMessage();
+        } finally {
+            plan.release();
+        }
+    }
+
+    /// Writes `contents` to fresh blocks in place of the range of `read`, if they fit into so many extents.
+    boolean rewrite(DataPlan read, MemorySegment contents, int extentsMax) throws DeviceException {
+        var write = new DataPlan();
+        if (!tryChange(tx -> Scrubbing.planRewrite(tx, read, write))) return false;
+        Outcome outcome = null;
+        try {
+            if (write.bytes() < read.bytes() || write.segments() > extentsMax) return false;
+            DataIo.write(write, contents);
+            outcome = call(Hold.MODIFY, write.pin(), tx -> files.finishWrite(tx, write, Time.ZERO, null));
+            return outcome == Outcome.DONE;
+        } finally {
+            end(write, outcome != null);
+        }
+    }
+
+    private void end(DataPlan write, boolean finished) {
+        try {
+            if (finished) return;
+            call(Hold.MODIFY, write.pin(), tx -> {
+                files.abandonWrite(tx, write);
+                return null;
+            });
+        } finally {
+            write.release();
+        }
+    }
+
+    /// Empty when the file has no name, or its directories cannot be read.
+    String path(long ino) {
+        try {
+            var path = get(tx -> files.inoPath(tx, ino, 0, 0));
+            return path == null ? "" : new String(path.bytes(), StandardCharsets.UTF_8);
+        } catch (Errno.Failure e) {
+            return "";
+        }
+    }
+
+    private <T> T call(Hold hold, DataPin pin, Function<Tx, T> body) {
+        if (closed && pin == null) throw new CancellationException("the mount has ended");
+        var outcome = new CompletableFuture<T>();
+        mount.submit(new Operation() {
+            private T result;
+
+            @Override
+            public String name() {
+                return "scrub";
+            }
+
+            @Override
+            public Hold hold() {
+                return hold;
+            }
+
+            @Override
+            public DataPin pin() {
+                return pin;
+            }
+
+            @Override
+            public void run(Tx tx) {
+                try {
+                    result = body.apply(tx);
+                } catch (Offline e) {
+                    throw Errno.ENODATA.failure();
+                }
+            }
+
+            @Override
+            public void done() {
+                outcome.complete(result);
+            }
+
+            @Override
+            public void failed(Errno errno) {
+                outcome.completeExceptionally(errno.failure());
+            }
+        });
+        try {
+            // No deadline: a plan that ended after it would keep its pin, and no commit would pass again.
+            return outcome.join();
+        } catch (CompletionException e) {
+            throw (Errno.Failure) e.getCause();
+        }
+    }
+}

@@ -1,0 +1,216 @@
+package dev.cairn.node.scrub;
+
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.Formats;
+import dev.cairn.filesystem.DataPlan;
+import dev.cairn.filesystem.Digests;
+import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.Scrubbing;
+import dev.cairn.node.FileDigest;
+import dev.cairn.proto.Damage;
+import dev.cairn.proto.ScrubProgress;
+import dev.cairn.transaction.CommittedItems;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.run.RunScrub;
+import java.lang.foreign.Arena;
+import java.lang.foreign.MemorySegment;
+import java.security.MessageDigest;
+import java.util.HexFormat;
+import java.util.function.Consumer;
+
+/// One pass over a volume: every block of every run, then every online block of every file. A step reads at most 1 MiB, and nothing is
+/// locked or pinned between two steps.
+final class Pass {
+    private static final int BLOCK = FileSystem.BLOCK_BYTES;
+    private static final int STEP_BYTES = 1 << 20;
+    /// A step's data in so many extents is rewritten, if that leaves at most a quarter of them.
+    private static final int FRAGMENTED_EXTENTS = 16;
+
+    private final BlockingMount mount;
+    private final Repair repair;
+    private final Consumer<Damage> found;
+    private final ScrubProgress.Builder progress;
+    private final MemorySegment buffer = Arena.ofAuto().allocate(STEP_BYTES, BLOCK);
+    private final DataPlan plan = new DataPlan();
+    /// The file that is being read, as it was when the pass came to it; null between two files.
+    private Inode file;
+    /// Of the file's bytes up to the offset; null when this pass cannot compute it.
+    private MessageDigest sha256;
+    /// After a failed read the blocks up to this offset are read one by one.
+    private long suspectEnd;
+    /// How many inode numbers were last skipped because their metadata is damaged.
+    private long skippedInos;
+
+    Pass(BlockingMount mount, Repair repair, ScrubProgress from, Consumer<Damage> found) {
+        this.mount = mount;
+        this.repair = repair;
+        this.found = found;
+        progress = from.toBuilder();
+    }
+
+    ScrubProgress progress() {
+        return progress.build();
+    }
+
+    /// Returns false when the pass is complete.
+    boolean step() throws DeviceException {
+        if (progress.getHorizon() == 0) {
+            begin();
+        } else if (progress.getIno() == 0) {
+            verifyMetadata();
+        } else if (file == null) {
+            return findFile();
+        } else {
+            try {
+                verifyData();
+            } catch (Errno.Failure e) {
+                if (e.errno() != Errno.ESTALE) {
+                    mount.requireWorking();
+                    found.accept(damage(Damage.Kind.METADATA, "its metadata cannot be read (" + e.errno() + ")"));
+                }
+                leaveFile();
+            }
+        }
+        return true;
+    }
+
+    private void begin() {
+        long horizon = mount.get(Tx::horizon);
+        var space = mount.get(Tx::space);
+        progress.setLastRun(mount.get(Tx::committed).scrub().lastRun()).setHorizon(horizon)
+                .setTotalBytes(space.getMetadata().getUsed() * RunScrub.BLOCK_BYTES + space.getData().getUsed() * BLOCK);
+    }
+
+    private CommittedItems newest() {
+        return mount.get(tx -> {
+            tx.horizon();
+            return tx.committed();
+        });
+    }
+
+    private void verifyMetadata() {
+        var runs = mount.get(Tx::committed).scrub();
+        for (int i = 0; i < STEP_BYTES / RunScrub.BLOCK_BYTES; i++) {
+            var block = runs.verifyNext(progress.getRun(), progress.getRunBlock(), buffer);
+            if (block == null || block.run() > progress.getLastRun()) {
+                progress.setIno(FileSystem.ROOT_INO);
+                return;
+            }
+            if (block.damage() != null) {
+                // A merge may have freed the block. It is damaged only if a later manifest still has it.
+                runs = newest().scrub();
+                var again = runs.verifyNext(block.run(), block.ordinal(), buffer);
+                if (again != null && again.run() == block.run() && again.ordinal() == block.ordinal()) {
+                    found.accept(Damage.newBuilder().setKind(Damage.Kind.METADATA).setWhat(block.damage()).build());
+                }
+            }
+            progress.setRun(block.run()).setRunBlock(block.ordinal() + 1).setDoneBytes(progress.getDoneBytes() + RunScrub.BLOCK_BYTES);
+        }
+    }
+
+    private boolean findFile() {
+        Inode next;
+        try {
+            next = nextInode();
+        } catch (CommittedItems.Unreadable | Errno.Failure e) {
+            mount.requireWorking();
+            if (skippedInos == 0) {
+                var what = "files from inode %d on were skipped: %s".formatted(progress.getIno(), e.getMessage());
+                found.accept(Damage.newBuilder().setKind(Damage.Kind.METADATA).setWhat(what).build());
+            }
+            // Nothing tells where the damaged block's inodes end.
+            skippedInos += 1 + skippedInos / 8;
+            progress.setIno(progress.getIno() + skippedInos).setOffset(0);
+            return progress.getIno() > 0;
+        }
+        skippedInos = 0;
+        if (next == null) return false;
+        if (next.ino != progress.getIno()) progress.setIno(next.ino).setOffset(0);
+        file = next;
+        suspectEnd = 0;
+        boolean whole = progress.getOffset() == 0 && FileDigest.isWorthReading(file.size, file.onlineBlocks, file.offlineBlocks);
+        sha256 = whole ? FileDigest.sha256() : null;
+        if (file.onlineBlocks == 0 || file.createdSeq > progress.getHorizon()) leaveFile();
+        return true;
+    }
+
+    private Inode nextInode() {
+        try {
+            return Scrubbing.nextInode(mount.get(Tx::committed), progress.getIno());
+        } catch (CommittedItems.Unreadable e) {
+            if (skippedInos > 0) throw e;
+            return Scrubbing.nextInode(newest(), progress.getIno());
+        }
+    }
+
+    private void leaveFile() {
+        progress.setIno(file.ino + 1).setOffset(0).setTotalBytes(Math.max(0, progress.getTotalBytes() - file.unwrittenBlocks * BLOCK));
+        file = null;
+    }
+
+    private void verifyData() throws DeviceException {
+        long offset = progress.getOffset();
+        var now = mount.get(tx -> Scrubbing.planNext(tx, file.ino, offset, offset < suspectEnd ? BLOCK : STEP_BYTES, plan));
+        if (now.dataVersion != file.dataVersion || now.offlineBlocks > 0) sha256 = null;
+        long holeBytes = Math.min(plan.offset(), file.size) - offset;
+        if (sha256 != null && holeBytes > 0) {
+            plan.release();
+            var zeros = buffer.asSlice(0, Math.min(holeBytes, STEP_BYTES)).fill((byte) 0);
+            sha256.update(zeros.asByteBuffer());
+            progress.setOffset(offset + zeros.byteSize());
+            return;
+        }
+        if (mount.read(plan, buffer) == null) {
+            if (sha256 != null) sha256.update(buffer.asSlice(0, plan.bytes()).asByteBuffer());
+            improve();
+        } else if (plan.bytes() > BLOCK) {
+            suspectEnd = plan.offset() + plan.bytes();
+            return;
+        } else {
+            sha256 = null;
+            repair.examine(file.ino, plan.offset()).ifPresent(found);
+        }
+        progress.setOffset(plan.offset() + plan.bytes()).setDoneBytes(progress.getDoneBytes() + Math.ceilDiv(plan.bytes(), BLOCK) * BLOCK);
+        // The pass does not follow a file that grows.
+        if (plan.bytes() == 0 || progress.getOffset() >= file.size) {
+            if (sha256 != null) compareDigest(sha256.digest());
+            progress.setFiles(progress.getFiles() + 1);
+            leaveFile();
+        }
+    }
+
+    /// Gives the blocks that were just read the checksums that they lack, and brings them together.
+    private void improve() throws DeviceException {
+        int bare = Scrubbing.blocksWithoutChecksum(plan);
+        if (bare > 0 && mount.get(Tx::format) >= Formats.V3 && mount.tryChange(tx -> Scrubbing.addChecksums(tx, plan))) {
+            progress.setChecksummedBlocks(progress.getChecksummedBlocks() + bare);
+        } else {
+            progress.setUnverifiedBlocks(progress.getUnverifiedBlocks() + bare);
+        }
+        // A snapshot would keep the old blocks, and the data would take twice the space.
+        if (plan.segments() >= FRAGMENTED_EXTENTS && mount.get(Tx::space).getSnapshotCount() == 0
+                && mount.rewrite(plan, buffer, plan.segments() / 4)) {
+            progress.setDefragmentedBytes(progress.getDefragmentedBytes() + plan.bytes());
+        }
+    }
+
+    private void compareDigest(byte[] computed) {
+        byte[] known = mount.get(tx -> {
+            var now = mount.files.getattr(tx, file.ino);
+            return now.dataVersion == file.dataVersion ? Digests.known(tx, now) : null;
+        });
+        if (known == null) {
+            mount.tryChange(tx -> Digests.record(tx, file.ino, file.dataVersion, computed));
+        } else if (!MessageDigest.isEqual(known, computed)) {
+            var hex = HexFormat.of();
+            found.accept(damage(Damage.Kind.SHA256, "its SHA-256 is " + hex.formatHex(computed) + " instead of " + hex.formatHex(known)));
+        }
+    }
+
+    private Damage damage(Damage.Kind kind, String what) {
+        return Damage.newBuilder().setKind(kind).setIno(file.ino).setPath(mount.path(file.ino)).setDataVersion(file.dataVersion)
+                .setWhat(what).build();
+    }
+}

@@ -1,0 +1,343 @@
+package dev.cairn.node.scrub;
+
+import dev.cairn.node.Json;
+import dev.cairn.proto.Damage;
+import dev.cairn.proto.ScrubProgress;
+import dev.cairn.proto.ScrubReport;
+import dev.cairn.proto.ScrubReport.State;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.MountClient;
+import io.micrometer.core.instrument.Counter;
+import io.micrometer.core.instrument.Gauge;
+import io.micrometer.core.instrument.MeterRegistry;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.nio.file.StandardOpenOption;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.SequencedSet;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// Runs the scrub of one mount at a bounded rate, and keeps the list of the damage that the scrub and readers have found.
+///
+///     NEVER_RUN, FINISHED --start--> RUNNING --> FINISHED        a scrub that is RUNNING when the node ends goes on with the next mount
+///     STOPPED, FAILED --start, resumes--^ '--> STOPPED, FAILED
+///
+/// One thread does all reading and repairing, and holds no monitor meanwhile: orders are answered at once, also when a device hangs.
+public final class Scrubber implements AutoCloseable {
+    private static final Logger log = LoggerFactory.getLogger(Scrubber.class);
+    /// About half of what one hard disk reads.
+    private static final long DEFAULT_BYTES_PER_SECOND = 100 << 20;
+    /// A step that only looks at an inode takes time from users too.
+    private static final long STEP_BYTES_MIN = 4096;
+    private static final int LISTED_MAX = 1000;
+    /// How often the state is saved, and damaged files are looked at for whether they have been replaced.
+    private static final Duration TIDY_EVERY = Duration.ofSeconds(5);
+    /// A bucket may be back, or a cold object thawed.
+    private static final Duration RETRY_EVERY = Duration.ofHours(1);
+    private static final Duration ENDS_WITHIN = Duration.ofSeconds(5);
+
+    /// Tells one damage from another. `what` is empty for a data block.
+    private record Place(long ino, long offset, String what) {
+        static Place of(Damage damage) {
+            return new Place(damage.getIno(), damage.getOffset(), damage.getKind() == Damage.Kind.DATA_BLOCK ? "" : damage.getWhat());
+        }
+    }
+
+    private final BlockingMount mount;
+    private final Repair repair;
+    private final Path stateFile;
+    private final Counter repaired;
+    private final Counter failedReads;
+    private final Thread thread = Thread.ofPlatform().name("cairn-scrub").daemon().unstarted(this::work);
+    private final Object saving = new Object();
+    private ScrubReport saved;
+    private volatile boolean closed;
+
+    // Guarded by this.
+    private final ScrubReport.Builder report;
+    private final Map<Place, Damage> damage = new LinkedHashMap<>();
+    /// Data blocks that wait to be examined.
+    private final SequencedSet<Place> suspects = new LinkedHashSet<>();
+    private Pass pass;
+    private long stepDueNanos;
+    private long countedNanos;
+
+    private Scrubber(MountClient client, boolean readOnly, Path stateFile, MeterRegistry meters) {
+        mount = new BlockingMount(client, readOnly);
+        repair = new Repair(mount);
+        this.stateFile = stateFile;
+        saved = load(stateFile);
+        saved.getDamageList().forEach(one -> damage.put(Place.of(one), one));
+        report = saved.toBuilder().clearDamage().clearRemainingSeconds();
+        repaired = Counter.builder("cairn.data.repaired.blocks").description("Damaged blocks replaced from a tier").register(meters);
+        failedReads = Counter.builder("cairn.data.checksum.errors").description("Requests that met a wrong checksum").register(meters);
+    }
+
+    /// Resumes the scrub that `stateFile` describes, if it was running.
+    public static Scrubber open(MountClient client, boolean readOnly, Path stateFile, MeterRegistry meters) {
+        var scrubber = new Scrubber(client, readOnly, stateFile, meters);
+        Gauge.builder("cairn.damage", scrubber, self -> (double) unrepaired(self.status()))
+                .description("Damaged blocks and files that this node has found and not repaired").register(meters);
+        Gauge.builder("cairn.scrub.finished.timestamp.seconds", scrubber, self -> (double) self.status().getFinishedSec())
+                .description("When this node last finished a scrub; 0: never").register(meters);
+        if (scrubber.report.getState() == State.RUNNING) scrubber.resume();
+        scrubber.retryRepairs();
+        scrubber.thread.start();
+        return scrubber;
+    }
+
+    /// Starts a pass, resumes a stopped one, or changes the rate of one that runs.
+    ///
+    /// @param bytesPerSecond 0: the rate of the pass that resumes, or the default
+    /// @param fromBeginning  do not resume
+    public ScrubReport start(long bytesPerSecond, boolean fromBeginning) {
+        synchronized (this) {
+            if (fromBeginning || report.getState() == State.NEVER_RUN || report.getState() == State.FINISHED) {
+                pass = null;
+                report.setProgress(ScrubProgress.getDefaultInstance()).setStartedSec(Instant.now().getEpochSecond()).clearRunningMillis()
+                        .clearDamageUnlisted().setRateBytesPerSecond(DEFAULT_BYTES_PER_SECOND);
+                damage.values().removeIf(one -> isRepaired(one) || one.getKind() != Damage.Kind.DATA_BLOCK);
+            }
+            if (bytesPerSecond > 0) report.setRateBytesPerSecond(bytesPerSecond);
+            retryRepairs();
+            resume();
+        }
+        LockSupport.unpark(thread);
+        return save();
+    }
+
+    private synchronized void resume() {
+        if (pass == null) pass = new Pass(mount, repair, report.getProgress(), this::found);
+        report.setState(State.RUNNING).clearFailure();
+        stepDueNanos = System.nanoTime();
+        countedNanos = stepDueNanos;
+    }
+
+    public ScrubReport stop() {
+        synchronized (this) {
+            if (report.getState() == State.RUNNING) report.setState(State.STOPPED);
+        }
+        return save();
+    }
+
+    public synchronized ScrubReport status() {
+        var status = report.clone().addAllDamage(damage.values());
+        if (report.getState() == State.RUNNING) {
+            long done = report.getProgress().getDoneBytes();
+            double secondsPerByte = Math.max(1.0 / report.getRateBytesPerSecond(), done == 0 ? 0 : report.getRunningMillis() / 1e3 / done);
+            status.setRemainingSeconds(Math.round(Math.max(0, report.getProgress().getTotalBytes() - done) * secondsPerByte));
+        }
+        return status.build();
+    }
+
+    /// A request has met a wrong checksum in the block at this offset. Does not wait.
+    public synchronized void suspect(long ino, long offset) {
+        failedReads.increment();
+        var place = new Place(ino, offset, "");
+        var known = damage.get(place);
+        if ((known == null || isRepaired(known)) && suspects.size() < LISTED_MAX) suspects.add(place);
+        LockSupport.unpark(thread);
+    }
+
+    /// One line about the damage that is not repaired, if there is any.
+    public Optional<String> trouble() {
+        var status = status();
+        long count = unrepaired(status);
+        if (count == 0) return Optional.empty();
+        return status.getDamageList().stream().filter(one -> !isRepaired(one)).findFirst()
+                .map(first -> describe(first) + (count == 1 ? "" : " (and %d more)".formatted(count - 1)))
+                .or(() -> Optional.of(count + " damaged places are not listed; scrub again"));
+    }
+
+    public static long unrepaired(ScrubReport report) {
+        return report.getDamageUnlisted() + report.getDamageList().stream().filter(one -> !isRepaired(one)).count();
+    }
+
+    private static boolean isRepaired(Damage damage) {
+        return !damage.getRepairedFrom().isEmpty();
+    }
+
+    public static String describe(Damage damage) {
+        var file = damage.getIno() == 0 ? "metadata" : damage.getPath().isEmpty() ? "inode " + damage.getIno() : damage.getPath();
+        if (damage.getKind() != Damage.Kind.DATA_BLOCK) return file + ": " + damage.getWhat();
+        return "%s at offset %d: %s; %s".formatted(file, damage.getOffset(), damage.getWhat(),
+                isRepaired(damage) ? "repaired from tier " + damage.getRepairedFrom() : "not repaired: " + damage.getNotRepairedBecause());
+    }
+
+    @Override
+    public void close() {
+        closed = true;
+        mount.close();
+        LockSupport.unpark(thread);
+        try {
+            if (!thread.join(ENDS_WITHIN)) log.warn("the scrub still waits for a device, a tier or the server; unmounting anyway");
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+        save();
+    }
+
+    // ---- on the thread
+
+    private void work() {
+        long tidied = System.nanoTime();
+        long retried = tidied;
+        while (!closed) {
+            try {
+                long now = System.nanoTime();
+                if (now - retried > RETRY_EVERY.toNanos()) {
+                    retried = now;
+                    retryRepairs();
+                }
+                if (now - tidied >= TIDY_EVERY.toNanos()) {
+                    tidied = now;
+                    save();
+                    reviewChangedFiles();
+                }
+                examineSuspects();
+                LockSupport.parkNanos(Math.min(step(), TIDY_EVERY.toNanos()));
+            } catch (CancellationException ended) {
+                return;
+            } catch (IOException | RuntimeException e) {
+                failed(e);
+            }
+        }
+    }
+
+    private synchronized void failed(Exception why) {
+        log.error("scrubbing or repairing failed", why);
+        if (report.getState() == State.RUNNING) report.setState(State.FAILED).setFailure(String.valueOf(why.getMessage()));
+        // Its step may be half done.
+        pass = null;
+    }
+
+    /// Makes a step of the pass if one is due. Returns the nanoseconds until the next one.
+    private long step() throws IOException {
+        Pass current;
+        long began = System.nanoTime();
+        synchronized (this) {
+            if (!suspects.isEmpty()) return 0;
+            if (report.getState() != State.RUNNING) return Long.MAX_VALUE;
+            if (stepDueNanos - began > 0) return stepDueNanos - began;
+            current = pass;
+        }
+        long before = movedBytes(current.progress());
+        boolean more = current.step();
+        synchronized (this) {
+            if (current != pass) return 0;
+            long bytes = Math.max(STEP_BYTES_MIN, movedBytes(current.progress()) - before);
+            stepDueNanos = began + TimeUnit.SECONDS.toNanos(bytes) / report.getRateBytesPerSecond();
+            long millis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - countedNanos);
+            countedNanos += TimeUnit.MILLISECONDS.toNanos(millis);
+            report.setProgress(current.progress()).setRunningMillis(report.getRunningMillis() + millis);
+            if (more) return 0;
+            pass = null;
+            report.setState(State.FINISHED).setFinishedSec(Instant.now().getEpochSecond())
+                    .getProgressBuilder().setTotalBytes(current.progress().getDoneBytes());
+        }
+        repair.forgetCopies();
+        log.info("the scrub has read {} files; {} places are damaged", current.progress().getFiles(), unrepaired(save()));
+        return 0;
+    }
+
+    private static long movedBytes(ScrubProgress progress) {
+        return progress.getDoneBytes() + progress.getDefragmentedBytes();
+    }
+
+    private synchronized void retryRepairs() {
+        damage.forEach((place, one) -> {
+            if (one.getKind() == Damage.Kind.DATA_BLOCK && !isRepaired(one)) suspects.add(place);
+        });
+    }
+
+    private void examineSuspects() {
+        List<Place> places;
+        synchronized (this) {
+            places = new ArrayList<>(suspects);
+            suspects.clear();
+        }
+        if (places.isEmpty()) return;
+        for (var place : places) repair.examine(place.ino, place.offset).ifPresentOrElse(this::found, () -> cleared(place));
+        repair.forgetCopies();
+        save();
+    }
+
+    /// Deleting or overwriting a damaged file ends the condition.
+    private void reviewChangedFiles() {
+        for (var one : status().getDamageList()) {
+            if (one.getIno() == 0 || one.getKind() == Damage.Kind.METADATA || isRepaired(one) || !hasChanged(one)) continue;
+            synchronized (this) {
+                if (one.getKind() == Damage.Kind.DATA_BLOCK) suspects.add(Place.of(one));
+                else cleared(Place.of(one));
+            }
+        }
+    }
+
+    private boolean hasChanged(Damage one) {
+        try {
+            return mount.get(tx -> mount.files.getattr(tx, one.getIno())).dataVersion != one.getDataVersion();
+        } catch (Errno.Failure e) {
+            return e.errno() == Errno.ESTALE;
+        }
+    }
+
+    private synchronized void cleared(Place place) {
+        damage.computeIfPresent(place, (_, one) -> isRepaired(one) ? one : null);
+    }
+
+    private synchronized void found(Damage one) {
+        var place = Place.of(one);
+        var known = damage.get(place);
+        if (isRepaired(one)) {
+            repaired.increment();
+            log.warn("{}", describe(one));
+        } else if (known == null || isRepaired(known)) {
+            log.error("{}", describe(one));
+        }
+        if (known == null && damage.size() == LISTED_MAX && !isRepaired(one)) damage.values().removeIf(Scrubber::isRepaired);
+        if (known != null || damage.size() < LISTED_MAX) damage.put(place, one);
+        else if (!isRepaired(one)) report.setDamageUnlisted(report.getDamageUnlisted() + 1);
+    }
+
+    // ---- the saved state
+
+    private static ScrubReport load(Path file) {
+        if (!Files.exists(file)) return ScrubReport.getDefaultInstance();
+        try {
+            return Json.read(Files.readString(file), ScrubReport.newBuilder()).build();
+        } catch (IOException e) {
+            log.warn("cannot read {} ({}); the next scrub starts from the beginning", file, e.getMessage());
+            return ScrubReport.getDefaultInstance();
+        }
+    }
+
+    private ScrubReport save() {
+        synchronized (saving) {
+            var status = status();
+            if (status.equals(saved)) return status;
+            var fresh = stateFile.resolveSibling(stateFile.getFileName() + ".new");
+            try {
+                Files.writeString(fresh, Json.pretty(status) + "\n", StandardOpenOption.CREATE, StandardOpenOption.TRUNCATE_EXISTING,
+                        StandardOpenOption.DSYNC);
+                Files.move(fresh, stateFile, StandardCopyOption.ATOMIC_MOVE);
+                saved = status;
+            } catch (IOException e) {
+                log.warn("cannot write {} ({}); after a restart the scrub repeats some of its work", stateFile, e.getMessage());
+            }
+            return status;
+        }
+    }
+}

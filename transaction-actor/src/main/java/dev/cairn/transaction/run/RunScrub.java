@@ -1,0 +1,54 @@
+package dev.cairn.transaction.run;
+
+import dev.cairn.block.DeviceException;
+import java.lang.foreign.MemorySegment;
+import java.util.Comparator;
+import java.util.List;
+
+/// Reads the blocks of one manifest's runs from the device, past all caches, and verifies them. That includes the indexes, the filters
+/// and the superseded items, which no lookup may need until a merge does.
+public final class RunScrub {
+    public static final int BLOCK_BYTES = RunFormat.BLOCK_BYTES;
+
+    /// One block of a run.
+    ///
+    /// @param damage null when the block is sound
+    public record Verified(long run, int ordinal, String damage) {}
+
+    private final List<Run> runs;
+    private final BlockCache cache;
+
+    public RunScrub(RunSet manifest, BlockCache cache) {
+        runs = manifest.all().filter(run -> run.inline == null).sorted(Comparator.comparingLong(run -> run.id)).toList();
+        this.cache = cache;
+    }
+
+    /// The highest id of a run on the device, or 0.
+    public long lastRun() {
+        return runs.isEmpty() ? 0 : runs.getLast().id;
+    }
+
+    /// Verifies the first live block from this place on. Returns null when there is none.
+    public Verified verifyNext(long runId, int fromOrdinal, MemorySegment buffer) {
+        for (var run : runs) {
+            int ordinal = Math.max(run.trimmed, run.id == runId ? fromOrdinal : 0);
+            if (run.id < runId || ordinal >= run.blocks()) continue;
+            var damage = damage(run, ordinal, buffer.asSlice(0, BLOCK_BYTES));
+            return new Verified(run.id, ordinal, damage == null ? null : run.describe(cache.meta, ordinal) + ": " + damage);
+        }
+        return null;
+    }
+
+    private String damage(Run run, int ordinal, MemorySegment block) {
+        try {
+            cache.meta.readUncached(run.address(ordinal) * BLOCK_BYTES, block);
+        } catch (DeviceException e) {
+            return e.getMessage();
+        }
+        return switch (RunBlocks.open(cache.fsid, run, ordinal, block)) {
+            case Decoded.Damaged(var why) -> why;
+            case Decoded.Foreign(var why) -> why;
+            default -> null;
+        };
+    }
+}
