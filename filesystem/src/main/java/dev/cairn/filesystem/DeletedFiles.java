@@ -70,7 +70,9 @@ final class DeletedFiles {
     static Inode undelete(Tx tx, long ino, long dirIno, byte[] name, Time now) {
         Namespace.checkNew(name);
         Inodes.lockBoth(tx, ino, dirIno, LockMode.WRITE);
-        var old = load(tx, ino);
+        // A removed directory stays an orphan while it is a working directory, or any kernel caches a name in it.
+        var orphan = Inodes.loadOrNull(tx, ino);
+        var old = orphan != null && orphan.nlink == 0 && !orphan.isRegular() ? orphan : load(tx, ino);
         if (old == null) throw ESTALE.failure();
         var notes = Xattrs.notes(tx, old);
         var copy = old.isRegular() ? Copy.newest(notes) : null;
@@ -109,7 +111,12 @@ final class DeletedFiles {
         dir.touched(now);
         Inodes.store(tx, dir);
         Inodes.storeNew(tx, inode);
-        forget(tx, old);
+        if (old.deleted()) {
+            forget(tx, old);
+        } else {
+            for (var note : notes) Xattrs.removeNote(tx, old, note.name());
+            Inodes.storeUnchanged(tx, old);
+        }
         return inode;
     }
 
@@ -187,21 +194,23 @@ final class DeletedFiles {
         if (start == null) throw ESTALE.failure();
         byte[] below = asked.getBelow().isEmpty() ? start : Paths.join(start, List.of(asked.getBelow().toByteArray()));
         int bytesLeft = bytesMax, visitsLeft = VISITS_MAX;
-        boolean names = asked.getNames();
+        boolean names = asked.getNames(), orphans = asked.getOrphans();
         var all = names ? items.scan(Keys.removed(asked.getSeq(), asked.getIno(), asked.getPos()).next(), Keys.removedFrom(-1))
+                : orphans ? items.scan(Keys.orphan(asked.getSeq()).next(), Keys.orphan(-1))
                 : items.scan(Keys.deleted(asked.getSeq(), asked.getIno()).next(), Keys.deleted(-1, -1));
         while (all.next()) {
             var key = all.key();
-            if (names && key.type() != Keys.NAME) continue;
+            if (names && key.type() != Keys.NAME || all.value().length == 0) continue;
             if (visitsLeft-- == 0) return reply.setMore(true).build();
             var name = Entry.decode(key.second(), all.value(), -1);
-            long dir = names ? key.second() : name.ino(), ino = names ? name.ino() : key.second();
+            long dir = names ? key.second() : name.ino(), ino = names ? name.ino() : orphans ? key.first() : key.second();
             byte[] path = paths.of(dir, name.name());
             boolean parent = asked.getWithParents() && name.type() == Inode.S_IFDIR >>> 12 && path != null && isBelow(below, path);
             boolean inside = path == null ? below.length == 0 : path.length > start.length && isBelow(path, below);
-            if ((inside || parent) && (name.type() & RemovedNames.MOVED) == 0) {
+            if ((inside || parent) && ((name.type() & RemovedNames.MOVED) == 0 || hasNoPath(items, paths, ino))
+                    && !(orphans && name.type() == Inode.S_IFREG >>> 12)) {
                 var row = (names ? ListDeletedReply.Row.newBuilder() : row(items, ino))
-                        .setSeq(key.first()).setIno(ino).setDir(dir).setName(ByteString.copyFrom(name.name()));
+                        .setSeq(orphans ? name.pos() : key.first()).setIno(ino).setDir(dir).setName(ByteString.copyFrom(name.name()));
                 if (path != null) row.setPath(relative(path, start));
                 bytesLeft -= row.build().getSerializedSize() + ROW_EXTRA_BYTES;
                 if (bytesLeft < 0 && reply.getRowsCount() > 0) return reply.setMore(true).build();
@@ -210,6 +219,13 @@ final class DeletedFiles {
             reply.setSeq(key.first()).setIno(key.second()).setPos(key.third());
         }
         return reply.build();
+    }
+
+    /// The file was moved into a directory that came and went between two commits. Only its former name leads to it.
+    private static boolean hasNoPath(Items items, Paths paths, long ino) {
+        byte[] value = items.get(Keys.inode(ino));
+        var inode = value == null ? null : Inode.decode(ino, value);
+        return inode != null && inode.deleted() && inode.isRegular() && paths.of(inode.home) == null;
     }
 
     /// @param path below `start`, or on the way to it

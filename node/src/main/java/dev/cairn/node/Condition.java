@@ -9,7 +9,7 @@ public record Condition(Name name, String what) {
 
     /// Every condition that there is, with its meaning in the action: the names are part of the interface.
     public enum Name {
-        NOT_RUNNING(Severity.CRITICAL, "start it with: cairn up"),
+        NOT_RUNNING(Severity.CRITICAL, "start it with: cairn up, or cairn mount for a volume on devices; its node.log says why it stopped"),
         NOT_ANSWERING(Severity.CRITICAL, "look at its log; stopping it is safe at any moment: cairn down, or kill -9"),
         NOT_MOUNTED(Severity.CRITICAL, "mount it with: cairn up DIR"),
         MOUNT_ENDED(Severity.CRITICAL, "the directory was unmounted; mount it again with: cairn up DIR"),

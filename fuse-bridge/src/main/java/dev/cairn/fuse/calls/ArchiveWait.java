@@ -12,6 +12,11 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.Coordinator;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Operation.Hold;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 /// A request whose operation needs blocks that are offline: it waits without locks and without its turn at the file, and the
 /// operation runs again.
@@ -19,6 +24,8 @@ import dev.cairn.transaction.Operation.Hold;
 ///     [Offline] -> the server is asked -+-> look again: the operation runs -> …
 ///                                       '-> an error of the archive, or a signal: the request ends with it
 final class ArchiveWait {
+    private static final int PROGRAM_POLL_SECONDS = 2;
+
     private final Runner runner;
     /// What the last attempt has found offline; null: nothing.
     private Offline lacking;
@@ -61,10 +68,23 @@ final class ArchiveWait {
         if (locksPages) calls.coherence.pagesWait(lacking.ino);
         asked = true;
         var wait = ServerRequest.newBuilder().setAwaitContents(AwaitContents.newBuilder().setWaiter(request).setWait(described())).build();
+        var answered = new AtomicBoolean();
+        var who = wait.getAwaitContents().getWait();
+        if (locksPages && !who.getWrite() && !who.getProgram().isEmpty()) endWithProgram(calls, request, who.getPid(), answered);
         return runner.awaiting(then -> calls.submitter.submit(new Coordinator.Ask(wait, reply -> {
+            answered.set(true);
             answer = reply;
             then.run();
         })));
+    }
+
+    /// The kernel never interrupts its read-ahead, so that would outlive the reader. Failing it harms nobody: the next reader asks again.
+    private static void endWithProgram(Calls calls, long request, int pid, AtomicBoolean answered) {
+        CompletableFuture.delayedExecutor(PROGRAM_POLL_SECONDS, TimeUnit.SECONDS).execute(() -> {
+            if (answered.get() || calls.isInterrupted(request)) return;
+            if (Files.notExists(Path.of("/proc", Integer.toString(pid)))) calls.stopWaiting(request);
+            else endWithProgram(calls, request, pid, answered);
+        });
     }
 
     private ContentsWait described() {

@@ -12,6 +12,7 @@ import dev.cairn.proto.ListDeleted;
 import dev.cairn.proto.ListDeletedReply.Row;
 import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatMoreReply;
+import dev.cairn.proto.StatVolume;
 import dev.cairn.proto.Undelete;
 import dev.cairn.transaction.Errno;
 import java.io.IOException;
@@ -104,11 +105,14 @@ final class DeletedTree {
 
     /// @return how many files could not be brought back
     int bringBack(boolean recursive) {
-        list(ListDeleted.newBuilder().setWithParents(true), (file, whole) -> {
+        BiConsumer<Path, Row> collect = (file, whole) -> {
             var row = whole.toBuilder().clearNotes().build();
             if (isDirectory(row)) deletedDirectories.put(row.getIno(), row);
-            if (!above.startsWith(file)) latest.put(file, row);
-        });
+            if (!above.startsWith(file)) latest.merge(file, row, (one, other) -> one.getSeq() > other.getSeq() ? one : other);
+        };
+        // In this order, since orphans become deleted files meanwhile.
+        list(ListDeleted.newBuilder().setWithParents(true).setOrphans(true), collect);
+        list(ListDeleted.newBuilder().setWithParents(true), collect);
         var otherNames = new TreeMap<Path, Row>();
         list(ListDeleted.newBuilder().setNames(true), (file, row) -> {
             if (!latest.containsKey(file)) otherNames.put(file, row);
@@ -125,6 +129,8 @@ final class DeletedTree {
             var hint = recursive ? "" : "; of a directory with -r";
             throw new CommandFailure(top + ": no deleted file of this name can be brought back" + hint);
         }
+        // This commits. A directory that is removed again before a commit leaves no name behind, and its files no path.
+        command.ask(above, request -> request.setStatVolume(StatVolume.getDefaultInstance()));
         if (missing > MISSING_SHOWN) warn(top, (missing - MISSING_SHOWN) + " more files have no copy");
         if (recursive) command.print("%d files are back", files);
         return failed;

@@ -33,9 +33,8 @@ final class InoPathCommand extends VolumeCommand.AtPath {
             var question = InoPath.newBuilder().setIno(number).setAfterDir(afterDir).setAfterPos(afterPos);
             var reply = ask(mount, request -> request.setInoPath(question)).getInoPath();
             if (!reply.getFound()) break;
-            // Names are bytes: what is not UTF-8 is printed as it is, and in JSON as base64.
+            // Names are bytes: what is not UTF-8 is printed as it is, except in JSON, which has no way to say it.
             found++;
-            if (!reply.getPath().isValidUtf8()) inJson.addPathsBase64(reply.getPath());
             if (json) inJson.addPaths(reply.getPath().toStringUtf8());
             else {
                 var bytes = reply.getPath().toByteArray();

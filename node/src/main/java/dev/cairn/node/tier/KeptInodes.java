@@ -3,6 +3,7 @@ package dev.cairn.node.tier;
 import com.google.protobuf.ByteString;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.InoPath;
+import dev.cairn.proto.InoPathReply;
 import dev.cairn.proto.ListChangesReply.Row;
 import dev.cairn.proto.Note;
 import dev.cairn.proto.StatMoreReply;
@@ -50,18 +51,28 @@ public final class KeptInodes {
     }
 
     void changed(StatMoreReply inode, Row change) throws IOException {
-        if (!allowed || change.getDir() == 0 || !wanted.covers(change.getPath().toStringUtf8(), inode.getProject())) return;
+        if (!allowed) return;
+        // A batch leaves out very long paths.
+        var name = change.getDir() == 0 ? name(inode.getIno(), false)
+                : InoPathReply.newBuilder().setDir(change.getDir()).setPath(change.getPath()).build();
+        if (name.getPath().isEmpty() || !wanted.covers(name.getPath().toStringUtf8(), inode.getProject())) return;
         if (!TreeReader.isFile(inode.getMode()) || (inode.getSize() == 0 && tier.copy(inode) == null)) mark(inode);
         // A busy directory is never quiet long enough to get into a batch by itself.
         if (seenDirectories.size() > SEEN_MAX) seenDirectories.clear();
-        long dir = change.getDir();
+        long dir = name.getDir();
         while (dir > MountedVolume.ROOT && seenDirectories.add(dir)) {
             var parent = volume.look(dir);
             if (parent == null) return;
             mark(parent);
-            dir = volume.get(AdminRequest.newBuilder().setInoPath(InoPath.newBuilder().setIno(dir).setOnlyName(true)))
-                    .getInoPath().getDir();
+            dir = name(dir, true).getDir();
         }
+    }
+
+    /// Empty when the inode is gone.
+    private InoPathReply name(long ino, boolean withoutPath) throws IOException {
+        var reply = volume.ask(0, AdminRequest.newBuilder().setInoPath(InoPath.newBuilder().setIno(ino).setOnlyName(withoutPath)));
+        if (reply.getErrno() != 0 && !MountedVolume.isGone(reply)) throw new IOException("inode " + ino + ": " + reply.getWhy());
+        return reply.getInoPath();
     }
 
     private void mark(StatMoreReply inode) throws IOException {
