@@ -236,4 +236,38 @@ class DeletedFilesTest {
         assertEquals(0, (int) volume.calling(tx -> fs.forgetOldestDeleted(tx, 3)));
         Checker.check(volume);
     }
+
+    @Test
+    void a_marked_directory_comes_back_once_even_while_it_is_still_in_use() {
+        long root = FileSystem.ROOT_INO;
+        long first = volume.calling(tx -> fs.mkdir(tx, root, bytes("d"), 0710, new Caller(7, 8, 0), volume.now())).ino;
+        set(first, "cairn.hide.srch.kept.tape", "0");
+        volume.commit();
+        volume.doing(tx -> fs.rmdir(tx, root, bytes("d"), volume.now()));
+        volume.doing(tx -> fs.undelete(tx, first, root, bytes("d"), volume.now()));
+        free(first);
+        assertEquals(List.of(), paths(root, ""));
+
+        long second = volume.calling(tx -> fs.rmdir(tx, root, bytes("d"), volume.now())).ino;
+        free(second);
+        var back = volume.calling(tx -> fs.undelete(tx, second, root, bytes("d"), volume.now()));
+        assertEquals(List.of(040710, 7, 8), List.of(back.mode, back.uid, back.gid));
+        file(back.ino, "f");
+        volume.commit();
+        Checker.check(volume);
+    }
+
+    @Test
+    void a_file_that_was_deleted_in_a_short_lived_directory_is_found_by_its_former_name() {
+        long root = FileSystem.ROOT_INO, ino = file(root, "f", COPY);
+        volume.commit();
+        var caller = new Caller(7, 8, 0);
+        long trash = volume.calling(tx -> fs.mkdir(tx, root, bytes("trash"), 0700, caller, volume.now())).ino;
+        volume.doing(tx -> Namespace.rename(tx, root, bytes("f"), trash, bytes("f"), 0, caller, volume.now()));
+        volume.doing(tx -> fs.unlink(tx, trash, bytes("f"), volume.now()));
+        volume.doing(tx -> fs.rmdir(tx, root, bytes("trash"), volume.now()));
+        free(ino);
+        var asked = ListDeleted.newBuilder().setNames(true).setBelow(ByteString.copyFromUtf8("f")).build();
+        assertEquals(List.of(ino), fs.deletedFiles(volume.committed(), asked, root, 500).getRowsList().stream().map(Row::getIno).toList());
+    }
 }
