@@ -62,7 +62,7 @@ class CommandLineTest {
         var ran = CommandRun.of(dir, "bench", "-n", "10", "-m", "1", "-r", "1", "here", "there");
         assertThat(ran.err()).isEmpty();
         assertThat(ran.out().lines().findFirst().orElseThrow()).endsWith("here       there");
-        assertThat(ran.out().lines().skip(1)).hasSize(11).allMatch(line -> line.matches(".*/s( +[1-9][0-9 ]*){2}"));
+        assertThat(ran.out().lines().skip(1)).hasSize(12).allMatch(line -> line.matches(".*/s( +[1-9][0-9 ]*){2}"));
         assertThat(here).isEmptyDirectory();
         assertThat(there).isEmptyDirectory();
     }
