@@ -616,7 +616,7 @@ class FuseMountTest {
     }
 
     @Test
-    void large_reads_are_answered_with_pages_of_the_device() throws Exception {
+    void large_reads_pass_through_the_node_where_they_are_verified() throws Exception {
         byte[] content = random(3_000_000, 1), other = random(3_000_000, 2);
         // Files that grow in turn lie in pieces.
         try (var a = FileChannel.open(at.resolve("a"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
@@ -628,21 +628,16 @@ class FuseMountTest {
         }
         assertThat(readDirectly("a", 0)).isEqualTo(content);
         assertThat(readDirectly("b", 4096)).isEqualTo(Arrays.copyOfRange(other, 4096, other.length));
-        long expected = session.transport() == Transport.DEV_FUSE ? 2L * content.length - 4096 : 0;
-        // Counted once they are sent. Requests at the end of a file may be too small to be worth it.
         await().untilAsserted(() -> {
             assertThat(registry.get("cairn_fuse_read_bytes").counter().count()).isEqualTo(2L * content.length - 4096);
-            assertThat(registry.get("cairn_fuse_spliced_bytes").counter().count()).isBetween(expected * 0.9, (double) expected);
+            assertThat(registry.get("cairn_fuse_spliced_bytes").counter().count()).as("spliced pages cannot be verified").isZero();
         });
 
         volume.failReads = true;
         assertThatThrownBy(() -> readDirectly("a", 0)).hasMessageContaining("Input/output error");
         volume.failReads = false;
         volume.slowReads = true;
-        double before = registry.get("cairn_fuse_spliced_bytes").counter().count();
         assertThat(readDirectly("a", 0)).isEqualTo(content);
-        if (expected > 0) await().untilAsserted(() ->
-                assertThat(registry.get("cairn_fuse_spliced_bytes").counter().count()).isGreaterThan(before + content.length * 0.9));
         try (var hole = FileChannel.open(at.resolve("a"), StandardOpenOption.WRITE)) {
             hole.write(ByteBuffer.wrap(content), 4_000_000);
         }
