@@ -42,6 +42,7 @@ final class Cluster {
     final List<Machine> machines = new ArrayList<>();
     /// By rid, for messages.
     final Map<Long, Machine> mounts = new HashMap<>();
+    final Map<Long, Twin> twins = new HashMap<>();
     /// By rid, the transactions that are in the journal.
     private final Map<Long, TreeSet<Long>> committed = new HashMap<>();
     final TreeSet<Long> fenced = new TreeSet<>();
@@ -52,8 +53,9 @@ final class Cluster {
     private long serverEnded;
     long now = SECOND;
     long devicesStallUntil;
+    private long journalFullUntil;
     private long eventNr;
-    private boolean calm;
+    boolean calm;
     /// The last lines, for a failure.
     private final List<String> log = new ArrayList<>();
 
@@ -106,12 +108,21 @@ final class Cluster {
 
     // ---- the journal
 
-    /// @return false when a later server has claimed the journal
+    /// @return false when a later server has claimed the journal, or its disk is full
     boolean journalled(Server by, List<ServerEvent> news) {
         if (by != server) return false;
+        if (now < journalFullUntil) {
+            say("the journal refuses a write");
+            endServer();
+            at(now + random.nextLong(SECOND), world, () -> {
+                if (server == by) startServer();
+            });
+            // An entry that one slot has may count after all.
+            if (random.nextBoolean()) return false;
+        }
         for (var event : news) {
             journal.add(event);
-            if (event.hasMountGone()) {
+            if (event.hasMountGone() && !twins.containsKey(event.getMountGone().getRid())) {
                 long rid = event.getMountGone().getRid();
                 say("mount %x is gone: %s".formatted(rid, event.getMountGone().getCause()));
                 model.lost(rid, committed.getOrDefault(rid, new TreeSet<>()));
@@ -141,7 +152,7 @@ final class Cluster {
     void fault() {
         if (calm) return;
         var machine = machines.get(random.nextInt(machines.size()));
-        switch (random.nextInt(12)) {
+        switch (random.nextInt(15)) {
             case 0 -> {
                 say("the server dies");
                 endServer();
@@ -157,7 +168,7 @@ final class Cluster {
             case 4, 5 -> {
                 long time = random.nextLong(random.nextBoolean() ? SECOND : 20 * SECOND);
                 say("machine %d stops for %.3f s".formatted(machine.nr, time / 1e9));
-                machine.pausedUntil = now + time;
+                machine.pause(time);
             }
             case 6, 7, 8 -> machine.cutOff(random.nextLong(random.nextBoolean() ? SECOND / 10 : 15 * SECOND));
             case 9 -> {
@@ -170,18 +181,26 @@ final class Cluster {
                 say("the server stops for %.3f s".formatted(time / 1e9));
                 server.pausedUntil = now + time;
             }
+            case 11 -> machine.reset(random.nextLong(10 * SECOND));
+            case 12 -> {
+                if (random.nextBoolean()) machine.cutOff(random.nextLong(15 * SECOND));
+                twins.computeIfAbsent(twins.size() + 1L, rid -> new Twin(this, machine, rid));
+            }
+            case 13 -> journalFullUntil = now + random.nextLong(10 * SECOND);
             default -> machine.reconnect();
         }
     }
 
     /// Nothing goes wrong any more; every call has to end.
     void heal() {
+        // Leases end only in faults that last.
+        if (random.nextInt(4) == 0) for (int n = 0; n < 8 && machines.stream().anyMatch(Machine::isAway); n++) run(Duration.ofSeconds(1));
         calm = true;
         say("calm");
         for (var machine : machines) machine.stopWorking();
         for (int n = 0; n < 600; n++) {
             run(Duration.ofMillis(100));
-            if (machines.stream().allMatch(Machine::idle)) return;
+            if (machines.stream().allMatch(Machine::idle) && twins.values().stream().allMatch(twin -> twin.dead) && now >= journalFullUntil) return;
         }
         var waits = new ArrayList<List<MountStatus.Wait>>();
         for (var machine : machines) waits.add(machine.core.status().waits());

@@ -16,7 +16,7 @@ import org.junit.jupiter.api.Test;
 /// Thousands of histories of a cluster; each call's answer is the one that some order of all calls gives, whatever fails.
 /// `-Dcairn.seed=N` plays one of them, `-Dcairn.long` plays them for a night.
 class ClusterTest {
-    private static final int HISTORIES = Boolean.getBoolean("cairn.long") ? 500_000 : 600;
+    private static final int HISTORIES = Integer.getInteger("cairn.histories", Boolean.getBoolean("cairn.long") ? 500_000 : 600);
 
     @Test
     void every_answer_is_explained_by_one_order_of_all_calls() {
@@ -34,6 +34,17 @@ class ClusterTest {
         var deleted = cluster.model.deleted();
         deleted.removeIf(ino -> !Programs.hasCopy(ino));
         assertThat(listed.getRowsList().stream().map(ListDeletedReply.Row::getIno)).as("deleted files that can be brought back").containsExactlyInAnyOrderElementsOf(deleted);
+    }
+
+    private static void staysThroughSilence(Cluster cluster) {
+        cluster.follower.dead = true;
+        cluster.run(Duration.ofSeconds(10));
+        var machine = cluster.machines.getLast();
+        long rid = machine.rid;
+        machine.cutOff(Duration.ofMinutes(2).toNanos());
+        cluster.run(Duration.ofSeconds(125));
+        assertThat(machine.rid).as("the mount after a silence in which nobody needed it").isEqualTo(rid);
+        assertThat(machine.idle()).isTrue();
     }
 
     private static void play(long seed, boolean tells) {
@@ -59,6 +70,7 @@ class ClusterTest {
             cluster.run(Duration.ofSeconds(10));
             cluster.server.state.verify();
             check(cluster);
+            if (seed % 8 == 0) staysThroughSilence(cluster);
         } catch (AssertionError | RuntimeException e) {
             var last = cluster.log();
             throw new AssertionError("seed %d: %s\n%s".formatted(seed, e.getMessage(), String.join("\n", last.subList(Math.max(0, last.size() - (tells ? 60_000 : 80)), last.size()))), e);

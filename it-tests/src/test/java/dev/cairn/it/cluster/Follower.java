@@ -29,7 +29,7 @@ final class Follower extends Cluster.Process {
     private void ask() {
         int mine = ++question;
         // A pass is complete up to a horizon that this machine has seen; others may be behind it.
-        if (cluster.random.nextInt(10) == 0) at = null;
+        if (!cluster.calm && cluster.random.nextInt(10) == 0) at = null;
         if (at == null) machine = cluster.machines.get(cluster.random.nextInt(cluster.machines.size()));
         machine.look(at == null, (items, horizon) -> {
             if (question == mine) hears(items, horizon);

@@ -12,6 +12,8 @@ final class Kernel {
     /// How often each inode was given to it, as `KnownInodes` counts, and which of them have lost their last name.
     private final TreeMap<Long, Integer> known = new TreeMap<>();
     final TreeSet<Long> unlinked = new TreeSet<>();
+    /// Known when a mount was given up: these may never have been committed, or have been deleted since.
+    final TreeSet<Long> unprotected = new TreeSet<>();
     final List<Long> directories = new ArrayList<>(), files = new ArrayList<>();
     final Map<Long, String> attributes = new HashMap<>();
     /// The read or write under way of an inode, for which it has pages locked.

@@ -6,8 +6,10 @@ import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Time;
+import dev.cairn.link.Link;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.quorum.Incarnations;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.CoordinatorMeters;
 import dev.cairn.transaction.DataPin;
@@ -44,7 +46,8 @@ final class Machine extends Cluster.Process implements MountListener {
     /// Of the running incarnation: when the machine dies, the next one is another process.
     Cluster.Process process;
     long rid;
-    private long incarnation;
+    private long incarnation, place;
+    private long leaseEndNanos;
     MountCore core;
     /// That the last call was part of.
     long transaction;
@@ -90,8 +93,8 @@ final class Machine extends Cluster.Process implements MountListener {
         var of = process;
         var metadata = new Fenced(cluster.metadata, rid);
         var outside = new Outside();
-        core = outside.of = new MountCore(new MountSettings(Cluster.FSID, rid, "node" + nr, incarnation, metadata,
-                new TrackedDevice(new Fenced(cluster.data, rid), task -> onIo(of, task)), _ -> {}, () -> {},
+        core = outside.of = new MountCore(new MountSettings(Cluster.FSID, rid, "node" + nr, incarnation(), metadata,
+                new TrackedDevice(new Fenced(cluster.data, rid), task -> onIo(of, task)), until -> leaseEndNanos = until, () -> {},
                 new BlockCache(new Fenced(cluster.metadata, 0), Cluster.FSID, 1 << 20, new SimpleMeterRegistry(), Tags.empty()),
                 task -> onIo(of, task), task -> onIo(of, task), 1 << 20, Duration.ofSeconds(5), 3, new CoordinatorMeters(new SimpleMeterRegistry()), this), outside);
         core.start();
@@ -115,9 +118,34 @@ final class Machine extends Cluster.Process implements MountListener {
         cluster.say("machine %d dies".formatted(nr));
         process.dead = true;
         connected = false;
-        long gone = incarnation;
+        long gone = incarnation();
+        // Its state directory is restored elsewhere.
+        if (cluster.random.nextInt(4) == 0) place--;
         if (cluster.random.nextBoolean()) cluster.soon(cluster.server, 100 * MILLI, () -> cluster.server.processEnded("node" + nr, gone));
         cluster.at(cluster.now + cluster.random.nextLong(8 * SECOND), new Cluster.Process(), this::start);
+    }
+
+    private long incarnation() {
+        return Incarnations.of(place, ((long) nr << 16) | incarnation);
+    }
+
+    boolean runs(long asIncarnation) {
+        return !process.dead && incarnation() == asIncarnation;
+    }
+
+    /// The kernel's cache expires with the lease, also while the node is stopped.
+    void pause(long time) {
+        process.pausedUntil = Math.max(process.pausedUntil, cluster.now + time);
+        cluster.at(leaseEndNanos, this, kernel.attributes::clear);
+    }
+
+    /// A firewall resets the machine's connections, and refuses new ones for some time.
+    void reset(long time) {
+        cluster.say("machine %d is reset".formatted(nr));
+        long of = incarnation();
+        var server = cluster.server;
+        if (Link.End.BROKEN.provesExit()) cluster.soon(server, MILLI, () -> server.processEnded("node" + nr, of));
+        cutOff(time);
     }
 
     void cutOff(long time) {
@@ -143,12 +171,15 @@ final class Machine extends Cluster.Process implements MountListener {
     void stopWorking() {
         stopping = true;
         cutUntil = 0;
-        pausedUntil = Math.min(pausedUntil, cluster.now);
         if (!connected) reconnect();
     }
 
+    boolean isAway() {
+        return cutUntil > cluster.now;
+    }
+
     boolean idle() {
-        return programs.underWay().isEmpty() && background == 0 && !process.dead && core.status().serving();
+        return programs.underWay().isEmpty() && background == 0 && !process.dead && process.pausedUntil <= cluster.now && core.status().serving();
     }
 
     String underWay() {
@@ -301,6 +332,7 @@ final class Machine extends Cluster.Process implements MountListener {
 
     @Override
     public void lost(Iterable<Key> items) {
+        kernel.unprotected.addAll(kernel.all());
         kernel.attributes.clear();
     }
 

@@ -178,6 +178,10 @@ final class Model {
         };
     }
 
+    boolean hasName(long ino) {
+        return nodes.containsKey(ino) && nodes.get(ino).links > 0;
+    }
+
     String attributesNow(long ino) {
         return attributes(ino).apply(this);
     }

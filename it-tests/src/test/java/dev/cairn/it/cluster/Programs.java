@@ -15,6 +15,7 @@ import java.lang.foreign.ValueLayout;
 import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.TreeSet;
 import java.util.function.Consumer;
@@ -129,6 +130,11 @@ final class Programs {
         return errno == Errno.EIO || errno == Errno.ENOSPC;
     }
 
+    private boolean isStale(int program, Errno errno) {
+        var words = List.of(calls.get(program).split("[ /]"));
+        return errno == Errno.ESTALE && kernel.unprotected.stream().anyMatch(ino -> words.contains(ino.toString()) && !cluster.model.hasName(ino));
+    }
+
     /// A call of one operation, compared with the model when it takes effect.
     private void checked(int program, String what, Operation.Hold hold, Function<Tx, String> body, Model.Call call, Consumer<String> then) {
         begin(program, what);
@@ -138,7 +144,7 @@ final class Programs {
             then.accept(answer);
             end(program);
         }, errno -> {
-            if (!excused(errno)) cluster.model.done(machine.rid, 0, what, call, errno.name());
+            if (!excused(errno) && !isStale(program, errno)) cluster.model.done(machine.rid, 0, what, call, errno.name());
             end(program);
         });
     }
@@ -236,7 +242,7 @@ final class Programs {
     }
 
     private void failedData(int program, long ino, String what, Errno errno) {
-        if (!excused(errno)) throw new AssertionError("%s by %x: %s".formatted(what, machine.rid, errno));
+        if (!excused(errno) && !isStale(program, errno)) throw new AssertionError("%s by %x: %s".formatted(what, machine.rid, errno));
         dataEnded(ino);
         end(program);
     }

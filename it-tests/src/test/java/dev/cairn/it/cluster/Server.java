@@ -81,6 +81,10 @@ final class Server extends Cluster.Process {
         busy = true;
         // As `ServerTerm`: without a word from the journal that it is still the server, it shuts nobody out.
         if (cluster.server == this) for (var mount : decision.fences()) cluster.soon(this, 50 * MILLI, () -> {
+            // As `NodeFencing` on shared devices: nothing stops a process that counts as ended.
+            var machine = cluster.mounts.get(mount.rid());
+            if (mount.processEnded() && machine != null && machine.runs(mount.nodeIncarnation()))
+                throw new AssertionError("mount %x loses its locks without a fence, and its process runs".formatted(mount.rid()));
             cluster.fenced.add(mount.rid());
             fenced.add(mount.rid());
             next();
@@ -92,7 +96,7 @@ final class Server extends Cluster.Process {
                 return;
             }
             for (var event : decision.events()) committed(event, batch);
-            done(decision);
+            if (!dead) done(decision);
         });
     }
 
@@ -108,6 +112,7 @@ final class Server extends Cluster.Process {
         if (cluster.server == this) for (ServerMessage message : decision.sends()) {
             var mount = cluster.mounts.get(message.getRid());
             if (mount != null) mount.fromServer(this, message);
+            else if (cluster.twins.containsKey(message.getRid())) cluster.twins.get(message.getRid()).heard(message);
         }
         cluster.at(cluster.now, this, this::next);
     }
