@@ -64,7 +64,9 @@ final class Training {
         var marker = System.getProperty("cairn.aot.wanted");
         try {
             if (marker == null || !Files.deleteIfExists(Path.of(marker))) return;
-            new ProcessBuilder("setsid", "nice", "-n", "19", System.getProperty("cairn.launcher"), "prepare")
+            // Where the kernel schedules by session (autogroup), nice alone counts only within the new session.
+            var script = "echo 10 >/proc/self/autogroup; exec nice -n 10 \"$0\" prepare";
+            new ProcessBuilder("setsid", "sh", "-c", script, System.getProperty("cairn.launcher"))
                     .directory(new File("/")).redirectInput(new File("/dev/null"))
                     .redirectOutput(ProcessBuilder.Redirect.DISCARD).redirectErrorStream(true).start();
             System.err.println("cairn: recording caches for faster starts in the background, for about a minute; the mount is usable now");
