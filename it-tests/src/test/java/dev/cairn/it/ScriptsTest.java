@@ -39,6 +39,11 @@ class ScriptsTest {
         assertThat(recorded("3a8475b").filter(line -> !present.contains(line))).isEmpty();
     }
 
+    @Test
+    void forms_of_scoutfs_work() throws IOException {
+        UpgradeTest.play("scoutfs", Scratch.freePort());
+    }
+
     private static List<String> shapes(Map<String, String> variables) throws IOException {
         return UpgradeTest.python("shapes.py", variables).lines().toList();
     }

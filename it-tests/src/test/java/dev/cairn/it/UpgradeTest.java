@@ -72,7 +72,7 @@ class UpgradeTest {
         play("rolling", (ready == null ? build : Path.of(ready)).resolve("cairn"), Scratch.freePort());
     }
 
-    private static void play(Object... scenario) throws IOException {
+    static void play(Object... scenario) throws IOException {
         System.out.print(python("scenarios.py", Map.of(), scenario));
     }
 

@@ -3,6 +3,7 @@ package dev.cairn.node;
 import com.typesafe.config.ConfigFactory;
 import dev.cairn.block.Caller;
 import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.filesystem.Preallocation;
@@ -294,6 +295,7 @@ final class LocalVolume implements Volume {
         try {
             var seen = question.mounts(DESCRIBED_WITHIN).toCompletableFuture().get(2 * DESCRIBED_WITHIN.toMillis(), TimeUnit.MILLISECONDS);
             report.addAllAgents(seen.getAgentsList());
+            report.setFormat(Formats.ofField(seen.getFormat()));
             long longestWait = seen.getMountsList().stream().mapToLong(MountsSeen.Mount::getContentsWaitsMillis).max().orElse(0);
             for (var condition : archive(seen.getAgentsList(), Duration.ofMillis(longestWait))) {
                 // The server's own node has said so already.

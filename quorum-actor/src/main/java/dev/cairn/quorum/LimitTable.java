@@ -59,11 +59,12 @@ final class LimitTable {
     List<String> exceeded() {
         var exceeded = new ArrayList<String>();
         limits.forEach((total, limit) -> {
-            long files = totals.count(total, Total.FILES), blocks = totals.count(total, Total.ONLINE) + totals.count(total, Total.OFFLINE);
+            long files = totals.count(total, Total.FILES), blocks = total.size(place -> totals.count(total, place));
             if (limit.getSoftFiles() != 0 && files > limit.getSoftFiles())
                 exceeded.add("%s has %d files, its soft limit is %d".formatted(total.text(), files, limit.getSoftFiles()));
             if (limit.getSoftBlocks() != 0 && blocks > limit.getSoftBlocks())
-                exceeded.add("%s has %d MiB, its soft limit is %d".formatted(total.text(), blocks >> 8, limit.getSoftBlocks() >> 8));
+                exceeded.add(total.kind() == TotalCounts.Kind.XATTR ? "%s has the sum %d, its soft limit is %d".formatted(total.text(), blocks, limit.getSoftBlocks())
+                        : "%s has %d MiB, its soft limit is %d".formatted(total.text(), blocks >> 8, limit.getSoftBlocks() >> 8));
         });
         return exceeded;
     }

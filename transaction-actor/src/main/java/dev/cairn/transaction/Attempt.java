@@ -243,12 +243,12 @@ final class Attempt implements Tx {
     @Override
     public void add(Total total, long... counts) {
         added.add(new Added(total, counts));
-        if (finished != null || mount.limits.get(total) == null) return;
+        if (finished != null || mount.limits.get(total) == null || counts[Total.FILES] < 0) return;
         long files = 0, blocks = 0;
         for (var each : added)
             if (each.total.equals(total)) {
                 files += each.counts[Total.FILES];
-                blocks += each.counts[Total.ONLINE] + each.counts[Total.OFFLINE];
+                blocks += total.size(place -> each.counts[place]);
             }
         requireRoom(total, files, blocks);
     }
@@ -260,7 +260,7 @@ final class Attempt implements Tx {
 
     private void requireRoom(Total total, long files, long blocks) {
         switch (mount.limits.ask(total, mount.uncommitted(total, Total.FILES),
-                mount.uncommitted(total, Total.ONLINE) + mount.uncommitted(total, Total.OFFLINE), files, blocks)) {
+                total.size(place -> mount.uncommitted(total, place)), files, blocks)) {
             case ROOM -> {}
             case COMMIT_FIRST -> throw lacking.commit(mount.frozen != null ? mount.frozen : mount.open);
             case LOOK_FIRST -> throw lacking.limit(total, false);

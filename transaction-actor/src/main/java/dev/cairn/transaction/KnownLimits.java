@@ -81,7 +81,7 @@ final class KnownLimits {
         var limits = known.getLimits();
         var answer = within(total, limits.getHardFiles(), known.getCounts(Total.FILES), ownFiles, files);
         return answer != Answer.ROOM ? answer
-                : within(total, limits.getHardBlocks(), known.getCounts(Total.ONLINE) + known.getCounts(Total.OFFLINE), ownBlocks, blocks);
+                : within(total, limits.getHardBlocks(), total.size(known::getCounts), ownBlocks, blocks);
     }
 
     private Answer within(Total total, long hard, long committed, long own, long more) {

@@ -64,7 +64,7 @@ final class ServerLink {
     private final ServerSession session;
     private final MergeWorker mergeWorker;
 
-    private static final Total LIMITS_FIRST = new Total(TotalCounts.Kind.UNSPECIFIED, 0), LIMITS_LAST = new Total(TotalCounts.Kind.PROJECT, -1);
+    private static final Total LIMITS_FIRST = new Total(TotalCounts.Kind.UNSPECIFIED, 0), LIMITS_LAST = new Total(TotalCounts.Kind.XATTR, -1, -1, -1);
     private static final int LIMITS_AT_ONCE = 1000;
 
     private boolean registered;

@@ -3,6 +3,7 @@ package dev.cairn.transaction;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.proto.TotalCounts.Kind;
 import java.util.Locale;
+import java.util.function.IntToLongFunction;
 
 /// Names one of the sums over many inodes that the server keeps. What changes an inode says in the same transaction what that
 /// adds to its totals ([Tx#add]), so they are exact, need no lock, and cost nothing to read.
@@ -18,6 +19,13 @@ public record Total(Kind kind, long id, long second, long third) implements Comp
 
     public static Total of(TotalCounts counts) {
         return new Total(counts.getKind(), counts.getId(), counts.getSecond(), counts.getThird());
+    }
+
+    /// What a limit of the size applies to: an owner's blocks, or the sum of the values of xattrs.
+    ///
+    /// @param count by its place
+    public long size(IntToLongFunction count) {
+        return kind == Kind.XATTR ? count.applyAsLong(BYTES) : count.applyAsLong(ONLINE) + count.applyAsLong(OFFLINE);
     }
 
     /// Without counts.

@@ -4,6 +4,7 @@ import static dev.cairn.fuse.wire.FuseProtocol.*;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.block.Formats;
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.linux.Libc;
@@ -27,6 +28,7 @@ import dev.cairn.proto.SetProject;
 import dev.cairn.proto.SetRetention;
 import dev.cairn.proto.StatMoreReply;
 import dev.cairn.proto.StatVolumeReply;
+import dev.cairn.proto.TotalCounts;
 import dev.cairn.proto.TotalsRead;
 import dev.cairn.proto.WalkInodes;
 import dev.cairn.proto.WalkInodesReply;
@@ -283,7 +285,9 @@ final class AdminService {
 
     private static AdminReply limits(SetLimits set, RequestBuffer r, Tx tx) {
         if (r.uid() != 0) return refused(Errno.EPERM, "only root may set limits");
-        if (set.getTotal().getId() == 0) return refused(Errno.EINVAL, "root has no limits, and neither has what is of no project");
+        boolean ofXattrs = set.getTotal().getKind() == TotalCounts.Kind.XATTR;
+        if (ofXattrs && tx.format() < Formats.V3) return refused(Errno.EINVAL, "limits of totl. sums need format 3; run 'cairn upgrade'");
+        if (!ofXattrs && set.getTotal().getId() == 0) return refused(Errno.EINVAL, "root has no limits, and neither has what is of no project");
         tx.ask(ServerRequest.newBuilder().setSetLimits(set));
         return AdminReply.getDefaultInstance();
     }

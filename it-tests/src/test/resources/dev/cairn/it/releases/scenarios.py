@@ -1,7 +1,7 @@
 """What operators do with the volumes and nodes of earlier releases: scenarios.py LAUNCHER SCRATCH SCENARIO [ARGUMENT...]
 
 The caller limits the time, and ends the nodes and mounts below SCRATCH."""
-import concurrent.futures, contextlib, gzip, json, os, shutil, signal, stat, subprocess, sys, threading, time
+import concurrent.futures, contextlib, errno, gzip, json, os, shutil, signal, stat, subprocess, sys, threading, time
 
 HERE = os.path.dirname(os.path.abspath(__file__))
 NEW = [sys.argv[1]]
@@ -155,6 +155,34 @@ def copied():
     os.rename('copy', 'moved')
     run('unshare', '--uts', 'sh', '-ec', 'hostname elsewhere; exec "$@"', 'sh', *NEW, 'up', '--state', 'moved', 'n')
     same(read('n/file'), 'copy')
+
+
+def scoutfs(port):
+    run('truncate', '-s', '1G', 'meta.img', 'data.img')
+    cairn('mkfs', '--allow-small-size', '--max-meta-size', '0x8000000', '-Q', f'0,127.0.0.1,{port}', 'meta.img', 'data.img')
+    os.mkdir('m')
+    cairn('mount', '-o', 'quorum_slot_nr=0,metadev_path=meta.img,state=state,orphan_scan_delay_ms=100', 'data.img', 'm')
+    write('m/file', 'x')
+    os.link('m/file', 'm/other name')
+    cairn('set-attr-x', '--project_id', '0xffffffffffffffff', 'm/file')
+    same(cairn('stat', '--single-field', 'project', 'm/file'), f'{2 ** 64 - 1}\n')
+    volume = ask('statfs', '-p', 'm')
+    same(volume['total_meta_blocks'], 2048)
+    assert int(volume['committed_seq']) >= int(cairn('get-attr-x', '--meta_seq', 'm/file'))
+    entries = [line.split(' ', 7) for line in cairn('get-referring-entries', '-p', 'm', hex(os.stat('m/file').st_ino)).splitlines()]
+    same([(entry[1], entry[5], entry[7]) for entry in entries], [('1', '8', 'file'), ('1', '8', 'other name')])
+
+    def fits(name, value):
+        try:
+            os.setxattr('m/file', f'cairn.totl.{name}.0.2.3', b'%d' % value)
+            return True
+        except OSError as refusal:
+            same(refusal.errno, errno.EDQUOT)
+            return False
+
+    cairn('quota', 'set', '--total', '0.2.3', '--size', 100, '--files', 2, 'm')
+    same([fits('a', 60), fits('b', 41), fits('b', 40), fits('c', 0), fits('a', 1)], [True, False, True, False, True])
+    same(cairn('quota', 'list', 'm').splitlines()[1].split(), 'xattr 0.2.3 2 - 2 41 - 100'.split())
 
 
 def slots(network, port):

@@ -1,6 +1,7 @@
 package dev.cairn.node.cli;
 
 import dev.cairn.node.Json;
+import dev.cairn.node.Numbers;
 import dev.cairn.proto.Limits;
 import dev.cairn.proto.SetLimits;
 import dev.cairn.proto.StatMore;
@@ -10,6 +11,7 @@ import dev.cairn.transaction.Total;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -26,6 +28,10 @@ final class QuotaCommand extends TotalsCommand {
 
     @Option(names = "--tree", paramLabel = "TREE", description = "A directory and all below it.")
     Path tree;
+
+    @Option(names = "--total", paramLabel = "A.B.C",
+            description = "The xattrs cairn.totl.*.A.B.C: --files limits their number and --size the sum of their values.")
+    String xattrs;
 
     @Option(names = "--size", paramLabel = "SIZE", description = "Hard limit for the size, with K, M, G, T or P.")
     String size;
@@ -58,7 +64,7 @@ final class QuotaCommand extends TotalsCommand {
     }
 
     private long blocks(String option, String text) {
-        return text == null ? 0 : Math.max(1, UpCommand.size(this, option, text) / BLOCK);
+        return text == null ? 0 : Math.max(1, UpCommand.size(this, option, text) / (xattrs == null ? BLOCK : 1));
     }
 
     private TotalCounts.Builder owner() throws IOException {
@@ -67,8 +73,19 @@ final class QuotaCommand extends TotalsCommand {
         if (group != null) owners.add(TotalCounts.newBuilder().setKind(Kind.GROUP).setId(Owners.id("group", group)));
         if (project != null) owners.add(TotalCounts.newBuilder().setKind(Kind.PROJECT).setId(Owners.project(this, project)));
         if (tree != null) owners.add(TotalCounts.newBuilder().setKind(Kind.PROJECT).setId(projectOfTree()));
-        if (owners.size() != 1) throw usage("give one of --user, --group, --project and --tree");
+        if (xattrs != null) owners.add(totalOfXattrs().message().toBuilder());
+        if (owners.size() != 1) throw usage("give one of --user, --group, --project, --tree and --total");
         return owners.getFirst();
+    }
+
+    private Total totalOfXattrs() {
+        try {
+            var numbers = Arrays.stream(xattrs.split("\\.", -1)).mapToLong(Numbers::unsigned).toArray();
+            if (numbers.length == 3) return new Total(Kind.XATTR, numbers[0], numbers[1], numbers[2]);
+        } catch (NumberFormatException e) {
+            // Said below.
+        }
+        throw usage("--total is '" + xattrs + "': give three numbers, as in 1.2.3");
     }
 
     /// A tree's own project has the number of its directory's inode, which no other directory ever gets.
@@ -83,8 +100,8 @@ final class QuotaCommand extends TotalsCommand {
 
     private Integer list() throws IOException {
         var found = new ArrayList<TotalCounts>();
-        for (var kind : List.of(Kind.USER, Kind.GROUP, Kind.PROJECT)) found.addAll(totals(mount(dir), kind, 0, -1, true));
-        if (user != null || group != null || project != null || tree != null) {
+        for (var kind : List.of(Kind.USER, Kind.GROUP, Kind.PROJECT, Kind.XATTR)) found.addAll(totals(mount(dir), kind, 0, -1, true));
+        if (user != null || group != null || project != null || tree != null || xattrs != null) {
             var one = Total.of(owner().build());
             found.removeIf(total -> !Total.of(total).equals(one));
         }
@@ -96,9 +113,10 @@ final class QuotaCommand extends TotalsCommand {
         rows.add(new String[] {"Owner", "Files", "Soft", "Hard", "Size", "Soft", "Hard"});
         for (var total : found) {
             var limits = total.getLimits();
+            long unit = total.getKind() == Kind.XATTR ? 1 : BLOCK;
             rows.add(new String[] {name(total), Long.toString(total.getCounts(0)), limit(limits.getSoftFiles()), limit(limits.getHardFiles()),
-                amount((total.getCounts(2) + total.getCounts(3)) * BLOCK), limits.getSoftBlocks() == 0 ? "-" : amount(limits.getSoftBlocks() * BLOCK),
-                limits.getHardBlocks() == 0 ? "-" : amount(limits.getHardBlocks() * BLOCK)});
+                amount(Total.of(total).size(total::getCounts) * unit), limits.getSoftBlocks() == 0 ? "-" : amount(limits.getSoftBlocks() * unit),
+                limits.getHardBlocks() == 0 ? "-" : amount(limits.getHardBlocks() * unit)});
         }
         table(rows);
         return Cairn.OK;
@@ -113,6 +131,7 @@ final class QuotaCommand extends TotalsCommand {
         return switch (total.getKind()) {
             case USER -> "user " + Owners.names("passwd", List.of(total.getId())).getOrDefault(total.getId(), id);
             case GROUP -> "group " + Owners.names("group", List.of(total.getId())).getOrDefault(total.getId(), id);
+            case XATTR -> Total.of(total).text();
             default -> "project " + id;
         };
     }

@@ -1,5 +1,6 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.block.Formats;
 import dev.cairn.node.Bytes;
 import dev.cairn.node.Condition;
 import dev.cairn.node.RunningNodes;
@@ -77,6 +78,8 @@ final class StatusCommand extends StateCommand {
         for (var mount : status.getVolumeMountsList())
             if (!mount.getVersion().isEmpty() && !mount.getVersion().equals(status.getVersion()))
                 lines.add("version    %s on %s".formatted(mount.getVersion(), mount.getNode()));
+        if (status.hasFormat()) lines.add("format     " + status.getFormat() + (status.getFormat() < Formats.NEWEST
+                ? "; when every node runs Cairn %s, 'cairn upgrade' raises it to %d".formatted(Formats.programVersion(), Formats.NEWEST) : ""));
         lines.add("server     %s, %s, %s".formatted(status.hasSlot() ? "slot " + status.getSlot() : "no slot here",
                 status.hasTerm() ? "term " + status.getTerm() : "no term yet", status.getServer()));
         if (status.getSlotsCount() > 1) for (var slot : status.getSlotsList())
