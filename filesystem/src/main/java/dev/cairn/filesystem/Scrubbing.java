@@ -40,6 +40,16 @@ public final class Scrubbing {
         return inode;
     }
 
+    /// Whether `other` has the blocks of a read in the same place of the same file.
+    public static boolean shares(Tx other, DataPlan read) {
+        other.lockInode(read.ino, LockMode.READ);
+        var inode = Inodes.loadOrNull(other, read.ino);
+        return inode != null && inode.size >= read.end() && read.stored.stream().allMatch(part -> {
+            var there = Extents.at(other, inode, part.first());
+            return there != null && there.end() >= part.end() && there.slice(part.first(), part.end()).equals(part);
+        });
+    }
+
     /// How many blocks of a plan from [#planNext] have no checksum.
     public static int blocksWithoutChecksum(DataPlan read) {
         int count = 0;

@@ -5,12 +5,14 @@ import static dev.cairn.fuse.wire.FuseProtocol.IO_OFFSET;
 import static dev.cairn.fuse.wire.FuseProtocol.IO_SIZE;
 
 import dev.cairn.block.DeviceException;
+import dev.cairn.filesystem.ChecksumException;
 import dev.cairn.filesystem.DataIo;
 import dev.cairn.filesystem.DataPlan;
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Offline;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.Tx;
 import java.lang.foreign.MemorySegment;
 import org.slf4j.Logger;
@@ -105,10 +107,13 @@ final class SnapshotRead {
             DataIo.read(plan, into.asSlice(position - offset));
             position += plan.bytes();
         } catch (DeviceException e) {
+            boolean ofSnapshot = view.equals(plan.pin());
             plan.release();
             // The blocks of a deleted snapshot are not damaged, they are another file's.
             var name = calls.snapshots.require(nr, false).getSnapshots(0).getName();
             log.error("snapshot {}, inode {}: cannot read at {}: {}", name, inode.ino, position, e.getMessage());
+            if (e instanceof ChecksumException damage)
+                calls.ioFailed(ofSnapshot ? damage.inFile(SnapshotNodes.prefix(nr) | inode.ino) : damage);
             throw Errno.EIO.failure();
         } finally {
             plan.release();

@@ -20,14 +20,14 @@ import java.util.function.Function;
 import java.util.function.Supplier;
 
 /// A mount's access to the volume's snapshots. Every method waits for the server, and may throw [Errno.Failure].
-final class Snapshots {
+public final class Snapshots {
     private static final int MANIFESTS_CACHED = 64;
 
     private final Submitter submitter;
     /// By snapshot number, the least recently used first. Only operations touch it, and they run one at a time.
     private final LinkedHashMap<Integer, RunSet> manifests = new LinkedHashMap<>(MANIFESTS_CACHED, 1, true);
 
-    Snapshots(Submitter submitter) {
+    public Snapshots(Submitter submitter) {
         this.submitter = submitter;
     }
 
@@ -38,7 +38,7 @@ final class Snapshots {
     }
 
     /// Oldest first.
-    List<SnapshotInfo> all() {
+    public List<SnapshotInfo> all() {
         var all = new ArrayList<SnapshotInfo>();
         var next = GetSnapshots.newBuilder();
         while (all.addAll(list(next).getSnapshotsList())) next.setAfterNr(all.getLast().getNr());
@@ -56,14 +56,14 @@ final class Snapshots {
     }
 
     /// ESTALE when the snapshot has been deleted.
-    SnapshotList require(int nr, boolean withManifest) {
+    public SnapshotList require(int nr, boolean withManifest) {
         var found = list(GetSnapshots.newBuilder().setNr(nr).setManifest(withManifest));
         if (found.getSnapshotsCount() == 0) throw Errno.ESTALE.failure();
         return found;
     }
 
     /// The volume as the snapshot has it, for the calling thread.
-    Tx open(int nr) {
+    public Tx open(int nr) {
         var cached = operate(Operation.Hold.READ, _ -> manifests.get(nr));
         var found = require(nr, cached == null);
         var runs = cached != null ? cached : RunSet.of(found.getManifest());

@@ -9,6 +9,8 @@ import dev.cairn.filesystem.Offline;
 import dev.cairn.filesystem.Outcome;
 import dev.cairn.filesystem.Scrubbing;
 import dev.cairn.filesystem.Time;
+import dev.cairn.fuse.calls.Snapshots;
+import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.MountClient;
@@ -20,24 +22,65 @@ import java.nio.charset.StandardCharsets;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.Function;
 
 /// A mount for a thread that waits for each operation. `cairn status` shows such a wait under the name "scrub".
+/// It shows the live volume, or one snapshot ([#in]).
 final class BlockingMount {
     final FileSystem files = new FileSystem();
     final boolean readOnly;
+    /// 0: the live volume.
+    final int snapshotNr;
+    final Snapshots snapshots;
     private final MountClient mount;
-    private volatile boolean closed;
+    private final AtomicBoolean closed;
+    private final Tx snapshot;
 
     BlockingMount(MountClient mount, boolean readOnly) {
         this.mount = mount;
         this.readOnly = readOnly;
+        closed = new AtomicBoolean();
+        snapshots = new Snapshots(command -> {
+            requireOpen();
+            mount.submit(command);
+        });
+        snapshotNr = 0;
+        snapshot = null;
+    }
+
+    private BlockingMount(BlockingMount live, int nr) {
+        mount = live.mount;
+        readOnly = true;
+        closed = live.closed;
+        snapshots = live.snapshots;
+        snapshotNr = nr;
+        snapshot = snapshots.open(nr);
+    }
+
+    /// A snapshot, or for 0 the live volume. ESTALE when the snapshot has been deleted.
+    BlockingMount in(int nr) {
+        return nr == 0 ? this : new BlockingMount(this, nr);
+    }
+
+    /// Whether this is a snapshot that has been deleted. Its blocks are then not damaged, they are another file's.
+    boolean isDeleted() {
+        return snapshotNr != 0 && directory().isEmpty();
+    }
+
+    private String directory() {
+        return snapshotNr == 0 ? "" : snapshots.all().stream().filter(one -> one.getNr() == snapshotNr)
+                .map(one -> ".snapshots/" + one.getName() + "/").findFirst().orElse("");
+    }
+
+    private void requireOpen() {
+        if (closed.get()) throw new CancellationException("the mount has ended");
     }
 
     /// From now on only a write that has begun may finish. Other operations throw [CancellationException].
     void close() {
-        closed = true;
+        closed.set(true);
     }
 
     /// Throws unless the mount works. Otherwise an error says nothing about the volume.
@@ -47,7 +90,12 @@ final class BlockingMount {
     }
 
     <T> T get(Function<Tx, T> body) {
-        return call(Hold.READ, null, body);
+        try {
+            return snapshot == null ? call(Hold.READ, null, body) : body.apply(snapshot);
+        } catch (CommittedItems.Unreadable e) {
+            // The block cache has logged which block it is.
+            throw Errno.EIO.failure();
+        }
     }
 
     void run(Hold hold, Consumer<Tx> body) {
@@ -114,14 +162,14 @@ final class BlockingMount {
     String path(long ino) {
         try {
             var path = get(tx -> files.inoPath(tx, ino, 0, 0));
-            return path == null ? "" : new String(path.bytes(), StandardCharsets.UTF_8);
+            return path == null ? "" : directory() + new String(path.bytes(), StandardCharsets.UTF_8);
         } catch (Errno.Failure e) {
             return "";
         }
     }
 
     private <T> T call(Hold hold, DataPin pin, Function<Tx, T> body) {
-        if (closed && pin == null) throw new CancellationException("the mount has ended");
+        if (pin == null) requireOpen();
         var outcome = new CompletableFuture<T>();
         mount.submit(new Operation() {
             private T result;

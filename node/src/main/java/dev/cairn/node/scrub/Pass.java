@@ -10,6 +10,7 @@ import dev.cairn.filesystem.Scrubbing;
 import dev.cairn.node.FileDigest;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.ScrubProgress;
+import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
@@ -21,14 +22,17 @@ import java.util.HexFormat;
 import java.util.function.Consumer;
 
 /// One pass over a volume: every block of every run, then every online block of every file. A step reads at most 1 MiB, and nothing is
-/// locked or pinned between two steps.
+/// locked or pinned between two steps. The snapshots follow, from the newest on, each with the blocks that the one before lacks.
 final class Pass {
     private static final int BLOCK = FileSystem.BLOCK_BYTES;
     private static final int STEP_BYTES = 1 << 20;
     /// A step's data in so many extents is rewritten, if that leaves at most a quarter of them.
     private static final int FRAGMENTED_EXTENTS = 16;
 
-    private final BlockingMount mount;
+    private final BlockingMount live;
+    /// What is being read, and what was read before it. Null until the first step there.
+    private BlockingMount mount;
+    private BlockingMount newer;
     private final Repair repair;
     private final Consumer<Damage> found;
     private final ScrubProgress.Builder progress;
@@ -43,10 +47,12 @@ final class Pass {
     /// How many inode numbers were last skipped because their metadata is damaged.
     private long skippedInos;
 
-    Pass(BlockingMount mount, Repair repair, ScrubProgress from, Consumer<Damage> found) {
-        this.mount = mount;
+    Pass(BlockingMount live, Repair repair, ScrubProgress from, Consumer<Damage> found) {
+        this.live = live;
         this.repair = repair;
-        this.found = found;
+        this.found = damage -> {
+            if (!mount.isDeleted()) found.accept(damage);
+        };
         progress = from.toBuilder();
     }
 
@@ -56,12 +62,16 @@ final class Pass {
 
     /// Returns false when the pass is complete.
     boolean step() throws DeviceException {
-        if (progress.getHorizon() == 0) {
+        if (mount == null) {
+            mount = open(progress.getSnapshot());
+            newer = open(progress.getNewerSnapshot());
+            if (mount == null) return nextSnapshot();
+        } else if (progress.getHorizon() == 0) {
             begin();
         } else if (progress.getIno() == 0) {
             verifyMetadata();
         } else if (file == null) {
-            return findFile();
+            return findFile() || nextSnapshot();
         } else {
             try {
                 verifyData();
@@ -76,7 +86,45 @@ final class Pass {
         return true;
     }
 
+    /// Null when the snapshot has been deleted.
+    private BlockingMount open(int snapshot) {
+        try {
+            return live.in(snapshot);
+        } catch (Errno.Failure e) {
+            if (e.errno() != Errno.ESTALE) throw e;
+            return null;
+        }
+    }
+
+    private int newestSnapshot(int nrMax) {
+        return live.snapshots.all().stream().mapToInt(SnapshotInfo::getNr).filter(nr -> nr <= nrMax).max().orElse(0);
+    }
+
+    private boolean nextSnapshot() {
+        int next = newestSnapshot(progress.getSnapshot() == 0 ? progress.getLastSnapshot() : progress.getSnapshot() - 1);
+        if (next == 0) return false;
+        progress.setNewerSnapshot(progress.getSnapshot()).setSnapshot(next).setLastRun(Long.MAX_VALUE)
+                .clearRun().clearRunBlock().clearIno().clearOffset();
+        mount = null;
+        skippedInos = 0;
+        return true;
+    }
+
+    private boolean isLive() {
+        return mount.snapshotNr == 0;
+    }
+
+    private boolean wasReadBefore() {
+        try {
+            return !isLive() && newer != null && newer.get(tx -> Scrubbing.shares(tx, plan));
+        } catch (Errno.Failure deletedOrDamaged) {
+            newer = null;
+            return false;
+        }
+    }
+
     private void begin() {
+        progress.setLastSnapshot(newestSnapshot(Integer.MAX_VALUE));
         long horizon = mount.get(Tx::horizon);
         var space = mount.get(Tx::space);
         progress.setLastRun(mount.get(Tx::committed).scrub().lastRun()).setHorizon(horizon)
@@ -92,6 +140,7 @@ final class Pass {
 
     private void verifyMetadata() {
         var runs = mount.get(Tx::committed).scrub();
+        if (!isLive() && newer != null) runs = runs.without(newer.get(Tx::committed).scrub());
         for (int i = 0; i < STEP_BYTES / RunScrub.BLOCK_BYTES; i++) {
             var block = runs.verifyNext(progress.getRun(), progress.getRunBlock(), buffer);
             if (block == null || block.run() > progress.getLastRun()) {
@@ -116,6 +165,7 @@ final class Pass {
             next = nextInode();
         } catch (CommittedItems.Unreadable | Errno.Failure e) {
             mount.requireWorking();
+            if (mount.isDeleted()) return false;
             if (skippedInos == 0) {
                 var what = "files from inode %d on were skipped: %s".formatted(progress.getIno(), e.getMessage());
                 found.accept(Damage.newBuilder().setKind(Damage.Kind.METADATA).setWhat(what).build());
@@ -131,7 +181,7 @@ final class Pass {
         file = next;
         suspectEnd = 0;
         boolean whole = progress.getOffset() == 0 && FileDigest.isWorthReading(file.size, file.onlineBlocks, file.offlineBlocks);
-        sha256 = whole ? FileDigest.sha256() : null;
+        sha256 = whole && isLive() ? FileDigest.sha256() : null;
         if (file.onlineBlocks == 0 || file.createdSeq > progress.getHorizon()) leaveFile();
         return true;
     }
@@ -146,7 +196,8 @@ final class Pass {
     }
 
     private void leaveFile() {
-        progress.setIno(file.ino + 1).setOffset(0).setTotalBytes(Math.max(0, progress.getTotalBytes() - file.unwrittenBlocks * BLOCK));
+        progress.setIno(file.ino + 1).setOffset(0);
+        if (isLive()) progress.setTotalBytes(Math.max(0, progress.getTotalBytes() - file.unwrittenBlocks * BLOCK));
         file = null;
     }
 
@@ -162,21 +213,28 @@ final class Pass {
             progress.setOffset(offset + zeros.byteSize());
             return;
         }
-        if (mount.read(plan, buffer) == null) {
+        boolean shared = wasReadBefore();
+        if (shared) {
+            plan.release();
+        } else if (mount.read(plan, buffer) == null) {
             if (sha256 != null) sha256.update(buffer.asSlice(0, plan.bytes()).asByteBuffer());
-            improve();
+            if (isLive()) improve();
+        } else if (mount.isDeleted()) {
+            leaveFile();
+            return;
         } else if (plan.bytes() > BLOCK) {
             suspectEnd = plan.offset() + plan.bytes();
             return;
         } else {
             sha256 = null;
-            repair.examine(file.ino, plan.offset()).ifPresent(found);
+            repair.examine(mount.snapshotNr, file.ino, plan.offset()).ifPresent(found);
         }
-        progress.setOffset(plan.offset() + plan.bytes()).setDoneBytes(progress.getDoneBytes() + Math.ceilDiv(plan.bytes(), BLOCK) * BLOCK);
+        progress.setOffset(plan.offset() + plan.bytes());
+        if (!shared) progress.setDoneBytes(progress.getDoneBytes() + Math.ceilDiv(plan.bytes(), BLOCK) * BLOCK);
         // The pass does not follow a file that grows.
         if (plan.bytes() == 0 || progress.getOffset() >= file.size) {
             if (sha256 != null) compareDigest(sha256.digest());
-            progress.setFiles(progress.getFiles() + 1);
+            if (isLive()) progress.setFiles(progress.getFiles() + 1);
             leaveFile();
         }
     }
@@ -211,6 +269,6 @@ final class Pass {
 
     private Damage damage(Damage.Kind kind, String what) {
         return Damage.newBuilder().setKind(kind).setIno(file.ino).setPath(mount.path(file.ino)).setDataVersion(file.dataVersion)
-                .setWhat(what).build();
+                .setSnapshot(mount.snapshotNr).setWhat(what).build();
     }
 }

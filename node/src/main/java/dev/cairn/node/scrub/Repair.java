@@ -34,23 +34,26 @@ final class Repair {
     }
 
     /// Empty when the block is sound, or no longer on the device.
-    Optional<Damage> examine(long ino, long offset) {
+    Optional<Damage> examine(int snapshot, long ino, long offset) {
         try {
-            var inode = mount.get(tx -> Scrubbing.planNext(tx, ino, offset, BLOCK, plan));
+            var view = mount.in(snapshot);
+            var inode = view.get(tx -> Scrubbing.planNext(tx, ino, offset, BLOCK, plan));
             var what = mount.read(plan, block);
             if (plan.offset() != offset) return Optional.empty();
             if (what == null) {
                 // Readers get the page cache's copy, which may be the damaged one.
-                inode = mount.get(tx -> {
+                inode = view.get(tx -> {
                     var now = mount.files.getattr(tx, ino);
                     mount.files.planRead(tx, ino, offset, BLOCK, plan);
                     return now;
                 });
                 what = mount.read(plan, block);
             }
-            if (what == null) return Optional.empty();
+            if (what == null || view.isDeleted()) return Optional.empty();
             var damage = Damage.newBuilder().setIno(ino).setOffset(offset).setDataVersion(inode.dataVersion).setWhat(what);
-            repair(inode, damage.setPath(mount.path(ino)));
+            damage.setSnapshot(snapshot).setPath(view.path(ino));
+            if (snapshot == 0) repair(inode, damage);
+            else damage.setNotRepairedBecause("a snapshot cannot be changed");
             return Optional.of(damage.build());
         } catch (Errno.Failure e) {
             if (e.errno() != Errno.ESTALE && e.errno() != Errno.ENODATA) throw e;

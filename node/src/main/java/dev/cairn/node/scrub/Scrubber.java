@@ -7,6 +7,7 @@ import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.ScrubReport.State;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.MountClient;
+import dev.cairn.transaction.SnapshotNodes;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -50,9 +51,10 @@ public final class Scrubber implements AutoCloseable {
     private static final Duration ENDS_WITHIN = Duration.ofSeconds(5);
 
     /// Tells one damage from another. `what` is empty for a data block.
-    private record Place(long ino, long offset, String what) {
+    private record Place(int snapshot, long ino, long offset, String what) {
         static Place of(Damage damage) {
-            return new Place(damage.getIno(), damage.getOffset(), damage.getKind() == Damage.Kind.DATA_BLOCK ? "" : damage.getWhat());
+            return new Place(damage.getSnapshot(), damage.getIno(), damage.getOffset(),
+                    damage.getKind() == Damage.Kind.DATA_BLOCK ? "" : damage.getWhat());
         }
     }
 
@@ -146,7 +148,8 @@ public final class Scrubber implements AutoCloseable {
     /// A request has met a wrong checksum in the block at this offset. Does not wait.
     public synchronized void suspect(long ino, long offset) {
         failedReads.increment();
-        var place = new Place(ino, offset, "");
+        var place = SnapshotNodes.isInSnapshot(ino) ? new Place(SnapshotNodes.nr(ino), SnapshotNodes.ino(ino), offset, "")
+                : new Place(0, ino, offset, "");
         var known = damage.get(place);
         if ((known == null || isRepaired(known)) && suspects.size() < LISTED_MAX) suspects.add(place);
         LockSupport.unpark(thread);
@@ -270,7 +273,9 @@ public final class Scrubber implements AutoCloseable {
             suspects.clear();
         }
         if (places.isEmpty()) return;
-        for (var place : places) repair.examine(place.ino, place.offset).ifPresentOrElse(this::found, () -> cleared(place));
+        for (var place : places) {
+            repair.examine(place.snapshot, place.ino, place.offset).ifPresentOrElse(this::found, () -> cleared(place));
+        }
         repair.forgetCopies();
         save();
     }
@@ -288,7 +293,7 @@ public final class Scrubber implements AutoCloseable {
 
     private boolean hasChanged(Damage one) {
         try {
-            return mount.get(tx -> mount.files.getattr(tx, one.getIno())).dataVersion != one.getDataVersion();
+            return mount.in(one.getSnapshot()).get(tx -> mount.files.getattr(tx, one.getIno())).dataVersion != one.getDataVersion();
         } catch (Errno.Failure e) {
             return e.errno() == Errno.ESTALE;
         }

@@ -4,6 +4,7 @@ import dev.cairn.block.DeviceException;
 import java.lang.foreign.MemorySegment;
 import java.util.Comparator;
 import java.util.List;
+import java.util.stream.Collectors;
 
 /// Reads the blocks of one manifest's runs from the device, past all caches, and verifies them. That includes the indexes, the filters
 /// and the superseded items, which no lookup may need until a merge does.
@@ -19,7 +20,11 @@ public final class RunScrub {
     private final BlockCache cache;
 
     public RunScrub(RunSet manifest, BlockCache cache) {
-        runs = manifest.all().filter(run -> run.inline == null).sorted(Comparator.comparingLong(run -> run.id)).toList();
+        this(manifest.all().filter(run -> run.inline == null).sorted(Comparator.comparingLong(run -> run.id)).toList(), cache);
+    }
+
+    private RunScrub(List<Run> runs, BlockCache cache) {
+        this.runs = runs;
         this.cache = cache;
     }
 
@@ -37,6 +42,12 @@ public final class RunScrub {
             return new Verified(run.id, ordinal, damage == null ? null : run.describe(cache.meta, ordinal) + ": " + damage);
         }
         return null;
+    }
+
+    /// The same without the runs that `other` has, too.
+    public RunScrub without(RunScrub other) {
+        var trimmed = other.runs.stream().collect(Collectors.toMap(run -> run.id, run -> run.trimmed));
+        return new RunScrub(runs.stream().filter(run -> trimmed.getOrDefault(run.id, Integer.MAX_VALUE) > run.trimmed).toList(), cache);
     }
 
     private String damage(Run run, int ordinal, MemorySegment block) {
