@@ -129,6 +129,12 @@ public final class RemoteDevice implements BlockDevice {
         call(DeviceRequest.newBuilder().setStartWriteBack(StartWriteBack.getDefaultInstance()));
     }
 
+    /// {@inheritDoc} Each call is a round trip, so only its duration limits the size.
+    @Override
+    public long discardBytesAtOnce() {
+        return Long.MAX_VALUE;
+    }
+
     @Override
     public void discard(Extent extent) throws DeviceException {
         call(DeviceRequest.newBuilder().setDiscard(dev.cairn.proto.Extent.newBuilder().setStart(extent.start()).setCount(extent.count())));
