@@ -9,6 +9,7 @@ import dev.cairn.fuse.calls.Runner.Next;
 import dev.cairn.fuse.calls.Runner.On;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.fuse.wire.RequestBuffer;
+import dev.cairn.linux.Libc;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import org.slf4j.Logger;
@@ -64,8 +65,10 @@ final class ReadCall extends Call {
         if (runner.error != null) return runner.answer(runner.error);
         var plan = runner.plan;
         if (beyondEnd) {
-            // The kernel takes the file's size from the first short reply only, so these go in order.
             beyondEnd = false;
+            // Several pages are read-ahead. Its failure reaches no program, and leaves neither zeros nor a wrong size behind.
+            if (buffer.argU32(IO_SIZE) > Libc.pageBytes()) return runner.answer(Errno.ESTALE);
+            // The kernel takes the file's size from the first short reply only, so these go in order.
             return runner.awaiting(then -> calls.coherence.afterReadsUpTo(buffer.node(), plan.offset() - 1, then));
         }
         long bytes = plan.bytes(), sent = 0;
