@@ -188,6 +188,13 @@ class LastCopyTest {
         first.serveReaders();
         volume.archive();
         assertThat(volume.agent.copyOf("away")).isNotNull();
+        // Readers get the sound copy, whichever agent takes their wait.
+        bucket.objects.remove(volume.agent.copyOf("away").object());
+        for (int round = 0; round < 4; round++) {
+            volume.isComplete();
+            first.copy();
+            first.release();
+        }
         volume.isComplete();
     }
 

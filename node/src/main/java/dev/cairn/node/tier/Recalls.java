@@ -6,6 +6,7 @@ import dev.cairn.proto.ListWaits;
 import dev.cairn.proto.StatMoreReply;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
@@ -32,9 +33,13 @@ final class Recalls {
 
     /// Returns when the file is online or gone, or throws.
     void bring(StatMoreReply file) throws IOException {
-        var holders = Tier.holders(file);
+        long version = volume.extents(file.getIno(), 0, file.getSize()).stream().mapToLong(MountedVolume.Extent::version).max().orElse(0);
+        var holders = suppliers(file, version);
+        if (holders.isEmpty()) {
+            throw new IOException("a part of it is offline, and no tier has a sound copy of that part");
+        }
         var what = "it is offline in tier " + String.join(" or ", holders);
-        if (!holders.contains(tier.name()) && !hasAgent(holders)) {
+        if (!holders.contains(tier.name()) && !hasAgent(volume, holders)) {
             throw new IOException(what + ", which has no agent");
         }
         if (!running.tryAcquire()) {
@@ -60,6 +65,29 @@ final class Recalls {
         }
     }
 
+    /// The names of the tiers whose copy has blocks of this data_version, and is not known to be damaged.
+    static List<String> suppliers(StatMoreReply file, long version) {
+        var notes = file.getNotesList().stream().map(note -> note.getName().toStringUtf8()).toList();
+        var suppliers = new ArrayList<String>();
+        for (var name : Tier.holders(file)) {
+            try {
+                // Neither note has the index in its name.
+                var tier = new Tier(name, 1);
+                if (tier.copy(file) != null && tier.copy(file).covers(version) && !notes.contains(tier.damaged())) {
+                    suppliers.add(name);
+                }
+            } catch (IllegalArgumentException notATier) {
+                // Another archive's note.
+            }
+        }
+        return suppliers;
+    }
+
+    static boolean hasAgent(MountedVolume volume, List<String> tiers) throws IOException {
+        var listed = volume.get(AdminRequest.newBuilder().setListWaits(ListWaits.newBuilder().setAfter(Long.MAX_VALUE))).getWaitsListed();
+        return listed.getAgentsList().stream().anyMatch(agent -> tiers.contains(agent.getTier()));
+    }
+
     private static boolean ends(Future<?> recall) throws IOException {
         try {
             recall.get(PATIENCE.toSeconds(), TimeUnit.SECONDS);
@@ -72,10 +100,5 @@ final class Recalls {
             Thread.currentThread().interrupt();
             throw new IOException("interrupted", e);
         }
-    }
-
-    private boolean hasAgent(List<String> tiers) throws IOException {
-        var listed = volume.get(AdminRequest.newBuilder().setListWaits(ListWaits.newBuilder().setAfter(Long.MAX_VALUE))).getWaitsListed();
-        return listed.getAgentsList().stream().anyMatch(agent -> tiers.contains(agent.getTier()));
     }
 }

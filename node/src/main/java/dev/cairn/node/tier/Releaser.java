@@ -124,7 +124,7 @@ final class Releaser {
     }
 
     private long release(StatMoreReply file) throws IOException {
-        var reply = volume.ask(file.getIno(), AdminRequest.newBuilder().setRelease(Release.newBuilder().setLength(file.getSize()).setDataVersion(file.getDataVersion())));
+        var reply = volume.ask(file.getIno(), AdminRequest.newBuilder().setRelease(Release.newBuilder().setLength(MountedVolume.wholeBlocks(file.getSize())).setDataVersion(file.getDataVersion())));
         if (MountedVolume.isGone(reply)) return 0;
         if (reply.getErrno() != 0) throw new IOException("cannot release inode " + file.getIno() + ": " + reply.getWhy());
         volume.note(file, tier.released(file), 0);

@@ -429,10 +429,14 @@ final class Stager {
             postpone(part);
         } else {
             figures.isDamaged(file.getIno(), part.nr(), e.getMessage());
+            boolean elsewhere = false;
             try {
-                volume.note(file, tier.unreadable(file), 0);
+                // Noted first: of two agents with damaged copies at least one then sees that the other cannot help.
+                var noted = volume.note(file, tier.unreadable(file), 0) ? volume.look(file.getIno()) : null;
+                elsewhere = noted != null && Recalls.hasAgent(volume, Recalls.suppliers(noted, part.of().version()));
             } finally {
-                fail(part, Errno.EIO);
+                if (elsewhere) notHere(part, file);
+                else fail(part, Errno.EIO);
             }
         }
     }
