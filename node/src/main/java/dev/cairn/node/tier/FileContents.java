@@ -131,7 +131,9 @@ final class FileContents implements ObjectStore.Contents, AutoCloseable {
                 throw new IOException("cannot read inode " + file.getIno() + ": " + Libc.reason((int) -count));
             }
             if (count == 0) {
-                throw new Changed();
+                // Only a real change brings the file into a later batch.
+                requireUnchanged();
+                throw new IOException("the kernel does not show its end yet, because a write is under way");
             }
             done += count;
         }
