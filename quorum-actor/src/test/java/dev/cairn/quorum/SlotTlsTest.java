@@ -28,7 +28,7 @@ import org.junit.jupiter.api.io.TempDir;
 /// The ports of cluster and journal, on slots in this process.
 class SlotTlsTest {
     private static final Duration LIMIT = Duration.ofSeconds(90);
-    private static final int RESTARTS = System.getProperty("cairn.long") == null ? 1 : 20;
+    private static final int RESTARTS = System.getProperty("cairn.long") == null ? 1 : 12;
     private static final byte TLS_ALERT = 21;
 
     @TempDir

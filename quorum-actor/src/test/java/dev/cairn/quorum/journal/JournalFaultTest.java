@@ -14,8 +14,10 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Optional;
+import java.util.SplittableRandom;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.IntStream;
@@ -121,17 +123,21 @@ class JournalFaultTest {
         });
     }
 
+    private void mountSmallDisks() throws IOException, InterruptedException {
+        for (int slot = 0; slot < slots.length; slot++) {
+            var disk = Files.createDirectory(disk(slot));
+            assumeTrue(run("mount", "-t", "tmpfs", "-o", "size=64M", "none", disk.toString()), "only root can make a small disk");
+            mounted.add(disk);
+        }
+    }
+
     private void fill(int slot) {
-        assertThatThrownBy(() -> Files.write(disk(slot).resolve("filler"), new byte[32 << 20])).isInstanceOf(IOException.class);
+        assertThatThrownBy(() -> Files.write(disk(slot).resolve("filler"), new byte[64 << 20])).isInstanceOf(IOException.class);
     }
 
     @Test
     void a_slot_with_a_full_disk_confirms_nothing_and_comes_back_by_itself() throws Exception {
-        for (int slot = 0; slot < 3; slot++) {
-            var disk = Files.createDirectory(disk(slot));
-            assumeTrue(run("mount", "-t", "tmpfs", "-o", "size=32M", "none", disk.toString()), "only root can make a small disk");
-            mounted.add(disk);
-        }
+        mountSmallDisks();
         found(3);
         int leader = SOON.until(() -> slots[0].leadership().leader().orElse(-1), slot -> slot >= 0);
         int full = (leader + 1) % 3;
@@ -233,5 +239,40 @@ class JournalFaultTest {
         awaitSound(1);
         awaitSound(2);
         assertThat(consent).doesNotExist();
+    }
+
+    @Test
+    void a_history_of_faults_under_a_writer_loses_nothing() throws Exception {
+        mountSmallDisks();
+        found(3);
+        var random = new SplittableRandom(Long.getLong("cairn.seed", 1));
+        for (int step = 0; step < (System.getProperty("cairn.long") == null ? 3 : 12); step++) {
+            int victim = random.nextInt(3);
+            int writer = (victim + 1) % 3;
+            claim(writer);
+            switch (step % 3) {
+                case 0 -> {
+                    // Under the running peer, whose open files go on taking writes.
+                    Files.move(directory(victim), disk(victim).resolve("gone"));
+                    SOON.until(() -> Files.exists(directory(victim).resolve("raft")));
+                    FileTree.delete(disk(victim).resolve("gone"));
+                }
+                case 1 -> {
+                    fill(victim);
+                    write(writer, LARGE_BYTES);
+                    write(writer, LARGE_BYTES);
+                    awaitTrouble(victim, victim, Health.DISK_FAILED, "No space left on device");
+                    Files.delete(disk(victim).resolve("filler"));
+                }
+                default -> {
+                    stop(victim);
+                    write(writer, 100);
+                    start(victim);
+                }
+            }
+            write(writer, 100);
+            IntStream.range(0, 3).forEach(this::awaitSound);
+        }
+        SOON.until(() -> Arrays.stream(slots).map(slot -> slot.state().image()).distinct().count() == 1);
     }
 }
