@@ -58,9 +58,10 @@ for block in range(0, 256, 3): os.pwrite(fd, os.pread(fd, 4096, block * 4096), b
     also defragmented
     reads_as "$mount/database" "$work/database"
     [ "$(stat -c '%y %z' "$mount/database")" = "$times" ]
+    says 0 '"read":false' cairn sum --json "$mount/tree/sparse"
     echo more >> "$mount/tree/"odd*
     diff <(cairn sum -r "$mount/tree") <(sha256sum "$mount"/tree/*)
-    says 1 'database: OK' cairn sum --check "$mount/database" "$mount/read"
+    says 1 'database: OK$' cairn sum --check "$mount/database" "$mount/read"
 
     cairn snapshot create then "$mount"
     rm "$mount/unread" "$mount/tree/sparse"
@@ -86,6 +87,7 @@ metadata_is_found() {
 }
 
 repaired() {
+    says 0 "$(sha256sum < "$work/large" | cut -c1-64)\",\"read\":false" cairn sum --json "$mount/large"
     flip data "$work/large" 9000000
     says 0 '^large at offset 8998912: .*repaired from tier cold' cairn scrub start --wait "$mount"
     reads_as "$mount/large" "$work/large"

@@ -4,6 +4,7 @@ import static dev.cairn.fuse.wire.FuseProtocol.*;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.filesystem.Digests;
 import dev.cairn.block.Formats;
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.fuse.wire.RequestBuffer;
@@ -96,7 +97,7 @@ final class AdminService {
                 case INO_PATH -> path(request.getInoPath(), r, calls, tx);
                 case STAT_MORE -> {
                     var notes = request.getStatMore().getNotes();
-                    yield !notes.isEmpty() && !isOperator(r) ? rootOnly() : statMore(node(request, r), notes, calls, tx);
+                    yield !notes.isEmpty() && !isOperator(r) ? rootOnly() : statMore(node(request, r), notes, request.getStatMore().getSha256(), r, calls, tx);
                 }
                 case STAT_VOLUME -> AdminReply.newBuilder().setStatVolume(StatVolumeReply.newBuilder()
                         .setFsid(calls.settings.fsid()).setRid(calls.settings.rid().getAsLong())
@@ -293,7 +294,7 @@ final class AdminService {
     }
 
     /// @param notes how the names of the hidden attributes begin that are wanted; empty: none
-    private static AdminReply statMore(long node, ByteString notes, Calls calls, Tx tx) {
+    private static AdminReply statMore(long node, ByteString notes, boolean sha256, RequestBuffer r, Calls calls, Tx tx) {
         var inode = calls.fileSystem.getattr(tx, node);
         var stat = StatMoreReply.newBuilder().setIno(inode.ino).setMetaSeq(inode.metaSeq)
                 .setDataSeq(inode.dataSeq).setDataVersion(inode.dataVersion).setOnlineBlocks(inode.onlineBlocks)
@@ -302,6 +303,10 @@ final class AdminService {
                 .setAtimeNsec(inode.atimeNsec).setMtimeSec(inode.mtimeSec).setMtimeNsec(inode.mtimeNsec).setMode(inode.mode).setLinks(inode.nlink)
                 .setUid(inode.uid).setGid(inode.gid).setDevice(inode.rdev).setXattrs(inode.xattrs)
                 .setRetainedUntil(inode.retainedUntil).setRetained(calls.fileSystem.isRetained(tx, inode) ? 1 : 0);
+        // The kernel does not say whether the descriptor is open for reading, and a digest tells something about the contents.
+        boolean mayRead = sha256 && (isOperator(r) || r.uid() == inode.uid || (inode.mode & 044) == 044);
+        byte[] digest = mayRead ? Digests.known(tx, inode) : null;
+        if (digest != null) stat.setSha256(ByteString.copyFrom(digest));
         if (inode.isSymlink()) stat.setTarget(ByteString.copyFrom(calls.fileSystem.readlink(tx, node)));
         if (!notes.isEmpty() && inode.xattrs > 0)
             for (var name : hiddenNames(node, calls, tx)) {
