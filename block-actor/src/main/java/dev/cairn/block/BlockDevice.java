@@ -29,25 +29,6 @@ public interface BlockDevice extends AutoCloseable {
         return false;
     }
 
-    /// Whether [#readToPipe] can be of use. Not of a device that has to look at what is read.
-    default boolean readsToPipes() {
-        return false;
-    }
-
-    /// Whether [#readToPipe] of this stretch would hardly wait for the disk: the page cache has all of it, or nearly.
-    default boolean isCached(long byteOffset, long bytes) throws DeviceException {
-        return false;
-    }
-
-    /// Puts this stretch into a pipe as pages of the page cache, without a copy: what is written to the device before they are
-    /// taken from the pipe may be in them. Waits for the disk, and never for room in the pipe.
-    ///
-    /// @param pipe descriptor of its write end
-    /// @return false when not all of it has been put there; [#read] tells the reason
-    default boolean readToPipe(long byteOffset, long bytes, int pipe) throws DeviceException {
-        return false;
-    }
-
     /// As [#read], past this machine's page cache where that is possible. Whole blocks, into aligned memory.
     default void readUncached(long byteOffset, MemorySegment into) throws DeviceException {
         read(byteOffset, into);

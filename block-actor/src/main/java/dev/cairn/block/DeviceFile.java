@@ -32,7 +32,6 @@ final class DeviceFile implements AutoCloseable {
     // read afresh.
     private volatile String flushFailed;
     private volatile boolean discardUnsupported;
-    private volatile boolean pipesUnsupported;
 
     private DeviceFile(String name, int fd, Libc.Stat stat, long bytes, boolean shared) {
         this.shared = shared;
@@ -178,42 +177,6 @@ final class DeviceFile implements AutoCloseable {
             if (count >= 0 || count == -Libc.EAGAIN || count == -Libc.EOPNOTSUPP || count == -Libc.ENOSYS
                     || count == -Libc.EINVAL) return false;
             throw failed("read", offset, into.byteSize(), blockBytes, (int) -count);
-        } finally {
-            leave();
-        }
-    }
-
-    // Pages that are being read count as being there: first and last tell whether the disk has begun and ended. It may have
-    // missed one in between, for which the caller then waits.
-    boolean isCached(long offset, long length) throws DeviceException {
-        if (shared) return false;
-        enter();
-        try {
-            return Libc.hasPages(fd, offset, length) == 1 && Libc.probeNoWait(fd, offset + length - 1) == 1
-                    && Libc.probeNoWait(fd, offset) == 1;
-        } finally {
-            leave();
-        }
-    }
-
-    boolean readsToPipes() {
-        return !shared && !pipesUnsupported;
-    }
-
-    // Why a stretch cannot be read is not told: the read that comes instead fails for the same reason.
-    boolean readToPipe(long offset, long length, int pipe) throws DeviceException {
-        enter();
-        try {
-            for (long done = 0; done < length; ) {
-                long count = Libc.spliceToPipe(fd, offset + done, pipe, length - done);
-                if (count == -Libc.EINVAL || count == -Libc.ENOSYS || count == -Libc.EPERM || count == -Libc.EOPNOTSUPP) {
-                    pipesUnsupported = true;
-                    LOG.info("{}: cannot be read into pipes ({}); large reads are copied once more", name, Libc.reason((int) -count));
-                }
-                if (count <= 0) return false;
-                done += count;
-            }
-            return true;
         } finally {
             leave();
         }

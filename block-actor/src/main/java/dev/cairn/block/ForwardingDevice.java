@@ -3,7 +3,6 @@ package dev.cairn.block;
 import java.lang.foreign.MemorySegment;
 
 /// A device that is another one but for what a subclass changes. The other one belongs to whoever opened it, and stays open.
-/// Who changes what [#read] gives has to see to [#readToPipe] as well.
 public abstract class ForwardingDevice implements BlockDevice {
     protected final BlockDevice device;
 
@@ -39,21 +38,6 @@ public abstract class ForwardingDevice implements BlockDevice {
     @Override
     public boolean isRemote() {
         return device.isRemote();
-    }
-
-    @Override
-    public boolean readsToPipes() {
-        return device.readsToPipes();
-    }
-
-    @Override
-    public boolean isCached(long byteOffset, long bytes) throws DeviceException {
-        return device.isCached(byteOffset, bytes);
-    }
-
-    @Override
-    public boolean readToPipe(long byteOffset, long bytes, int pipe) throws DeviceException {
-        return device.readToPipe(byteOffset, bytes, pipe);
     }
 
     @Override

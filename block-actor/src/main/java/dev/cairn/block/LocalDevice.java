@@ -77,23 +77,6 @@ public final class LocalDevice implements BlockDevice {
     }
 
     @Override
-    public boolean readsToPipes() {
-        return file.readsToPipes();
-    }
-
-    @Override
-    public boolean isCached(long byteOffset, long bytes) throws DeviceException {
-        check("read", byteOffset, bytes);
-        return file.isCached(byteOffset, bytes);
-    }
-
-    @Override
-    public boolean readToPipe(long byteOffset, long bytes, int pipe) throws DeviceException {
-        check("read", byteOffset, bytes);
-        return file.readToPipe(byteOffset, bytes, pipe);
-    }
-
-    @Override
     public void readUncached(long byteOffset, MemorySegment into) throws DeviceException {
         check("read", byteOffset, into);
         if (!file.readDirectly(byteOffset, into, blockBytes)) read(byteOffset, into);

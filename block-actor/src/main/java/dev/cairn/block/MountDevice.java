@@ -46,11 +46,6 @@ final class MountDevice extends ForwardingDevice {
     }
 
     @Override
-    public boolean readToPipe(long byteOffset, long bytes, int pipe) throws DeviceException {
-        return call("read", byteOffset, bytes, () -> device.readToPipe(byteOffset, bytes, pipe));
-    }
-
-    @Override
     public void readUncached(long byteOffset, MemorySegment into) throws DeviceException {
         call("read", byteOffset, into.byteSize(), () -> {
             device.readUncached(byteOffset, into);

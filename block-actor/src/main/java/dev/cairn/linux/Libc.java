@@ -57,14 +57,12 @@ public final class Libc {
         final MemorySegment errno;
         final MemorySegment iovec;
         final MemorySegment range;
-        final MemorySegment counts;
 
         Scratch() {
             var arena = Arena.ofAuto();
             errno = errnoMemory();
             iovec = arena.allocate(16, 8);
             range = arena.allocate(16, 8);
-            counts = arena.allocate(PagesCached.COUNTS_BYTES, 8);
         }
     }
 
@@ -87,7 +85,7 @@ public final class Libc {
         }
     }
 
-    /// Bound when first asked for, as [PagesCached].
+    /// Bound when first asked for: a node that has no use for it starts without the milliseconds.
     private static final class ByHandle {
         /// struct file_handle of a FUSE file system: length and type, and then the node's number, its upper half first, and its generation.
         static final int BYTES = 20, HANDLE_BYTES = 12, TYPE = 0x81;
@@ -164,15 +162,6 @@ public final class Libc {
         }
     }
 
-    /// Bound when first asked for: a node that has no use for it starts without the milliseconds.
-    private static final class PagesCached {
-        /// struct cachestat: five counts, the first of them of pages in the cache.
-        static final int COUNTS_BYTES = 40;
-        private static final long SYS_CACHESTAT = 451;      // Linux 6.5; the same on every architecture; not in libc
-        static final MethodHandle CACHESTAT =
-                variadic("syscall", 1, JAVA_LONG, JAVA_LONG, JAVA_INT, ADDRESS, ADDRESS, JAVA_INT);
-    }
-
     /// Bound when first asked for, as [MemoryFiles].
     private static final class Page {
         static final int BYTES = bytes();
@@ -188,82 +177,6 @@ public final class Libc {
 
     public static int pageBytes() {
         return Page.BYTES;
-    }
-
-    /// Whether the page cache has every page of this stretch, be it that some are still being read.
-    ///
-    /// @return 1 or 0, or the negated errno; -ENOSYS before Linux 6.5
-    public static int hasPages(int fd, long offset, long bytes) {
-        var scratch = SCRATCH.get();
-        scratch.range.set(ValueLayout.JAVA_LONG, 0, offset);
-        scratch.range.set(ValueLayout.JAVA_LONG, 8, bytes);
-        try {
-            long answer = (long) PagesCached.CACHESTAT.invokeExact(scratch.errno, PagesCached.SYS_CACHESTAT, fd, scratch.range,
-                    scratch.counts, 0);
-            if (answer < 0) return -errno(scratch);
-            long pages = (offset + bytes - 1) / Page.BYTES - offset / Page.BYTES + 1;
-            return scratch.counts.get(ValueLayout.JAVA_LONG, 0) >= pages ? 1 : 0;
-        } catch (Throwable t) {
-            throw broken("cachestat", t);
-        }
-    }
-
-    /// As [#preadNoWait] of one byte that nobody wants.
-    public static long probeNoWait(int fd, long offset) {
-        return preadNoWait(fd, SCRATCH.get().counts, 1, offset);
-    }
-
-    /// Bound when first asked for, as [PagesCached].
-    private static final class Splicing {
-        static final int SPLICE_F_NONBLOCK = 2, F_SETPIPE_SZ = 1031;
-        static final MethodHandle FCNTL = variadic("fcntl", 2, JAVA_INT, JAVA_INT, JAVA_INT, JAVA_INT);
-        static final MethodHandle SPLICE =
-                call("splice", JAVA_LONG, JAVA_INT, ADDRESS, JAVA_INT, ADDRESS, JAVA_LONG, JAVA_INT);
-    }
-
-    /// Puts pages of a file into a pipe. Waits for the disk, not for room in the pipe.
-    ///
-    /// @return bytes, fewer than asked when the pipe is full or the file ends
-    public static long spliceToPipe(int fd, long offset, int pipe, long bytes) {
-        var scratch = SCRATCH.get();
-        scratch.range.set(ValueLayout.JAVA_LONG, 0, offset);
-        try {
-            while (true) {
-                long count = (long) Splicing.SPLICE.invokeExact(scratch.errno, fd, scratch.range, pipe, MemorySegment.NULL, bytes,
-                        Splicing.SPLICE_F_NONBLOCK);
-                if (count >= 0) return count;
-                if (errno(scratch) != EINTR) return -errno(scratch);
-            }
-        } catch (Throwable t) {
-            throw broken("splice", t);
-        }
-    }
-
-    /// Moves what is in a pipe into a file, without waiting for room.
-    public static long spliceFromPipe(int pipe, int fd, long bytes) {
-        var errno = errnoMemory();
-        try {
-            while (true) {
-                long count = (long) Splicing.SPLICE.invokeExact(errno, pipe, MemorySegment.NULL, fd, MemorySegment.NULL, bytes,
-                        Splicing.SPLICE_F_NONBLOCK);
-                if (count >= 0) return count;
-                if (Binding.errno(errno) != EINTR) return -Binding.errno(errno);
-            }
-        } catch (Throwable t) {
-            throw broken("splice", t);
-        }
-    }
-
-    /// Makes a pipe hold more, or less.
-    ///
-    /// @return the bytes that it holds from now on
-    public static int resizePipe(int pipe, int bytes) {
-        var errno = errnoMemory();
-        try {
-            return answer((int) Splicing.FCNTL.invokeExact(errno, pipe, Splicing.F_SETPIPE_SZ, bytes), errno);
-        } catch (Throwable t) {
-            throw broken("fcntl", t);
-        }
     }
 
     /// Bound when first asked for, as [MemoryFiles].

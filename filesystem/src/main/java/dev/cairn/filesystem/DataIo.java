@@ -67,22 +67,6 @@ public final class DataIo {
         }
     }
 
-    /// Whether [#readToPipe] may be tried. Pages that go by a pipe cannot be verified, so only blocks without checksums may.
-    public static boolean goesByPipe(DataPlan plan, boolean mayWait) throws DeviceException {
-        if (plan.stored.size() != 1 || plan.zeroFrom != 0 || plan.stored.getFirst().count() != plan.sums.length) return false;
-        for (long sum : plan.sums) if (sum != Checksums.NONE) return false;
-        return plan.device().readsToPipes() && (mayWait || plan.device().isCached(deviceOffset(plan), plan.bytes));
-    }
-
-    /// Puts [DataPlan#bytes] bytes into a pipe, as pages of the device's cache. Returns false when not all of them are there.
-    public static boolean readToPipe(DataPlan plan, int pipe) throws DeviceException {
-        return plan.device().readToPipe(deviceOffset(plan), plan.bytes, pipe);
-    }
-
-    private static long deviceOffset(DataPlan plan) {
-        return plan.stored.getFirst().place() * BLOCK + plan.offset % BLOCK;
-    }
-
     /// Writes the first [DataPlan#bytes] bytes of `from` (null for a plan of zeros). When it throws, abandon the plan: the file is as
     /// it was.
     /// @throws ChecksumException when the write has to keep a part of a damaged block

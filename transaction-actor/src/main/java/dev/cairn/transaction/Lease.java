@@ -53,12 +53,6 @@ final class Lease {
         }
 
         @Override
-        public boolean readToPipe(long byteOffset, long bytes, int pipe) throws DeviceException {
-            await(device);
-            return super.readToPipe(byteOffset, bytes, pipe);
-        }
-
-        @Override
         public void readUncached(long byteOffset, MemorySegment into) throws DeviceException {
             await(device);
             super.readUncached(byteOffset, into);

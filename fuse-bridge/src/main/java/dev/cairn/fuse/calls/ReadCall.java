@@ -71,14 +71,12 @@ final class ReadCall extends Call {
             // The kernel takes the file's size from the first short reply only, so these go in order.
             return runner.awaiting(then -> calls.coherence.afterReadsUpTo(buffer.node(), plan.offset() - 1, then));
         }
-        long bytes = plan.bytes(), sent = 0;
+        long bytes = plan.bytes();
         if (bytes > 0) {
             if (thread == On.COORDINATOR) return Next.ELSEWHERE;
             try {
-                if (runner.line.takesPages(bytes, plan.segments()) && DataIo.goesByPipe(plan, thread == On.IO))
-                    sent = runner.line.sendPages(finished(bytes), bytes, plan.segments(), pipe -> DataIo.readToPipe(plan, pipe));
-                if (sent == 0 && thread == On.IO) DataIo.read(plan, buffer.payload());
-                else if (sent == 0 && !DataIo.tryReadNow(plan, buffer.payload())) return Next.ELSEWHERE;
+                if (thread == On.IO) DataIo.read(plan, buffer.payload());
+                else if (!DataIo.tryReadNow(plan, buffer.payload())) return Next.ELSEWHERE;
             } catch (DeviceException e) {
                 calls.ioFailed(e);
                 log.error("inode {}: {} bytes at {} cannot be read: {}", buffer.node(), bytes, plan.offset(), e.getMessage());
@@ -86,9 +84,8 @@ final class ReadCall extends Call {
                 return runner.answer(Errno.EIO);
             }
         }
-        if (sent == 0) calls.metrics.read(bytes);
-        else calls.metrics.readByPipe(bytes);
-        runner.sent(sent == 0 ? runner.line.sendPayload(finished(bytes), bytes) : sent);
+        calls.metrics.read(bytes);
+        runner.sent(runner.line.sendPayload(finished(bytes), bytes));
         plan.release();
         return Next.ENDED;
     }

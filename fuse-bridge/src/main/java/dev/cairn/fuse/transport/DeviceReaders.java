@@ -1,6 +1,5 @@
 package dev.cairn.fuse.transport;
 
-import dev.cairn.block.DeviceException;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.linux.Libc;
@@ -27,7 +26,6 @@ public final class DeviceReaders implements ReplyLine {
     private final Server server;
     private final boolean besideRings;
     private final IntConsumer onEnd;
-    private final ReplyPipes pipes = new ReplyPipes();
     /// Guarded by itself; touched only when a request leaves its reader.
     private final ArrayDeque<Server.Request> idle = new ArrayDeque<>();
 
@@ -49,7 +47,6 @@ public final class DeviceReaders implements ReplyLine {
 
     /// When no request is away any more.
     public void close() {
-        pipes.close();
         synchronized (idle) {
             idle.forEach(request -> request.buffer().close());
             idle.clear();
@@ -126,25 +123,5 @@ public final class DeviceReaders implements ReplyLine {
     @Override
     public long sendPayload(RequestBuffer buffer, long bytes) {
         return Libc.writev(fd, buffer.payloadVectors(bytes), bytes == 0 ? 1 : 2);
-    }
-
-    @Override
-    public boolean takesPages(long bytes, int places) {
-        return ReplyPipe.isWorthIt(bytes, places);
-    }
-
-    @Override
-    public long sendPages(RequestBuffer buffer, long bytes, int places, Pages pages) throws DeviceException {
-        var pipe = pipes.take(bytes, places);
-        if (pipe == null) return 0;
-        long result = 0;
-        try {
-            if (pipe.begin(buffer.reply()) && pages.putInto(pipe.writeEnd())) result = pipe.sendTo(fd, bytes);
-        } finally {
-            pipes.give(pipe, result == FuseProtocol.OUT_HEADER_BYTES + bytes);
-        }
-        if (result >= 0 || ReplyLine.isGone(-result)) return result;
-        pipes.openNoMore("the kernel refused a reply from a pipe: " + Libc.reason((int) -result));
-        return 0;
     }
 }

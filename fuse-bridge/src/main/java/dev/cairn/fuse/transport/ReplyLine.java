@@ -1,6 +1,5 @@
 package dev.cairn.fuse.transport;
 
-import dev.cairn.block.DeviceException;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.linux.Libc;
 import dev.cairn.transaction.Errno;
@@ -14,24 +13,6 @@ public interface ReplyLine {
 
     /// Sends the header that the reply begins with, and the first `bytes` of the payload from where they are.
     long sendPayload(RequestBuffer buffer, long bytes);
-
-    /// Whether so many bytes from so many places of a device are sent sooner as pages than as a copy of them.
-    default boolean takesPages(long bytes, int places) {
-        return false;
-    }
-
-    /// Sends the header that the reply begins with, and so many bytes as pages of the device's cache, which saves a copy of them.
-    ///
-    /// @return as [#send]; 0 when that is not possible: nothing has been sent
-    default long sendPages(RequestBuffer buffer, long bytes, int places, Pages pages) throws DeviceException {
-        return 0;
-    }
-
-    @FunctionalInterface
-    interface Pages {
-        /// @return false when not all of them are there
-        boolean putInto(int pipe) throws DeviceException;
-    }
 
     /// Answers a request that still uses its buffer; its own reply then finds nobody waiting. A ring cannot: answering hands the buffer
     /// back to the kernel.

@@ -16,8 +16,7 @@ public record InitNegotiation(int minor, long flags, int maxReadahead) {
     public static final int IO_BYTES_MAX = 1 << 20;
     /// In this machine's pages: the kernel refuses a ring whose buffers are smaller than this many.
     static final int PAGES_MAX = IO_BYTES_MAX / Libc.pageBytes();
-    /// Bytes of one READ: a mount option, not a part of INIT. With its header it fits into a pipe of the transport, and readahead
-    /// has two of them under way where it would have one.
+    /// Bytes of one READ: a mount option, not a part of INIT. Readahead has two of them under way where it would have one.
     public static final int READ_BYTES_MAX = 512 << 10;
     /// Requests that the kernel sends without a waiting caller (readahead); more than a disk's queue gains nothing.
     private static final int BACKGROUND_MAX = 64;
@@ -28,7 +27,7 @@ public record InitNegotiation(int minor, long flags, int maxReadahead) {
     ///   as long as the whole with READDIRPLUS; a plain listing saves at the most a third by it.
     /// * WRITEBACK_CACHE: the kernel would own size and mtime; remote appends stay invisible, and write errors come late.
     /// * ATOMIC_O_TRUNC: needs OPEN, which NO_OPEN removes; truncation arrives as SETATTR.
-    /// * SPLICE_*: they say what libfuse may do, and change nothing in the kernel; replies to READ do come through pipes.
+    /// * SPLICE_*: they say what libfuse may do, and change nothing in the kernel.
     /// * SECURITY_CTX, SUBMOUNTS, DAX, PASSTHROUGH: nothing here uses them.
     private static final long WANTED =
             ASYNC_READ                  // several READs of one file at a time

@@ -309,7 +309,7 @@ public final class RequestBuffer implements DirectorySink {
         return finish(error, error == null ? bodyBytes : 0);
     }
 
-    /// Puts a header before so many bytes that are elsewhere: in the payload, or in a pipe.
+    /// Puts a header before so many bytes of the payload.
     public void finishPayload(long bytes) {
         finish(null, (int) bytes);
     }
