@@ -163,11 +163,17 @@ public final class MountCore {
             end(operation, lacking, Errno.EIO);
             return;
         }
-        if (!link.serving() || !link.leaseHolds()) {
+        boolean serves = link.serving() && link.leaseHolds();
+        boolean allocates = operation.hold().compareTo(Operation.Hold.MAY_ALLOCATE) >= 0;
+        if (operation.isNonBlocking() && (!serves || allocates && slowDown.isDue())) {
+            end(operation, lacking, Errno.EAGAIN);
+            return;
+        }
+        if (!serves) {
             waitingForServer.add(park(operation, lacking, Waiting.SERVER));
             return;
         }
-        if (operation.hold().compareTo(Operation.Hold.MAY_ALLOCATE) >= 0 && !lacking.slowedDown && slowDown.next()) {
+        if (allocates && !lacking.slowedDown && slowDown.next()) {
             lacking.slowedDown = true;
             var waiter = park(operation, lacking, Waiting.MERGE);
             meters.slowedDown();
@@ -176,7 +182,8 @@ public final class MountCore {
         }
         while (!attempted(operation, lacking)) {
             if (getsOn(lacking)) continue;
-            fetch(operation, lacking);
+            if (operation.isNonBlocking()) end(operation, lacking, Errno.EAGAIN);
+            else fetch(operation, lacking);
             return;
         }
     }

@@ -37,6 +37,11 @@ public abstract non-sealed class Operation implements Coordinator.Command {
         return false;
     }
 
+    /// Whether it fails with EAGAIN instead of waiting for anything, as with O_NONBLOCK. It has changed nothing then.
+    public boolean isNonBlocking() {
+        return false;
+    }
+
     /// Whether its caller has been killed: see [MountCore#cancel].
     public boolean isCancelled() {
         return false;

@@ -20,6 +20,11 @@ final class SlowDown {
         return percent;
     }
 
+    /// What [#next] would say.
+    boolean isDue() {
+        return debt + percent >= 100;
+    }
+
     /// Whether the next allocating operation is to wait.
     boolean next() {
         debt += percent;
