@@ -12,6 +12,7 @@ import java.lang.foreign.Arena;
 import java.nio.file.Path;
 import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
+import java.util.Optional;
 
 /// Computes the SHA-256 of a file on a mount, and has the volume keep it for `cairn sum`.
 public final class FileDigest {
@@ -33,10 +34,10 @@ public final class FileDigest {
         return offlineBlocks == 0 && size <= HOLE_BYTES_FREE + 4 * onlineBlocks * FileSystem.BLOCK_BYTES;
     }
 
-    /// Reads the first `size` bytes, or fewer when the file has become shorter.
+    /// Reads the first `size` bytes. Empty when the file ends earlier: it has become shorter, or a write that extends it has not returned.
     ///
     /// @param progress runs after each read
-    public static ByteString compute(int fd, long size, Runnable progress) throws IOException {
+    public static Optional<ByteString> compute(int fd, long size, Runnable progress) throws IOException {
         var digest = sha256();
         try (var arena = Arena.ofConfined()) {
             var buffer = arena.allocate(Math.min(size, READ_BYTES), FileSystem.BLOCK_BYTES);
@@ -44,13 +45,13 @@ public final class FileDigest {
             while (offset < size) {
                 long count = Libc.pread(fd, buffer, Math.min(buffer.byteSize(), size - offset), offset);
                 if (count < 0) throw new IOException("cannot read from offset " + offset + " on: " + Libc.reason((int) -count));
-                if (count == 0) break;
+                if (count == 0) return Optional.empty();
                 digest.update(buffer.asSlice(0, count).asByteBuffer());
                 offset += count;
                 progress.run();
             }
         }
-        return ByteString.copyFrom(digest.digest());
+        return Optional.of(ByteString.copyFrom(digest.digest()));
     }
 
     /// Does nothing when the file has changed, the volume is full or read-only, or the caller is an ordinary user, whose word the

@@ -3,6 +3,8 @@ package dev.cairn.fuse.calls;
 import static dev.cairn.fuse.calls.AdminService.refused;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.block.DeviceException;
+import dev.cairn.filesystem.DataIo;
 import dev.cairn.filesystem.Digests;
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.OperationKind;
@@ -21,6 +23,7 @@ import dev.cairn.transaction.Coordinator;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Operation.Hold;
 import dev.cairn.transaction.Tx;
+import java.lang.foreign.Arena;
 import java.util.List;
 
 /// IOCTL: what archives and their agents ask through [AdminIoctl].
@@ -121,6 +124,7 @@ final class ArchiveCall extends Call {
                 nextStep = fs.shedDeletedStep(tx, forget.getIno(), notes, forget.getForce(), done);
                 if (nextStep == FileSystem.STEPS_DONE) gone = fs.forgetDeleted(tx, forget.getIno(), notes, forget.getForce());
             }
+            case READ_BLOCK -> fs.planRead(tx, node, request.getReadBlock(), FileSystem.BLOCK_BYTES, runner.plan);
             default -> fs.requireContents(tx, node, request.getBringContents().getOffset(), request.getBringContents().getLength());
         }
     }
@@ -153,6 +157,7 @@ final class ArchiveCall extends Call {
 
     private Next afterOperation(On thread) {
         if (runner.error != null) return answer(refused(runner.error, runner.error.name()));
+        if (request.hasReadBlock()) return thread == On.IO ? answer(block()) : Next.ELSEWHERE;
         if (kind().hold() == Hold.READ) return answer(reply());
         if (request.hasForgetDeleted() && nextStep != FileSystem.STEPS_DONE) {
             done = nextStep;
@@ -174,6 +179,19 @@ final class ArchiveCall extends Call {
         step = Step.DROP_SOURCE;
         var move = request.getMoveBlocks();
         return calls.known.mayHavePages(move.getFromIno()) ? dropPages(move.getFromIno(), move.getFromOffset(), move.getLength()) : dropped();
+    }
+
+    private AdminReply block() {
+        try (var arena = Arena.ofConfined()) {
+            var block = arena.allocate(FileSystem.BLOCK_BYTES, FileSystem.BLOCK_BYTES);
+            DataIo.read(runner.plan, block);
+            return AdminReply.newBuilder().setBlock(ByteString.copyFrom(block.asSlice(0, runner.plan.bytes()).asByteBuffer())).build();
+        } catch (DeviceException e) {
+            calls.ioFailed(e);
+            return refused(Errno.EIO, e.getMessage());
+        } finally {
+            runner.plan.release();
+        }
     }
 
     private long length() {

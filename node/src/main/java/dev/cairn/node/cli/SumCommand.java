@@ -29,6 +29,7 @@ import picocli.CommandLine.Parameters;
             "It reads a file only when the volume does not know the sum of its current contents. Scrubs, tier agents and this "
             + "command record sums. Ends with 1 when a file cannot be read or fails the check."})
 final class SumCommand extends VolumeCommand.Printing {
+    private static final String CHANGED = "changed while it was read";
     private static final AdminRequest STAT = AdminRequest.newBuilder().setStatMore(StatMore.newBuilder().setSha256(true)).build();
 
     @Option(names = {"-r", "--recursive"}, description = "All regular files below a directory, on the same volume, sorted by name.")
@@ -93,8 +94,8 @@ final class SumCommand extends VolumeCommand.Printing {
             var before = look(fd, file);
             var known = before.getSha256();
             boolean read = check || known.isEmpty();
-            var sum = read ? FileDigest.compute(fd, before.getSize(), () -> {}) : known;
-            if (read && look(fd, file).getDataVersion() != before.getDataVersion()) throw new IOException("changed while it was read");
+            var sum = read ? FileDigest.compute(fd, before.getSize(), () -> {}).orElseThrow(() -> new IOException(CHANGED)) : known;
+            if (read && look(fd, file).getDataVersion() != before.getDataVersion()) throw new IOException(CHANGED);
             if (known.isEmpty() && before.getSize() > 0) FileDigest.record(fd, file, before.getDataVersion(), sum);
             report(file, sum, known, read);
         } catch (IOException e) {

@@ -4,6 +4,7 @@ import dev.cairn.linux.Libc;
 import dev.cairn.node.FileDigest;
 import dev.cairn.node.tier.store.ObjectStore;
 import dev.cairn.node.tier.store.StoreException;
+import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.StatMoreReply;
 import java.io.IOException;
 import java.lang.foreign.Arena;
@@ -112,7 +113,10 @@ final class FileContents implements ObjectStore.Contents, AutoCloseable {
     /// Records the SHA-256 of the whole file for `cairn sum`. That takes a second read, because parts are sent in parallel.
     void recordDigest() throws IOException {
         if (FileDigest.isWorthReading(file.getSize(), file.getOnlineBlocks(), file.getOfflineBlocks())) {
-            FileDigest.record(fd, volume.root, file.getDataVersion(), FileDigest.compute(fd, file.getSize(), progress));
+            var digest = FileDigest.compute(fd, file.getSize(), progress);
+            if (digest.isPresent()) {
+                FileDigest.record(fd, volume.root, file.getDataVersion(), digest.get());
+            }
         }
     }
 
@@ -130,13 +134,22 @@ final class FileContents implements ObjectStore.Contents, AutoCloseable {
             if (count < 0) {
                 throw new IOException("cannot read inode " + file.getIno() + ": " + Libc.reason((int) -count));
             }
-            if (count == 0) {
-                // Only a real change brings the file into a later batch.
-                requireUnchanged();
-                throw new IOException("the kernel does not show its end yet, because a write is under way");
-            }
-            done += count;
+            done += count > 0 ? count : readBehindKernel(offset + done, into.asSlice(done));
         }
+    }
+
+    /// The kernel raises a file's size only when write(2) returns, and reads nothing behind that size. A write that has filled the device
+    /// does not return until these very blocks have been copied and freed, so they come from the mount itself.
+    private long readBehindKernel(long offset, MemorySegment into) throws IOException {
+        var reply = volume.ask(file.getIno(), AdminRequest.newBuilder().setReadBlock(offset));
+        if (reply.getBlock().isEmpty()) {
+            // Only a real change brings the file into a later batch.
+            requireUnchanged();
+            throw new IOException("cannot read inode %d at %d: %s".formatted(file.getIno(), offset, reply.getWhy()));
+        }
+        long bytes = Math.min(reply.getBlock().size(), into.byteSize());
+        MemorySegment.copy(MemorySegment.ofArray(reply.getBlock().toByteArray()), 0, into, 0, bytes);
+        return bytes;
     }
 
     private void readArchived(Ranges ranges, long storedOffset, MemorySegment into) throws IOException {
