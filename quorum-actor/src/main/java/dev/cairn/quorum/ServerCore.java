@@ -5,6 +5,7 @@ import dev.cairn.proto.AcquireLock;
 import dev.cairn.proto.CommitLog;
 import dev.cairn.proto.FarewellTaken;
 import dev.cairn.proto.FindMount;
+import dev.cairn.proto.GetTotals;
 import dev.cairn.proto.InUseTaken;
 import dev.cairn.proto.LeaseRenewed;
 import dev.cairn.proto.LimitsSet;
@@ -144,44 +145,89 @@ public final class ServerCore {
 
     public Decision decide(ServerRequest request, long nowNanos) {
         step = new Step(state, seqs);
-        long rid = request.getRid(), nr = request.getRequestNr();
         if (request.getProtocol() != PROTOCOL)
-            refuse(step, request, Refused.Kind.WRONG_PROTOCOL, "protocol %d, the server speaks %d".formatted(request.getProtocol(), PROTOCOL));
+            refuse(request, Refused.Kind.WRONG_PROTOCOL, "protocol %d, the server speaks %d".formatted(request.getProtocol(), PROTOCOL));
         else if (request.getFsid() != state.geometry().getFsid())
-            refuse(step, request, Refused.Kind.WRONG_VOLUME, "volume %016x, this is %016x".formatted(request.getFsid(), state.geometry().getFsid()));
-        else if (request.hasGetManifest()) {
-            manifest.knows(rid);
-            step.reply(rid, nr, ServerReply.newBuilder().setManifest(state.manifest()));
-        } else if (request.hasGetSpaceReport())
-            step.reply(rid, nr, ServerReply.newBuilder().setSpaceReport(state.report()));
-        else if (request.hasResize()) {
-            var wrong = size.resize(step, rid, nr, request.getResize());
-            if (wrong != null) invalid(step, request, wrong);
-        } else if (request.hasReadState()) reading.read(step, rid, nr, request.getReadState());
-        else if (request.hasFenceMount()) fencedByHand(request, request.getFenceMount().getRid(), nowNanos);
-        else if (request.hasGetTotals()) {
-            var asked = request.getGetTotals();
-            Total first = Total.of(asked.getFirst()), last = Total.of(asked.getLast());
-            step.reply(rid, nr, ServerReply.newBuilder().setTotalsRead(TotalsRead.newBuilder().addAllTotals(asked.getLimited()
-                    ? state.limits().between(first, last, asked.getMost()) : state.totals().between(first, last, asked.getMost()))));
-        } else if (request.hasMendTotals()) mend(step, request, request.getMendTotals());
-        else if (request.hasGetMounts()) step.reply(rid, nr, ServerReply.newBuilder().setMountsSeen(mountsSeen(nowNanos)));
-        else if (request.hasFindMount())
-            step.reply(rid, nr, ServerReply.newBuilder().setMountFound(find(request.getFindMount(), nowNanos)));
-        else if (request.hasProcessEnded()) processEnded(request.getProcessEnded().getNodesList());
-        else if (request.hasRaiseFormat()) formats.raise(step, request).ifPresent(why -> invalid(step, request, why));
-        else if (request.hasRegisterMount() && !formats.admits(rid, request.getRegisterMount()))
-            refuse(step, request, Refused.Kind.WRONG_PROTOCOL, formats.whyNotAdmitted(rid));
-        else if (request.hasRegisterMount() && !state.mounts().containsKey(rid))
-            register(step, request, request.getRegisterMount(), nowNanos);
-        else if (leases.lives(rid))
-            ofMount(step, request, nowNanos);
-        else if (request.hasFarewell())     // a repeat: the first one was taken, or the mount was given up before
-            step.reply(rid, nr, ServerReply.newBuilder().setFarewellTaken(FarewellTaken.getDefaultInstance()));
+            refuse(request, Refused.Kind.WRONG_VOLUME, "volume %016x, this is %016x".formatted(request.getFsid(), state.geometry().getFsid()));
         else
-            refuse(step, request, Refused.Kind.UNKNOWN_MOUNT, "mount %016x is not registered, or was given up".formatted(rid));
+            serve(request, nowNanos);
         horizon.answer(step, seqs.next(), locks.allKnown());
         return step.decision();
+    }
+
+    /// Every kind of request has its line here, in one of three groups: anybody may send it, a registered mount may send it
+    /// ([#ofMount]), or it changes the state for a mount and must not happen twice ([#once]).
+    private void serve(ServerRequest request, long nowNanos) {
+        long rid = request.getRid(), nr = request.getRequestNr();
+        switch (request.getBodyCase()) {
+            case GET_MANIFEST -> sendManifest(request);
+            case GET_SPACE_REPORT -> reply(request, ServerReply.newBuilder().setSpaceReport(state.report()));
+            case GET_TOTALS -> reply(request, ServerReply.newBuilder().setTotalsRead(totals(request.getGetTotals())));
+            case GET_MOUNTS -> reply(request, ServerReply.newBuilder().setMountsSeen(mountsSeen(nowNanos)));
+            case FIND_MOUNT -> reply(request, ServerReply.newBuilder().setMountFound(find(request.getFindMount(), nowNanos)));
+            case READ_STATE -> reading.read(step, rid, nr, request.getReadState());
+            case RESIZE -> refuseIfWrong(request, size.resize(step, rid, nr, request.getResize()));
+            case MEND_TOTALS -> mend(request, request.getMendTotals());
+            case RAISE_FORMAT -> formats.raise(step, request).ifPresent(why -> invalid(request, why));
+            case FENCE_MOUNT -> fencedByHand(request, request.getFenceMount().getRid(), nowNanos);
+            case PROCESS_ENDED -> processEnded(request.getProcessEnded().getNodesList());
+            case REGISTER_MOUNT -> admit(request, request.getRegisterMount(), nowNanos);
+            case FAREWELL -> farewell(request, nowNanos);
+
+            case RENEW_LEASE -> ofMount(request, nowNanos, () -> renewLease(request, nowNanos));
+            case ACQUIRE_LOCK -> ofMount(request, nowNanos, () -> acquire(request, request.getAcquireLock()));
+            case RELEASE_LOCKS -> ofMount(request, nowNanos, () -> releaseLocks(request));
+            case GET_HORIZON -> ofMount(request, nowNanos, () -> horizon.ask(step, rid, nr, seqs.next()));
+            case EXCHANGE_SEQS -> ofMount(request, nowNanos, () -> exchangeSeqs(request));
+            case FIND_USERS -> ofMount(request, nowNanos, () -> openFiles.ask(step, rid, nr, request.getFindUsers()));
+            case IN_USE -> ofMount(request, nowNanos, () -> inUse(request));
+            case LOCK_FILE -> ofMount(request, nowNanos, () -> lockFile(request));
+            case STOP_WAITING -> ofMount(request, nowNanos, () -> stopWaiting(request, nowNanos));
+            case AWAIT_CONTENTS, CONTENTS_CAME, LIST_WAITS, TAKE_WAITS, FAIL_WAITS ->
+                    ofMount(request, nowNanos, () -> archive.heard(step, request, nowNanos));
+            case AWAIT_FULL -> ofMount(request, nowNanos, () -> freeing.heard(request, nowNanos));
+            case GET_SNAPSHOTS -> ofMount(request, nowNanos,
+                    () -> reply(request, ServerReply.newBuilder().setSnapshots(snapshots.list(request.getGetSnapshots()))));
+
+            case COMMIT_LOG -> once(request, nowNanos, () -> commit(request, request.getCommitLog(), nowNanos));
+            case REFILL -> once(request, nowNanos, () -> refill(rid, nr, request.getRefill(), nowNanos));
+            case CHANGE_SNAPSHOTS -> once(request, nowNanos, () -> changeSnapshots(request, nowNanos));
+            case SET_LIMITS -> once(request, nowNanos, () -> setLimits(request));
+            case CLAIM_MERGE -> once(request, nowNanos, () -> merges.claim(step, rid, nr, nowNanos));
+            case COMPLETE_MERGE -> once(request, nowNanos, () -> completeMerge(request, nowNanos));
+            case ABANDON_MERGE -> once(request, nowNanos,
+                    () -> refuseIfWrong(request, merges.abandon(step, rid, nr, request.getAbandonMerge().getJobId(), nowNanos)));
+
+            case BODY_NOT_SET -> ofMount(request, nowNanos,
+                    () -> invalid(request, "a request of a kind that this server does not know"));
+            // Only with this case does the compiler insist on a line for each kind.
+            case null -> throw new AssertionError();
+        }
+    }
+
+    /// Runs `answer` if the request comes from a mount that is registered and not given up.
+    private void ofMount(ServerRequest request, long nowNanos, Runnable answer) {
+        long rid = request.getRid();
+        if (!leases.lives(rid)) {
+            refuse(request, Refused.Kind.UNKNOWN_MOUNT, "mount %016x is not registered, or was given up".formatted(rid));
+            return;
+        }
+        leases.heard(rid, nowNanos);
+        fileLocks.heard(rid);
+        answer.run();
+    }
+
+    /// As [#ofMount], but a repeat gets the answer that was kept.
+    private void once(ServerRequest request, long nowNanos, Runnable answer) {
+        ofMount(request, nowNanos, () -> {
+            long nr = request.getRequestNr();
+            var mount = state.mounts().get(request.getRid());
+            var kept = mount.kept(nr);
+            if (kept != null) repeat(mount.rid, nr, kept);
+            else if (mount.forgotten(nr))
+                invalid(request, "request %d is older than the last %d, whose answers are kept".formatted(nr, MountRecord.REPLIES_KEPT));
+            else answer.run();
+        });
     }
 
     /// Every [ServerSettings#tick]: ends leases, repeats revokes, offers merge jobs.
@@ -190,7 +236,7 @@ public final class ServerCore {
         leases.tick(step, nowNanos, () -> needed(nowNanos));
         if (nowNanos - lastPushes > PUSH_AGAIN_NANOS) {
             lastPushes = nowNanos;
-            carryOut(step, locks.unanswered());
+            carryOut(locks.unanswered());
             horizon.push(step);
             openFiles.push(step);
             leases.fenceAll(step, nowNanos);
@@ -216,6 +262,17 @@ public final class ServerCore {
         needed.addAll(fileLocks.awaited());
         if (merges.slowDownPercent() > 0) state.tasks().values().forEach(task -> needed.add(task.getRid()));
         return needed;
+    }
+
+    private void sendManifest(ServerRequest request) {
+        manifest.knows(request.getRid());
+        reply(request, ServerReply.newBuilder().setManifest(state.manifest()));
+    }
+
+    private TotalsRead.Builder totals(GetTotals asked) {
+        Total first = Total.of(asked.getFirst()), last = Total.of(asked.getLast());
+        return TotalsRead.newBuilder().addAllTotals(asked.getLimited()
+                ? state.limits().between(first, last, asked.getMost()) : state.totals().between(first, last, asked.getMost()));
     }
 
     private MountFound.Builder find(FindMount find, long nowNanos) {
@@ -270,107 +327,71 @@ public final class ServerCore {
 
     // ---- requests of a registered mount
 
-    private void ofMount(Step step, ServerRequest request, long nowNanos) {
-        long rid = request.getRid(), nr = request.getRequestNr();
-        leases.heard(rid, nowNanos);
-        var mount = state.mounts().get(rid);
-        var kept = mount.kept(nr);
-        fileLocks.heard(rid);
-        if (locks.isUnknown(rid) && (request.hasAcquireLock() || request.hasReleaseLocks())) {
-            // What it holds comes first: it would replace what is granted now. The mount asks again when it has registered.
-            began(rid);
-            return;
-        }
-        switch (request.getBodyCase()) {
-            case RENEW_LEASE -> step.reply(rid, nr, ServerReply.newBuilder()
-                    .setLeaseRenewed(LeaseRenewed.newBuilder().setLimitsNr(state.limits().setBy()).setLeaseMillis(settings.lease().toMillis()).setLocks(settings.locks() / state.mountCount())
-                    .setClock(clock.now(nowNanos))));
-            case ACQUIRE_LOCK -> acquire(step, request, request.getAcquireLock());
-            case RELEASE_LOCKS -> {
-                for (var released : request.getReleaseLocks().getLocksList()) release(step, rid, released);
-                step.reply(rid, nr, ServerReply.newBuilder().setLocksReleased(LocksReleased.getDefaultInstance()));
-            }
-            case GET_HORIZON -> horizon.ask(step, rid, nr, seqs.next());
-            case EXCHANGE_SEQS -> {
-                // Asked twice, the first answer is lost: its seqs are never used.
-                long first = step.seq(), second = step.seq();
-                horizon.exchanged(rid, List.of(first, second));
-                step.reply(rid, nr, ServerReply.newBuilder().setSeqsExchanged(
-                        SeqsExchanged.newBuilder().setFirstSeq(first).setSecondSeq(second)));
-            }
-            case FIND_USERS -> openFiles.ask(step, rid, nr, request.getFindUsers());
-            case IN_USE -> {
-                openFiles.heard(step, rid, request.getInUse().getQuestion(), request.getInUse().getInosList());
-                step.reply(rid, nr, ServerReply.newBuilder().setInUseTaken(InUseTaken.getDefaultInstance()));
-            }
-            // Until every mount has said what its programs hold, nobody is answered; they ask again.
-            case LOCK_FILE -> {
-                if (locks.allKnown()) fileLocks.ask(step, rid, nr, request.getLockFile());
-                else fileLockAsked = true;
-            }
-            case STOP_WAITING -> {
-                archive.stopWaiting(step, rid, request.getStopWaiting().getWaiter(), nowNanos);
-                freeing.stopWaiting(step, rid, request.getStopWaiting().getWaiter());
-                fileLocks.stopWaiting(step, rid, nr, request.getStopWaiting().getWaiter());
-            }
-            case AWAIT_CONTENTS, CONTENTS_CAME, LIST_WAITS, TAKE_WAITS, FAIL_WAITS -> archive.heard(step, request, nowNanos);
-            case AWAIT_FULL -> freeing.heard(request, nowNanos);
-            case GET_SNAPSHOTS -> step.reply(rid, nr, ServerReply.newBuilder().setSnapshots(snapshots.list(request.getGetSnapshots())));
-            default -> {
-                if (kept != null) {
-                    repeat(step, rid, nr, kept);
-                    return;
-                }
-                if (mount.forgotten(nr)) {
-                    invalid(step, request, "request %d is older than the last %d, whose answers are kept"
-                            .formatted(nr, MountRecord.REPLIES_KEPT));
-                    return;
-                }
-                switch (request.getBodyCase()) {
-                    case REGISTER_MOUNT -> registerAgain(step, request, request.getRegisterMount());
-                    case COMMIT_LOG -> commit(step, request, request.getCommitLog(), nowNanos);
-                    case REFILL -> refill(step, rid, nr, request.getRefill(), nowNanos);
-                    case CHANGE_SNAPSHOTS -> {
-                        var reply = ServerReply.newBuilder().setSnapshotsChanged(
-                                snapshots.change(step, request.getChangeSnapshots(), clock.now(nowNanos).getUnixSeconds()));
-                        step.keep(rid, nr, reply);
-                        step.reply(rid, nr, reply);
-                    }
-                    case SET_LIMITS -> {
-                        step.emit(ServerEvent.newBuilder().setLimitsSet(ServerEvent.LimitsSet.newBuilder().setTotal(request.getSetLimits().getTotal())));
-                        var reply = ServerReply.newBuilder().setLimitsSet(LimitsSet.newBuilder().setLimitsNr(state.limits().setBy()));
-                        step.keep(rid, nr, reply);
-                        step.reply(rid, nr, reply);
-                    }
-                    case CLAIM_MERGE -> merges.claim(step, rid, nr, nowNanos);
-                    case COMPLETE_MERGE -> {
-                        var wrong = merges.complete(step, rid, nr, request.getCompleteMerge(), nowNanos);
-                        if (wrong != null) invalid(step, request, wrong);
-                        // The blocks of what was merged are free now, and may soon have other contents.
-                        else manifest.tellAll(step);
-                    }
-                    case ABANDON_MERGE -> {
-                        var wrong = merges.abandon(step, rid, nr, request.getAbandonMerge().getJobId(), nowNanos);
-                        if (wrong != null) invalid(step, request, wrong);
-                    }
-                    case FAREWELL -> {
-                        gone(step, rid, ServerEvent.MountGone.Cause.FAREWELL);
-                        step.reply(rid, nr, ServerReply.newBuilder().setFarewellTaken(FarewellTaken.getDefaultInstance()));
-                    }
-                    default -> invalid(step, request, "a request of a kind that this server does not know");
-                }
-            }
-        }
+    private void renewLease(ServerRequest request, long nowNanos) {
+        reply(request, ServerReply.newBuilder().setLeaseRenewed(LeaseRenewed.newBuilder().setLimitsNr(state.limits().setBy())
+                .setLeaseMillis(settings.lease().toMillis()).setLocks(settings.locks() / state.mountCount()).setClock(clock.now(nowNanos))));
+    }
+
+    private void exchangeSeqs(ServerRequest request) {
+        // Asked twice, the first answer is lost: its seqs are never used.
+        long first = step.seq(), second = step.seq();
+        horizon.exchanged(request.getRid(), List.of(first, second));
+        reply(request, ServerReply.newBuilder().setSeqsExchanged(SeqsExchanged.newBuilder().setFirstSeq(first).setSecondSeq(second)));
+    }
+
+    private void inUse(ServerRequest request) {
+        openFiles.heard(step, request.getRid(), request.getInUse().getQuestion(), request.getInUse().getInosList());
+        reply(request, ServerReply.newBuilder().setInUseTaken(InUseTaken.getDefaultInstance()));
+    }
+
+    /// Until every mount has said what its programs hold, nobody is answered; they ask again.
+    private void lockFile(ServerRequest request) {
+        if (locks.allKnown()) fileLocks.ask(step, request.getRid(), request.getRequestNr(), request.getLockFile());
+        else fileLockAsked = true;
+    }
+
+    private void stopWaiting(ServerRequest request, long nowNanos) {
+        long rid = request.getRid(), waiter = request.getStopWaiting().getWaiter();
+        archive.stopWaiting(step, rid, waiter, nowNanos);
+        freeing.stopWaiting(step, rid, waiter);
+        fileLocks.stopWaiting(step, rid, request.getRequestNr(), waiter);
+    }
+
+    private void changeSnapshots(ServerRequest request, long nowNanos) {
+        var changed = snapshots.change(step, request.getChangeSnapshots(), clock.now(nowNanos).getUnixSeconds());
+        keepAndReply(request, ServerReply.newBuilder().setSnapshotsChanged(changed));
+    }
+
+    private void setLimits(ServerRequest request) {
+        step.emit(ServerEvent.newBuilder().setLimitsSet(ServerEvent.LimitsSet.newBuilder().setTotal(request.getSetLimits().getTotal())));
+        keepAndReply(request, ServerReply.newBuilder().setLimitsSet(LimitsSet.newBuilder().setLimitsNr(state.limits().setBy())));
+    }
+
+    private void completeMerge(ServerRequest request, long nowNanos) {
+        var wrong = merges.complete(step, request.getRid(), request.getRequestNr(), request.getCompleteMerge(), nowNanos);
+        if (wrong != null) invalid(request, wrong);
+        // The blocks of what was merged are free now, and may soon have other contents.
+        else manifest.tellAll(step);
+    }
+
+    private void farewell(ServerRequest request, long nowNanos) {
+        var taken = ServerReply.newBuilder().setFarewellTaken(FarewellTaken.getDefaultInstance());
+        // A repeat: the first one was taken, or the mount was given up before.
+        if (!leases.lives(request.getRid())) reply(request, taken);
+        else once(request, nowNanos, () -> {
+            gone(request.getRid(), ServerEvent.MountGone.Cause.FAREWELL);
+            reply(request, taken);
+        });
     }
 
     /// The first answer, with what is better fresh: a manifest of today is as good for a mount that is only beginning.
-    private void repeat(Step step, long rid, long nr, ServerReply kept) {
+    private void repeat(long rid, long nr, ServerReply kept) {
         var reply = kept.toBuilder();
         if (kept.hasRegistered()) {
             reply.getRegisteredBuilder().setManifest(state.manifest());
             manifest.knows(rid);
             joined(rid, kept.getRegistered());
-            carryOut(step, locks.known(rid));
+            carryOut(locks.known(rid));
         } else if (kept.hasCommitted()) {
             // The server that gave them may have been another one.
             locks.fresh(rid, kept.getCommitted().getInodes());
@@ -379,19 +400,26 @@ public final class ServerCore {
         step.reply(rid, nr, reply);
     }
 
-    private void register(Step step, ServerRequest request, RegisterMount register, long nowNanos) {
+    private void admit(ServerRequest request, RegisterMount register, long nowNanos) {
+        long rid = request.getRid();
+        if (!formats.admits(rid, register)) refuse(request, Refused.Kind.WRONG_PROTOCOL, formats.whyNotAdmitted(rid));
+        else if (!state.mounts().containsKey(rid)) register(request, register, nowNanos);
+        else once(request, nowNanos, () -> registerAgain(request, register));
+    }
+
+    private void register(ServerRequest request, RegisterMount register, long nowNanos) {
         long rid = request.getRid(), nr = request.getRequestNr();
         if (rid == 0 || nr == 0 || register.getNodeId().isEmpty()) {
-            invalid(step, request, "a mount registers with a rid, a request number and the name of its node");
+            invalid(request, "a mount registers with a rid, a request number and the name of its node");
             return;
         }
         if (register.getAgain()) {     // it lived through the end of its lease; its locks may be somebody else's
-            refuse(step, request, Refused.Kind.UNKNOWN_MOUNT, "mount %016x was given up".formatted(rid));
+            refuse(request, Refused.Kind.UNKNOWN_MOUNT, "mount %016x was given up".formatted(rid));
             return;
         }
         var refused = state.mounts().get(register.getRefusedRid());
         if (refused != null && refused.nodeId.equals(register.getNodeId()) && refused.nodeIncarnation == register.getNodeIncarnation())
-            gone(step, refused.rid, ServerEvent.MountGone.Cause.LEASE_ENDED);
+            gone(refused.rid, ServerEvent.MountGone.Cause.LEASE_ENDED);
         for (var mount : List.copyOf(state.mounts().values())) {
             boolean sameId = mount.nodeId.equals(register.getNodeId());
             boolean copy = sameId && Incarnations.areCopies(register.getNodeIncarnation(), mount.nodeIncarnation);
@@ -402,20 +430,20 @@ public final class ServerCore {
             else if (copy && leases.lives(mount.rid)) {
                 // The request is repeated until that mount has spoken or is silent: a state directory may also have been moved.
                 if (leases.runsBeside(mount.rid, register.getNodeIncarnation()))
-                    refuse(step, request, Refused.Kind.IN_USE, ("another running node has the id %s, so one state directory is a copy. "
+                    refuse(request, Refused.Kind.IN_USE, ("another running node has the id %s, so one state directory is a copy. "
                             + "Delete the file node_id in this node's state directory").formatted(mount.nodeId));
                 return;
             }
         }
         if (state.geometry().getExclusive() && state.mounts().keySet().stream().anyMatch(leases::lives)) {
-            refuse(step, request, Refused.Kind.IN_USE, "the volume was made for one mount at a time and is mounted elsewhere");
+            refuse(request, Refused.Kind.IN_USE, "the volume was made for one mount at a time and is mounted elsewhere");
             return;
         }
         step.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(rid)
                 .setNodeId(register.getNodeId()).setNodeIncarnation(register.getNodeIncarnation()).setServed(register.getServed())));
         leases.heard(rid, nowNanos);
         var registered = MountRegistered.newBuilder().setLeaseMillis(settings.lease().toMillis())
-                .setFirstSeq(step.seq()).setSecondSeq(step.seq()).setSpace(grant(step, rid, true, true, nowNanos))
+                .setFirstSeq(step.seq()).setSecondSeq(step.seq()).setSpace(grant(rid, true, true, nowNanos))
                 .setInodes(step.inodes(INODE_GROUPS)).setInodeCount(state.totals().inodes()).setLimitsNr(state.limits().setBy())
                 .setClock(clock.now(nowNanos));
         joined(rid, registered.build());
@@ -430,11 +458,11 @@ public final class ServerCore {
     }
 
     /// To a new server, with the locks it holds. It keeps its seqs, its share and its inode numbers.
-    private void registerAgain(Step step, ServerRequest request, RegisterMount register) {
+    private void registerAgain(ServerRequest request, RegisterMount register) {
         long rid = request.getRid();
         var mount = state.mounts().get(rid);
         if (!mount.nodeId.equals(register.getNodeId()) || mount.nodeIncarnation != register.getNodeIncarnation()) {
-            invalid(step, request, "mount %016x belongs to another node".formatted(rid));
+            invalid(request, "mount %016x belongs to another node".formatted(rid));
             return;
         }
         if (register.getTerm() != state.term()) return;     // it will hear of this one
@@ -450,18 +478,18 @@ public final class ServerCore {
                 return;
             }
             horizon.given(rid, register.getSeqsList());
-            carryOut(step, locks.known(rid));
+            carryOut(locks.known(rid));
         }
         manifest.knows(rid);
         step.reply(rid, request.getRequestNr(), ServerReply.newBuilder().setRegistered(MountRegistered.newBuilder()
                 .setLeaseMillis(settings.lease().toMillis()).setManifest(state.manifest()).setInodeCount(state.totals().inodes()).setLimitsNr(state.limits().setBy())));
     }
 
-    private void commit(Step step, ServerRequest request, CommitLog commit, long nowNanos) {
-        long rid = request.getRid(), nr = request.getRequestNr();
+    private void commit(ServerRequest request, CommitLog commit, long nowNanos) {
+        long rid = request.getRid();
         var wrong = checks.commit(rid, commit);
         if (wrong != null) {
-            invalid(step, request, wrong);
+            invalid(request, wrong);
             return;
         }
         var log = ServerEvent.LogRecorded.newBuilder().setRid(rid).addAllReplacedInlineRuns(commit.getReplacedInlineRunsList())
@@ -476,7 +504,7 @@ public final class ServerCore {
         var holder = HolderId.mount(rid);
         var pools = state.pools();
         var committed = LogCommitted.newBuilder().setTransactionSeq(commit.getTransactionSeq()).setNextSeq(step.seq())
-                .setSpace(grant(step, rid, pools.metadataShare(holder).blocks() < pools.policy().metadataLowMark(),
+                .setSpace(grant(rid, pools.metadataShare(holder).blocks() < pools.policy().metadataLowMark(),
                         pools.dataShare(holder).blocks() < pools.policy().dataLowMark(), nowNanos))
                 .setManifestVersion(state.runs().version())
                 .setSlowDownPercent(merges.slowDownPercent()).setInodeCount(state.totals().inodes())
@@ -485,21 +513,19 @@ public final class ServerCore {
         locks.fresh(rid, committed.getInodes());
         horizon.passed(rid, commit.getTransactionSeq());
         horizon.given(rid, List.of(committed.getNextSeq()));
-        var reply = ServerReply.newBuilder().setCommitted(committed);
-        step.keep(rid, nr, reply);
-        step.reply(rid, nr, reply);
+        keepAndReply(request, ServerReply.newBuilder().setCommitted(committed));
         manifest.knows(rid);
-        for (var released : commit.getReleasedList()) release(step, rid, released);
+        for (var released : commit.getReleasedList()) release(rid, released);
         merges.heardCommit(nowNanos);
         merges.offer(step, rid, nowNanos);
     }
 
-    private SpaceGrant grant(Step step, long rid, boolean metadata, boolean data, long nowNanos) {
+    private SpaceGrant grant(long rid, boolean metadata, boolean data, long nowNanos) {
         return step.refill(rid, metadata, data).toBuilder().setDataComes(freeing.comes(nowNanos)).build();
     }
 
-    private void refill(Step step, long rid, long nr, Refill refill, long nowNanos) {
-        var grant = grant(step, rid, refill.getMetadata(), refill.getData(), nowNanos);
+    private void refill(long rid, long nr, Refill refill, long nowNanos) {
+        var grant = grant(rid, refill.getMetadata(), refill.getData(), nowNanos);
         var reply = ServerReply.newBuilder().setRefilled(grant);
         // An answer that gave nothing can be given anew: a full volume is asked often, and that costs no journal.
         if (grant.getMetadataCount() + grant.getDataCount() > 0) step.keep(rid, nr, reply);
@@ -507,13 +533,13 @@ public final class ServerCore {
     }
 
     /// From an operator. What was counted before somebody else has mended them is out of date.
-    private void mend(Step step, ServerRequest request, MendTotals mend) {
+    private void mend(ServerRequest request, MendTotals mend) {
         if (mend.getEventNr() < state.totalsMended()) {
-            invalid(step, request, "totals have been mended since they were counted; count again");
+            invalid(request, "totals have been mended since they were counted; count again");
             return;
         }
         step.emit(ServerEvent.newBuilder().setTotalsMended(ServerEvent.TotalsMended.newBuilder().addAllMissing(mend.getMissingList())));
-        step.reply(request.getRid(), request.getRequestNr(), ServerReply.newBuilder().setTotalsMended(TotalsMended.getDefaultInstance()));
+        reply(request, ServerReply.newBuilder().setTotalsMended(TotalsMended.getDefaultInstance()));
     }
 
     // ---- leases
@@ -533,7 +559,7 @@ public final class ServerCore {
         step = new Step(state, seqs);
         handovers.fenced(rid);
         var cause = leases.givenUpFor(rid);
-        if (cause != null) gone(step, rid, cause);
+        if (cause != null) gone(rid, cause);
         horizon.answer(step, seqs.next(), locks.allKnown());
         return step.decision();
     }
@@ -551,15 +577,15 @@ public final class ServerCore {
         var serving = handovers.nodeInTheWay(rid);
         var wrong = serving.isPresent() ? null : leases.notByHand(rid, nowNanos);
         if (wrong != null) {
-            invalid(step, request, wrong);
+            invalid(request, wrong);
             return;
         }
         handovers.nodeIsOff(serving.orElseGet(() -> state.mounts().get(rid).nodeIncarnation));
-        if (serving.isEmpty()) gone(step, rid, leases.givenUpFor(rid));
-        step.reply(request.getRid(), request.getRequestNr(), ServerReply.newBuilder().setMountFenced(MountFenced.getDefaultInstance()));
+        if (serving.isEmpty()) gone(rid, leases.givenUpFor(rid));
+        reply(request, ServerReply.newBuilder().setMountFenced(MountFenced.getDefaultInstance()));
     }
 
-    private void gone(Step step, long rid, ServerEvent.MountGone.Cause cause) {
+    private void gone(long rid, ServerEvent.MountGone.Cause cause) {
         step.emit(ServerEvent.newBuilder().setMountGone(ServerEvent.MountGone.newBuilder().setRid(rid).setCause(cause)));
         leases.drop(rid);
         horizon.drop(rid);
@@ -567,7 +593,7 @@ public final class ServerCore {
         fileLocks.drop(step, rid);
         archive.drop(rid);
         freeing.drop(rid);
-        carryOut(step, locks.drop(rid));
+        carryOut(locks.drop(rid));
         // What it had open without a name is nobody's now.
         leases.heardLast().ifPresent(reaper -> {
             manifest.tell(step, reaper);
@@ -577,27 +603,40 @@ public final class ServerCore {
 
     // ---- locks
 
-    private void acquire(Step step, ServerRequest request, AcquireLock acquire) {
+    /// What a mount holds comes first: it would replace what is granted now. The mount asks again when it has registered.
+    private boolean mustRegisterFirst(long rid) {
+        if (locks.isUnknown(rid)) began(rid);
+        return locks.isUnknown(rid);
+    }
+
+    private void acquire(ServerRequest request, AcquireLock acquire) {
+        if (mustRegisterFirst(request.getRid())) return;
         if (invalidLock(acquire.getName()) || switch (acquire.getMode()) {
             case LOCK_READ, LOCK_WRITE -> false;
             case LOCK_NONE, UNRECOGNIZED -> true;
         }) {
-            invalid(step, request, "no such lock or mode");
+            invalid(request, "no such lock or mode");
             return;
         }
-        carryOut(step, locks.acquire(request.getRid(), request.getRequestNr(), acquire.getName(), acquire.getMode()));
+        carryOut(locks.acquire(request.getRid(), request.getRequestNr(), acquire.getName(), acquire.getMode()));
     }
 
-    private void release(Step step, long rid, ReleaseLock release) {
+    private void releaseLocks(ServerRequest request) {
+        if (mustRegisterFirst(request.getRid())) return;
+        for (var released : request.getReleaseLocks().getLocksList()) release(request.getRid(), released);
+        reply(request, ServerReply.newBuilder().setLocksReleased(LocksReleased.getDefaultInstance()));
+    }
+
+    private void release(long rid, ReleaseLock release) {
         if (release.getKeep() != LockMode.UNRECOGNIZED)
-            carryOut(step, locks.release(rid, release.getName(), release.getKeep(), release.getSeq(), release.getChanged()));
+            carryOut(locks.release(rid, release.getName(), release.getKeep(), release.getSeq(), release.getChanged()));
     }
 
     private static boolean invalidLock(LockName name) {
         return name.getKind() == LockName.Kind.UNSPECIFIED || name.getKind() == LockName.Kind.UNRECOGNIZED;
     }
 
-    private void carryOut(Step step, List<LockTable.Effect> effects) {
+    private void carryOut(List<LockTable.Effect> effects) {
         for (var effect : effects)
             switch (effect) {
                 case LockTable.Effect.Grant(long rid, long nr, LockName name, LockMode mode, long seq) -> {
@@ -611,14 +650,27 @@ public final class ServerCore {
             }
     }
 
-    // ---- refusals
+    // ---- answers
 
-    private static void invalid(Step step, ServerRequest request, String why) {
-        refuse(step, request, Refused.Kind.INVALID, why);
+    private void reply(ServerRequest request, ServerReply.Builder reply) {
+        step.reply(request.getRid(), request.getRequestNr(), reply);
     }
 
-    private static void refuse(Step step, ServerRequest request, Refused.Kind kind, String why) {
-        step.reply(request.getRid(), request.getRequestNr(),
-                ServerReply.newBuilder().setRefused(Refused.newBuilder().setKind(kind).setWhy(why)));
+    private void keepAndReply(ServerRequest request, ServerReply.Builder reply) {
+        step.keep(request.getRid(), request.getRequestNr(), reply);
+        reply(request, reply);
+    }
+
+    /// @param wrong null when a desk has answered the request
+    private void refuseIfWrong(ServerRequest request, String wrong) {
+        if (wrong != null) invalid(request, wrong);
+    }
+
+    private void invalid(ServerRequest request, String why) {
+        refuse(request, Refused.Kind.INVALID, why);
+    }
+
+    private void refuse(ServerRequest request, Refused.Kind kind, String why) {
+        reply(request, ServerReply.newBuilder().setRefused(Refused.newBuilder().setKind(kind).setWhy(why)));
     }
 }
