@@ -32,45 +32,17 @@ import org.apache.ratis.util.MD5FileUtil;
 
 /// Connects a [JournalState] to Ratis: entries in, images out. One for each start of the Raft peer.
 final class JournalStateMachine extends BaseStateMachine {
-    /// What the owner of the peer wants to know.
-    interface Listener {
-        void logFailed(Throwable cause);
-
-        void imageFailed(IOException cause);
-
-        boolean hasFailed();
-
-        void imageWritten();
-
-        /// The leader's image must be durable when this returns.
-        void imageReceived();
-
-        /// This slot leads, and has not told anybody yet.
-        void elected();
-
-        /// So much log has been applied since the latest image.
-        void logGrown(long entries, long bytes);
-
-        void shutDown();
-
-        /// The stream's writer has written something, or shown that it still may.
-        void confirmed();
-
-        /// The stream has another writer from now on.
-        void claimed();
-    }
-
     private final JournalState state;
-    private final Listener listener;
+    private final SlotPeer peer;
     private final Storage storage = new Storage();
     /// What the image that it began with includes last. The log may have other entries up to there, which nobody will read.
     private TermIndex loaded;
     private long logBytes;
     private long logEntries;
 
-    JournalStateMachine(JournalState state, Listener listener) {
+    JournalStateMachine(JournalState state, SlotPeer peer) {
         this.state = state;
-        this.listener = listener;
+        this.peer = peer;
     }
 
     @Override
@@ -84,20 +56,20 @@ final class JournalStateMachine extends BaseStateMachine {
         var latest = storage.latest();
         if (latest == null) return;
         state.replaceBy(latest.read());
-        listener.confirmed();
+        peer.confirmed();
         loaded = TermIndex.valueOf(latest.term(), latest.index());
         setLastAppliedTermIndex(loaded);
     }
 
     @Override
     public void notifyLeaderChanged(RaftGroupMemberId self, RaftPeerId leader) {
-        if (self.getPeerId().equals(leader)) listener.elected();
+        if (self.getPeerId().equals(leader)) peer.elected();
     }
 
     /// Ratis has received the leader's image, and is about to put it in place of the old image and the log.
     @Override
     public void pause() {
-        listener.imageReceived();
+        peer.imageReceived();
         getLifeCycle().transition(LifeCycle.State.PAUSING);
         getLifeCycle().transition(LifeCycle.State.PAUSED);
     }
@@ -105,7 +77,7 @@ final class JournalStateMachine extends BaseStateMachine {
     /// A follower was too far behind and has been sent the leader's image.
     @Override
     public void reinitialize() throws IOException {
-        listener.imageReceived();
+        peer.imageReceived();
         load();
         getLifeCycle().transition(LifeCycle.State.STARTING);
         getLifeCycle().transition(LifeCycle.State.RUNNING);
@@ -119,12 +91,12 @@ final class JournalStateMachine extends BaseStateMachine {
         var parsed = RaftFiles.parse(entry.getIndex(), data);
         var reply = state.apply(parsed);
         if (reply.getOutcome() == JournalReply.Outcome.DONE) {
-            if (parsed.hasAppend() || parsed.hasRenew()) listener.confirmed();
-            if (parsed.hasClaim()) listener.claimed();
+            if (parsed.hasAppend() || parsed.hasRenew()) peer.confirmed();
+            if (parsed.hasClaim()) peer.claimed();
         }
         updateLastAppliedTermIndex(entry.getTerm(), entry.getIndex());
         logBytes += data.size();
-        listener.logGrown(++logEntries, logBytes);
+        peer.logGrown(++logEntries, logBytes);
         return CompletableFuture.completedFuture(message(reply));
     }
 
@@ -142,7 +114,7 @@ final class JournalStateMachine extends BaseStateMachine {
         if (logged == null || logged.equals(applied)) return;
         var differs = new JournalException("the journal in %s has applied entry %s, and its log has %s there; it is read again"
                 .formatted(storage.directory, applied, logged));
-        listener.logFailed(differs);
+        peer.fail(differs);
         throw differs;
     }
 
@@ -150,17 +122,17 @@ final class JournalStateMachine extends BaseStateMachine {
     @Override
     public long takeSnapshot() throws IOException {
         var applied = getLastAppliedTermIndex();
-        if (applied == null || applied.getIndex() < 0 || listener.hasFailed()) return -1;
+        if (applied == null || applied.getIndex() < 0 || peer.hasFailed()) return -1;
         var latest = storage.latest();
         if (latest != null && latest.index() == applied.getIndex()) return applied.getIndex();
         try {
             SnapshotFile.write(storage.directory, applied.getTerm(), applied.getIndex(), state.image());
         } catch (IOException e) {
-            listener.imageFailed(e);
+            peer.imageFailed(e);
             throw e;
         }
         logBytes = logEntries = 0;
-        listener.imageWritten();
+        peer.imageWritten();
         return applied.getIndex();
     }
 
@@ -176,12 +148,12 @@ final class JournalStateMachine extends BaseStateMachine {
 
     @Override
     public void notifyLogFailed(Throwable cause, LogEntryProto failed) {
-        listener.logFailed(cause);
+        peer.fail(cause);
     }
 
     @Override
     public void notifyServerShutdown(RoleInfoProto role, boolean all) {
-        listener.shutDown();
+        peer.shutDown();
     }
 
     static Message message(MessageLite message) {

@@ -39,7 +39,7 @@ import org.slf4j.LoggerFactory;
 
 /// One start of this slot's Raft peer, with what belongs to it alone: its rules, the state, images.
 /// It ends for good when its log cannot be written; [PeerKeeper] then starts another.
-final class SlotPeer implements JournalStateMachine.Listener {
+final class SlotPeer {
     private static final Logger LOG = LoggerFactory.getLogger(SlotPeer.class);
     /// So much log may be applied before the state's image replaces it.
     private static final long LOG_BYTES_MAX = 8 << 20;
@@ -127,8 +127,7 @@ final class SlotPeer implements JournalStateMachine.Listener {
         onFailure.accept(cause);
     }
 
-    @Override
-    public boolean hasFailed() {
+    boolean hasFailed() {
         return core.phase() == SlotCore.Phase.FAILED;
     }
 
@@ -209,8 +208,8 @@ final class SlotPeer implements JournalStateMachine.Listener {
         return division.getRaftConf();
     }
 
-    @Override
-    public void imageReceived() {
+    /// The leader's image is durable when this returns.
+    void imageReceived() {
         try {
             files.syncImages();
         } catch (IOException e) {
@@ -219,8 +218,8 @@ final class SlotPeer implements JournalStateMachine.Listener {
         }
     }
 
-    @Override
-    public void elected() {
+    /// This slot leads, and has not told anybody yet.
+    void elected() {
         try {
             files.syncTerm();
         } catch (IOException e) {
@@ -290,27 +289,19 @@ final class SlotPeer implements JournalStateMachine.Listener {
         }
     }
 
-    @Override
-    public void logFailed(Throwable cause) {
-        fail(cause);
-    }
-
-    @Override
-    public void imageFailed(IOException cause) {
+    void imageFailed(IOException cause) {
         boolean first = imageTrouble == null;
         imageTrouble = "the journal's image cannot be written to %s: %s. Its log grows until it can"
                 .formatted(settings.directory(), cause.getMessage());
         if (first) LOG.error(imageTrouble);
     }
 
-    @Override
-    public void imageWritten() {
+    void imageWritten() {
         imageTrouble = null;
     }
 
     /// Asks Ratis for an image, one at a time. Ratis' own trigger would try again at every entry while the disk is full.
-    @Override
-    public void logGrown(long entries, long bytes) {
+    void logGrown(long entries, long bytes) {
         if ((entries >= LOG_ENTRIES_MAX || bytes >= LOG_BYTES_MAX) && imaging.compareAndSet(false, true)) image();
     }
 
@@ -339,13 +330,13 @@ final class SlotPeer implements JournalStateMachine.Listener {
         });
     }
 
-    @Override
-    public void confirmed() {
+    /// The stream's writer has written something, or shown that it still may.
+    void confirmed() {
         confirmedNanos = System.nanoTime();
     }
 
-    @Override
-    public void claimed() {
+    /// The stream has another writer from now on.
+    void claimed() {
         formerNanos = confirmedNanos;
     }
 
@@ -353,8 +344,7 @@ final class SlotPeer implements JournalStateMachine.Listener {
         return Duration.ofNanos(System.nanoTime() - formerNanos);
     }
 
-    @Override
-    public void shutDown() {
+    void shutDown() {
         if (!closing) fail(new JournalException("its Raft peer has stopped"));
     }
 
