@@ -41,15 +41,15 @@ final class LabelArea {
     private static final ValueLayout.OfLong U64 = ValueLayout.JAVA_LONG_UNALIGNED.withOrder(ByteOrder.LITTLE_ENDIAN);
 
     /// What one place holds.
-    sealed interface Place {}
+    sealed interface Decoded {}
 
-    record Sound(DeviceLabel label) implements Place {}
+    record Sound(DeviceLabel label) implements Decoded {}
 
-    record Nothing() implements Place {}
+    record Nothing() implements Decoded {}
 
-    record Broken(String why) implements Place {}
+    record Broken(String why) implements Decoded {}
 
-    record Newer(int version) implements Place {}
+    record Newer(int version) implements Decoded {}
 
     private LabelArea() {}
 
@@ -73,7 +73,7 @@ final class LabelArea {
         place.set(U32, CHECKSUM_AT, checksum(place));
     }
 
-    static Place decode(MemorySegment place) {
+    static Decoded decode(MemorySegment place) {
         long magic = place.get(U64, MAGIC_AT);
         if (magic != MAGIC) return new Nothing();
         int stored = place.get(U32, CHECKSUM_AT), actual = checksum(place);
@@ -98,10 +98,10 @@ final class LabelArea {
         return (int) crc.getValue();
     }
 
-    private static Place[] places(BlockDevice device) {
+    private static Decoded[] places(BlockDevice device) {
         try (var arena = Arena.ofConfined()) {
             var buffer = arena.allocate(PLACE_BYTES, 4096);
-            var places = new Place[PLACES];
+            var places = new Decoded[PLACES];
             for (int i = 0; i < PLACES; i++) {
                 try {
                     device.read(placeAt(i), buffer);
@@ -135,7 +135,7 @@ final class LabelArea {
         return ((Sound) places[best]).label;
     }
 
-    private static LabelException none(BlockDevice device, Place[] places) {
+    private static LabelException none(BlockDevice device, Decoded[] places) {
         boolean nothing = true;
         for (var place : places) nothing &= place instanceof Nothing;
         if (nothing) return new LabelException(LabelException.Problem.MISSING, device.name()
@@ -145,7 +145,7 @@ final class LabelArea {
                 placeAt(0), words(places[0]), placeAt(1), words(places[1])));
     }
 
-    private static String words(Place place) {
+    private static String words(Decoded place) {
         return switch (place) {
             case Sound(var label) -> "older (sequence " + label.sequence() + ")";
             case Nothing _ -> "missing";
@@ -161,7 +161,7 @@ final class LabelArea {
         return false;
     }
 
-    private static int newest(Place[] places) {
+    private static int newest(Decoded[] places) {
         int best = -1;
         for (int i = 0; i < places.length; i++)
             if (places[i] instanceof Sound(var label) && (best < 0

@@ -13,7 +13,7 @@ import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.DeviceSizes;
 import dev.cairn.quorum.FencingCommand;
 import dev.cairn.quorum.QuorumException;
-import dev.cairn.quorum.SlotLabels;
+import dev.cairn.quorum.journal.SlotLabels;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;

@@ -42,10 +42,10 @@ final class ArchiveDesk {
     private static final int WAITS_BYTES_MAX = 6500, HELD_MAX = 128;
 
     /// @param number the mount's
-    private record Caller(long rid, long number) {}
+    private record WaiterId(long rid, long number) {}
 
     private static final class Waiter {
-        final Caller caller;
+        final WaiterId id;
         final long sinceNanos;
         /// Numbered when it waits for the first time: who follows the queue has seen all numbers below the last one.
         ContentsWait wanted;
@@ -63,8 +63,8 @@ final class ArchiveDesk {
         /// Its object is thawing. No agent gets it for a while after `takenNanos`, so other waits get their turn.
         boolean postponed;
 
-        Waiter(Caller caller, ContentsWait wanted, long nowNanos) {
-            this.caller = caller;
+        Waiter(WaiterId id, ContentsWait wanted, long nowNanos) {
+            this.id = id;
             this.wanted = wanted;
             sinceNanos = nowNanos - Duration.ofMillis(wanted.getWaitedMillis()).toNanos();
         }
@@ -90,7 +90,7 @@ final class ArchiveDesk {
     private final Map<Long, Agent> agents = new LinkedHashMap<>();
     /// Since this server began, by those that live and others. What an agent had done before it was first heard does not count.
     private final AgentReport.Builder done = AgentReport.newBuilder();
-    private final Map<Caller, Waiter> waiters = new LinkedHashMap<>();
+    private final Map<WaiterId, Waiter> waiters = new LinkedHashMap<>();
     /// Of agents, and of who looks at the queue, as long as there is nothing to say.
     private final List<ServerRequest> questions = new ArrayList<>();
 
@@ -99,23 +99,23 @@ final class ArchiveDesk {
         this.nodes = nodes;
     }
 
-    void heard(Step step, ServerRequest request, long nowNanos) {
+    void heard(DecisionDraft draft, ServerRequest request, long nowNanos) {
         long rid = request.getRid(), nr = request.getRequestNr();
         switch (request.getBodyCase()) {
-            case AWAIT_CONTENTS -> await(step, rid, nr, request.getAwaitContents(), nowNanos);
+            case AWAIT_CONTENTS -> await(draft, rid, nr, request.getAwaitContents(), nowNanos);
             case CONTENTS_CAME -> {
-                for (var range : request.getContentsCame().getRangesList()) came(step, range, nowNanos);
-                step.reply(rid, nr, ServerReply.newBuilder().setContentsCame(ContentsCameTaken.getDefaultInstance()));
+                for (var range : request.getContentsCame().getRangesList()) came(draft, range, nowNanos);
+                draft.reply(rid, nr, ServerReply.newBuilder().setContentsCame(ContentsCameTaken.getDefaultInstance()));
             }
-            case FAIL_WAITS -> step.reply(rid, nr, ServerReply.newBuilder().setWaitsFailed(
-                    WaitsFailed.newBuilder().setCount(fail(step, request.getFailWaits(), nowNanos))));
+            case FAIL_WAITS -> draft.reply(rid, nr, ServerReply.newBuilder().setWaitsFailed(
+                    WaitsFailed.newBuilder().setCount(fail(draft, request.getFailWaits(), nowNanos))));
             default -> {
                 questions.removeIf(asked -> asked.getRid() == rid && asked.getRequestNr() == nr);
                 questions.add(request);
                 if (request.hasTakeWaits()) heard(rid, nr, request.getTakeWaits(), nowNanos);
             }
         }
-        answerQuestions(step, nowNanos);
+        answerQuestions(draft, nowNanos);
     }
 
     private void heard(long rid, long nr, TakeWaits asked, long nowNanos) {
@@ -151,27 +151,27 @@ final class ArchiveDesk {
 
     // ---- who waits
 
-    private void await(Step step, long rid, long nr, AwaitContents asked, long nowNanos) {
-        var caller = new Caller(rid, asked.getWaiter());
-        var waiter = waiters.get(caller);
+    private void await(DecisionDraft draft, long rid, long nr, AwaitContents asked, long nowNanos) {
+        var id = new WaiterId(rid, asked.getWaiter());
+        var waiter = waiters.get(id);
         if (waiter != null && nr <= waiter.answered) {      // a repeat
-            reply(step, waiter, nr);
+            reply(draft, waiter, nr);
             return;
         }
         var wanted = asked.getWait();
         // A part of it may have come.
         if (waiter == null || waiter.wanted.getDataVersion() != wanted.getDataVersion() || !within(wanted.getRange(), waiter.wanted.getRange())) {
-            waiter = new Waiter(caller, wanted.toBuilder().setNode(nodes.apply(rid)).build(), nowNanos);
+            waiter = new Waiter(id, wanted.toBuilder().setNode(nodes.apply(rid)).build(), nowNanos);
             waiter.came = true;
-            waiters.put(caller, waiter);
+            waiters.put(id, waiter);
         }
         waiter.wanted = waiter.wanted.toBuilder().setRange(wanted.getRange()).build();
         waiter.asks = nr;
-        if (waiter.came) answer(step, waiter, 0, nowNanos);
-        else if (waiter.wanted.getNr() == 0) waiter.wanted = waiter.wanted.toBuilder().setNr(step.seq()).build();
+        if (waiter.came) answer(draft, waiter, 0, nowNanos);
+        else if (waiter.wanted.getNr() == 0) waiter.wanted = waiter.wanted.toBuilder().setNr(draft.seq()).build();
     }
 
-    private static void answer(Step step, Waiter waiter, int errno, long nowNanos) {
+    private static void answer(DecisionDraft draft, Waiter waiter, int errno, long nowNanos) {
         waiter.answered = waiter.asks;
         waiter.answeredNanos = nowNanos;
         waiter.errno = errno;
@@ -180,45 +180,45 @@ final class ArchiveDesk {
         waiter.postponed = false;
         // Its agent has room for another wait. If something is missing still, it waits anew.
         waiter.agent = 0;
-        reply(step, waiter, waiter.answered);
+        reply(draft, waiter, waiter.answered);
     }
 
-    private static void reply(Step step, Waiter waiter, long nr) {
-        step.reply(waiter.caller.rid, nr, ServerReply.newBuilder().setContents(ContentsAnswer.newBuilder().setErrno(waiter.errno)));
+    private static void reply(DecisionDraft draft, Waiter waiter, long nr) {
+        draft.reply(waiter.id.rid, nr, ServerReply.newBuilder().setContents(ContentsAnswer.newBuilder().setErrno(waiter.errno)));
     }
 
-    private void came(Step step, BlockRange range, long nowNanos) {
+    private void came(DecisionDraft draft, BlockRange range, long nowNanos) {
         for (var waiter : waiters.values()) {
             if (!overlap(waiter.wanted.getRange(), range)) continue;
             waiter.came = true;
-            if (waiter.waits()) answer(step, waiter, 0, nowNanos);
+            if (waiter.waits()) answer(draft, waiter, 0, nowNanos);
         }
     }
 
-    private int fail(Step step, FailWaits failed, long nowNanos) {
+    private int fail(DecisionDraft draft, FailWaits failed, long nowNanos) {
         int count = 0;
         for (var waiter : waiters.values()) {
             boolean meant = (failed.getDataVersion() == 0 || failed.getDataVersion() == waiter.wanted.getDataVersion())
                     && (!failed.hasWrite() || failed.getWrite() == waiter.wanted.getWrite());
             if (!meant || !waiter.waits() || !overlap(waiter.wanted.getRange(), failed.getRange())) continue;
-            answer(step, waiter, failed.getErrno(), nowNanos);
+            answer(draft, waiter, failed.getErrno(), nowNanos);
             count++;
         }
         return count;
     }
 
     /// A signal came for a call that waits, or for an agent. [FileLockDesk] answers the request.
-    void stopWaiting(Step step, long rid, long number, long nowNanos) {
-        var waiter = waiters.remove(new Caller(rid, number));
-        if (waiter != null && waiter.waits()) answer(step, waiter, 0, nowNanos);
+    void stopWaiting(DecisionDraft draft, long rid, long number, long nowNanos) {
+        var waiter = waiters.remove(new WaiterId(rid, number));
+        if (waiter != null && waiter.waits()) answer(draft, waiter, 0, nowNanos);
         for (var question : List.copyOf(questions)) {
             long asker = question.hasListWaits() ? question.getListWaits().getWaiter() : question.getTakeWaits().getWaiter();
             if (question.getRid() != rid || asker != number) continue;
             questions.remove(question);
-            step.reply(rid, question.getRequestNr(), ServerReply.newBuilder());
+            draft.reply(rid, question.getRequestNr(), ServerReply.newBuilder());
             if (question.hasTakeWaits()) ended(question.getTakeWaits().getAgent());
         }
-        answerQuestions(step, nowNanos);
+        answerQuestions(draft, nowNanos);
     }
 
     /// An agent that lives in spite of the signal asks again at once.
@@ -228,17 +228,17 @@ final class ArchiveDesk {
     }
 
     void drop(long rid) {
-        waiters.keySet().removeIf(caller -> caller.rid == rid);
+        waiters.keySet().removeIf(id -> id.rid == rid);
         questions.removeIf(question -> question.getRid() == rid);
         agents.values().removeIf(agent -> agent.rid == rid);
     }
 
     /// Time has passed.
-    void tick(Step step, long nowNanos) {
+    void tick(DecisionDraft draft, long nowNanos) {
         agents.entrySet().removeIf(agent -> nowNanos - agent.getValue().heardNanos > TAKEN_FOR.toNanos()
                 && questions.stream().noneMatch(question -> question.getTakeWaits().getAgent() == agent.getKey()));
         waiters.values().removeIf(waiter -> !waiter.waits() && nowNanos - waiter.answeredNanos > LOOKS_FOR.toNanos());
-        answerQuestions(step, nowNanos);
+        answerQuestions(draft, nowNanos);
     }
 
     private static boolean overlap(BlockRange a, BlockRange b) {
@@ -251,12 +251,12 @@ final class ArchiveDesk {
 
     // ---- who brings the contents
 
-    private void answerQuestions(Step step, long nowNanos) {
+    private void answerQuestions(DecisionDraft draft, long nowNanos) {
         for (var question : List.copyOf(questions)) {
             var answer = question.hasListWaits() ? list(question.getListWaits(), nowNanos) : take(question.getTakeWaits(), question.getRequestNr(), nowNanos);
             if (answer == null) continue;
             questions.remove(question);
-            step.reply(question.getRid(), question.getRequestNr(), answer);
+            draft.reply(question.getRid(), question.getRequestNr(), answer);
         }
     }
 
@@ -323,7 +323,7 @@ final class ArchiveDesk {
         int count = 0;
         long longest = 0;
         for (var waiter : waiters.values()) {
-            if (!waiter.waits() || !rids.test(waiter.caller.rid)) continue;
+            if (!waiter.waits() || !rids.test(waiter.id.rid)) continue;
             count++;
             longest = Math.max(longest, nowNanos - waiter.sinceNanos);
         }

@@ -43,12 +43,12 @@ final class FileLockDesk {
         locks.forEach(held::lock);
     }
 
-    void ask(Step step, long rid, long requestNr, LockFile request) {
+    void ask(DecisionDraft draft, long rid, long requestNr, LockFile request) {
         var wanted = request.getLock().toBuilder().setRid(rid).build();
         if (request.getKind() == LockFile.Kind.UNLOCK) {
             held.unlock(wanted);
-            answer(step, rid, requestNr, Outcome.DONE);
-            serve(step);
+            answer(draft, rid, requestNr, Outcome.DONE);
+            serve(draft);
             return;
         }
         if (waiters.stream().anyMatch(waiter -> waiter.rid == rid && waiter.requestNr == requestNr)) return;
@@ -57,43 +57,43 @@ final class FileLockDesk {
             case TEST, TRY, WAIT -> {
                 if (inTheWay.isEmpty()) {
                     if (request.getKind() != LockFile.Kind.TEST) held.lock(wanted);
-                    answer(step, rid, requestNr, Outcome.DONE);
+                    answer(draft, rid, requestNr, Outcome.DONE);
                     // What it had there before may have been stronger.
-                    serve(step);
+                    serve(draft);
                 } else if (request.getKind() != LockFile.Kind.WAIT) {
                     contested.addAll(others(inTheWay, rid));
-                    step.reply(rid, requestNr, ServerReply.newBuilder().setFileLock(
+                    draft.reply(rid, requestNr, ServerReply.newBuilder().setFileLock(
                             FileLockAnswer.newBuilder().setOutcome(Outcome.HELD).setHolder(inTheWay.getFirst())));
-                } else if (!wanted.getFlock() && waitsFor(inTheWay, wanted, new ArrayList<>())) answer(step, rid, requestNr, Outcome.DEADLOCK);
+                } else if (!wanted.getFlock() && waitsFor(inTheWay, wanted, new ArrayList<>())) answer(draft, rid, requestNr, Outcome.DEADLOCK);
                 else waiters.add(new Waiter(rid, requestNr, request.getWaiter(), wanted));
             }
             case UNLOCK, UNRECOGNIZED -> {}
         }
     }
 
-    void stopWaiting(Step step, long rid, long requestNr, long number) {
+    void stopWaiting(DecisionDraft draft, long rid, long requestNr, long number) {
         for (var waiter : List.copyOf(waiters)) {
             if (waiter.rid != rid || waiter.number != number) continue;
             waiters.remove(waiter);
-            answer(step, rid, waiter.requestNr, Outcome.STOPPED);
+            answer(draft, rid, waiter.requestNr, Outcome.STOPPED);
         }
-        answer(step, rid, requestNr, Outcome.DONE);
+        answer(draft, rid, requestNr, Outcome.DONE);
     }
 
     /// The mount is gone, and its programs with it.
-    void drop(Step step, long rid) {
+    void drop(DecisionDraft draft, long rid) {
         held.drop(rid);
         contested.remove(rid);
         waiters.removeIf(waiter -> waiter.rid == rid);
-        serve(step);
+        serve(draft);
     }
 
-    private void serve(Step step) {
+    private void serve(DecisionDraft draft) {
         for (var waiter : List.copyOf(waiters)) {
             if (!held.inTheWay(waiter.wanted).isEmpty()) continue;
             waiters.remove(waiter);
             held.lock(waiter.wanted);
-            answer(step, waiter.rid, waiter.requestNr, Outcome.DONE);
+            answer(draft, waiter.rid, waiter.requestNr, Outcome.DONE);
         }
     }
 
@@ -109,7 +109,7 @@ final class FileLockDesk {
         return false;
     }
 
-    private static void answer(Step step, long rid, long requestNr, Outcome outcome) {
-        step.reply(rid, requestNr, ServerReply.newBuilder().setFileLock(FileLockAnswer.newBuilder().setOutcome(outcome)));
+    private static void answer(DecisionDraft draft, long rid, long requestNr, Outcome outcome) {
+        draft.reply(rid, requestNr, ServerReply.newBuilder().setFileLock(FileLockAnswer.newBuilder().setOutcome(outcome)));
     }
 }

@@ -25,11 +25,11 @@ final class FormatDesk {
     }
 
     /// The labels are ahead of the journal when the volume was upgraded while no node ran.
-    void startTerm(Step step, VolumeGeometry labels) {
+    void startTerm(DecisionDraft draft, VolumeGeometry labels) {
         if (state.format() > Formats.NEWEST) {
             throw new IllegalStateException(Formats.tooNew(state.format()));
         }
-        raiseTo(step, labels.getFormat());
+        raiseTo(draft, labels.getFormat());
     }
 
     /// Notes the version of a mount that registers, and returns whether it knows the volume's format.
@@ -54,13 +54,13 @@ final class FormatDesk {
     }
 
     /// Returns why the format cannot be raised; empty when the request has been answered.
-    Optional<String> raise(Step step, ServerRequest request) {
+    Optional<String> raise(DecisionDraft draft, ServerRequest request) {
         int before = state.format();
         int format = request.getRaiseFormat().getFormat();
         var obstacle = format > before ? obstacle(format) : Optional.<String>empty();
         if (obstacle.isEmpty()) {
-            raiseTo(step, format);
-            step.reply(request.getRid(), request.getRequestNr(),
+            raiseTo(draft, format);
+            draft.reply(request.getRid(), request.getRequestNr(),
                     ServerReply.newBuilder().setFormatRaised(FormatRaised.newBuilder().setFormat(state.format()).setFormatBefore(before)));
         }
         return obstacle;
@@ -85,9 +85,9 @@ final class FormatDesk {
         return Optional.empty();
     }
 
-    private void raiseTo(Step step, int format) {
+    private void raiseTo(DecisionDraft draft, int format) {
         if (format > state.format()) {
-            step.emit(ServerEvent.newBuilder().setFormatRaised(ServerEvent.FormatRaised.newBuilder().setFormat(format)));
+            draft.emit(ServerEvent.newBuilder().setFormatRaised(ServerEvent.FormatRaised.newBuilder().setFormat(format)));
         }
     }
 }

@@ -68,23 +68,23 @@ final class FreeingDesk {
     }
 
     /// Agents hear of it here alone, so that one that can do little does not ask all the time.
-    void tick(Step step, long nowNanos) {
+    void tick(DecisionDraft draft, long nowNanos) {
         look(nowNanos);
         agents.values().removeIf(agent -> !isThere(agent, nowNanos));
         if (!full) return;
         for (var agent : agents.values()) {
             if (agent.asks == null) continue;
-            step.reply(agent.asks.getRid(), agent.asks.getRequestNr(), ServerReply.newBuilder().setVolumeFull(VolumeFull.getDefaultInstance()));
+            draft.reply(agent.asks.getRid(), agent.asks.getRequestNr(), ServerReply.newBuilder().setVolumeFull(VolumeFull.getDefaultInstance()));
             agent.asks = null;
             agent.answeredNanos = nowNanos;
         }
     }
 
     /// A signal came for an agent: it has ended. [FileLockDesk] answers the request.
-    void stopWaiting(Step step, long rid, long waiter) {
+    void stopWaiting(DecisionDraft draft, long rid, long waiter) {
         agents.values().removeIf(agent -> {
             boolean meant = agent.asks != null && agent.asks.getRid() == rid && agent.asks.getAwaitFull().getWaiter() == waiter;
-            if (meant) step.reply(rid, agent.asks.getRequestNr(), ServerReply.newBuilder());
+            if (meant) draft.reply(rid, agent.asks.getRequestNr(), ServerReply.newBuilder());
             return meant;
         });
     }

@@ -33,27 +33,27 @@ final class HandoverDesk {
     private final TreeMap<Long, Handover> handovers = new TreeMap<>();
 
     /// Begins to fence the session when it is first asked.
-    boolean isFenced(Step step, long rid, DeviceSession session, long nowNanos) {
+    boolean isFenced(DecisionDraft draft, long rid, DeviceSession session, long nowNanos) {
         var handover = handovers.get(session.getId());
         if (handover == null) {
             handover = new Handover(rid, session, nowNanos);
             handovers.put(session.getId(), handover);
-            fence(step, handover, nowNanos);
+            fence(draft, handover, nowNanos);
         }
         handover.askedNanos = nowNanos;
         return handover.fenced;
     }
 
     /// Again, until it is done.
-    void fenceAll(Step step, long nowNanos) {
+    void fenceAll(DecisionDraft draft, long nowNanos) {
         handovers.values().removeIf(one -> nowNanos - one.askedNanos > FORGOTTEN_AFTER_NANOS);
-        handovers.values().stream().filter(one -> !one.fenced).forEach(one -> fence(step, one, nowNanos));
+        handovers.values().stream().filter(one -> !one.fenced).forEach(one -> fence(draft, one, nowNanos));
     }
 
     // The gates know a session by its id, as they know a mount by its rid.
-    private static void fence(Step step, Handover handover, long nowNanos) {
+    private static void fence(DecisionDraft draft, Handover handover, long nowNanos) {
         var session = handover.session;
-        step.fence(new Fencing.Mount(session.getId(), session.getNodeId(), session.getNodeIncarnation(), false, false,
+        draft.fence(new Fencing.Mount(session.getId(), session.getNodeId(), session.getNodeIncarnation(), false, false,
                 nowNanos - handover.beganNanos < COMMAND_AFTER_NANOS));
     }
 

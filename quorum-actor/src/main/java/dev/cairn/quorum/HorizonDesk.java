@@ -49,16 +49,16 @@ final class HorizonDesk {
     }
 
     /// @param next the next seq that will be given out
-    void ask(Step step, long rid, long requestNr, long next) {
+    void ask(DecisionDraft draft, long rid, long requestNr, long next) {
         if (questions.stream().anyMatch(question -> question.rid == rid && question.requestNr == requestNr)) return;
         questions.add(new Question(rid, requestNr, next - 1));
-        push(step);
+        push(draft);
     }
 
     /// Tells those who hold a question back, again when the message may have been lost.
-    void push(Step step) {
+    void push(DecisionDraft draft) {
         var pass = PassSeqs.newBuilder().setThrough(through());
-        for (long rid : awaited()) step.send(rid, ServerMessage.newBuilder().setPassSeqs(pass));
+        for (long rid : awaited()) draft.send(rid, ServerMessage.newBuilder().setPassSeqs(pass));
     }
 
     private long through() {
@@ -73,14 +73,14 @@ final class HorizonDesk {
 
     /// @param next     the next seq that will be given out
     /// @param allKnown every mount has said which seqs it has
-    void answer(Step step, long next, boolean allKnown) {
+    void answer(DecisionDraft draft, long next, boolean allKnown) {
         if (questions.isEmpty() || !allKnown) return;
         long horizon = now(next);
         for (var question : List.copyOf(questions)) {
             if (question.through > horizon) continue;
             questions.remove(question);
-            manifest.tell(step, question.rid);
-            step.reply(question.rid, question.requestNr, ServerReply.newBuilder().setHorizon(
+            manifest.tell(draft, question.rid);
+            draft.reply(question.rid, question.requestNr, ServerReply.newBuilder().setHorizon(
                     Horizon.newBuilder().setSeq(horizon).setManifestVersion(state.runs().version())));
         }
     }

@@ -11,7 +11,7 @@ import java.time.Duration;
 /// founds nothing, whatever its number. Two clusters can still come about: the leader has founded one and is cut off before
 /// anybody has joined it, or a slot that would join has not been let in yet. Then the leader's counts, and the others give up theirs.
 final class Joining {
-    enum Step { WAIT, FOUND, GIVE_UP }
+    enum Action { WAIT, FOUND, GIVE_UP }
 
     /// A cluster that remembers this slot from before lets it in after two seconds or so.
     static final Duration LOOKED = Duration.ofSeconds(3), TOO_FEW = Duration.ofSeconds(6);
@@ -25,13 +25,13 @@ final class Joining {
     /// @param members  of the cluster that this slot is in, itself included; 0: it is in none
     /// @param majority of the slots that the volume has at present
     /// @param leads    the journal
-    Step tick(int members, int majority, boolean leads, long nowNanos) {
+    Action tick(int members, int majority, boolean leads, long nowNanos) {
         if (members >= majority || leads == members > 0) since = nowNanos;
         long passed = nowNanos - since;
         // The only one who votes has nobody to look for.
-        var step = members == 0 && leads && (majority == 1 || passed >= LOOKED.toNanos()) ? Step.FOUND
-                : members > 0 && passed >= TOO_FEW.toNanos() ? Step.GIVE_UP : Step.WAIT;
-        if (step != Step.WAIT) since = nowNanos;
+        var step = members == 0 && leads && (majority == 1 || passed >= LOOKED.toNanos()) ? Action.FOUND
+                : members > 0 && passed >= TOO_FEW.toNanos() ? Action.GIVE_UP : Action.WAIT;
+        if (step != Action.WAIT) since = nowNanos;
         return step;
     }
 }

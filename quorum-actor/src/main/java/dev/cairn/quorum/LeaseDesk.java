@@ -86,7 +86,7 @@ final class LeaseDesk {
     }
 
     /// @param needed the mounts that others wait for; asked only while one is silent
-    void tick(Step step, long nowNanos, Supplier<Set<Long>> needed) {
+    void tick(DecisionDraft draft, long nowNanos, Supplier<Set<Long>> needed) {
         long late = nowNanos - lastTick - settings.tick().toNanos();
         // The server itself was not there to be reached: that is not the mounts' fault.
         if (late > settings.tick().toNanos()) {
@@ -105,16 +105,16 @@ final class LeaseDesk {
             // It is heard, but never said what it holds, and others wait for that.
             boolean mute = locks.isUnknown(rid) && nowNanos - termStarted > lease && nowNanos - reprieveEnds >= 0
                     && locks.waitsForUnknown();
-            if ((silent || mute) && count++ < GIVEN_UP_PER_TICK) giveUp(step, rid, Cause.LEASE_ENDED);
+            if ((silent || mute) && count++ < GIVEN_UP_PER_TICK) giveUp(draft, rid, Cause.LEASE_ENDED);
         }
     }
 
     /// Its I/O is refused first.
-    void giveUp(Step step, long rid, Cause cause) {
+    void giveUp(DecisionDraft draft, long rid, Cause cause) {
         var before = givenUp.get(rid);
         if (before != null && (before != Cause.LEASE_ENDED || cause == before)) return;
         givenUp.put(rid, cause);
-        fence(step, rid);
+        fence(draft, rid);
     }
 
     /// The devices refuse the mount's node. Its lease is not renewed, and it is fenced when that has ended.
@@ -123,14 +123,14 @@ final class LeaseDesk {
     }
 
     /// Again, until it is done.
-    void fenceAll(Step step, long nowNanos) {
+    void fenceAll(DecisionDraft draft, long nowNanos) {
         shutOut.removeIf(rid -> isSilent(rid, nowNanos));
-        givenUp.keySet().stream().filter(rid -> !shutOut.contains(rid)).forEach(rid -> fence(step, rid));
+        givenUp.keySet().stream().filter(rid -> !shutOut.contains(rid)).forEach(rid -> fence(draft, rid));
     }
 
-    private void fence(Step step, long rid) {
+    private void fence(DecisionDraft draft, long rid) {
         var mount = state.mounts().get(rid);
-        step.fence(new Fencing.Mount(rid, mount.nodeId, mount.nodeIncarnation, mount.served, givenUp.get(rid) != Cause.LEASE_ENDED));
+        draft.fence(new Fencing.Mount(rid, mount.nodeId, mount.nodeIncarnation, mount.served, givenUp.get(rid) != Cause.LEASE_ENDED));
     }
 
     /// Nobody can tell whether the mount still writes. What it holds stays shut until that is known, by whatever means.

@@ -33,7 +33,7 @@ final class ManifestNews {
         if (delta != null) changes.add(delta);
     }
 
-    void tell(Step step, long rid) {
+    void tell(DecisionDraft draft, long rid) {
         look();
         long version = told.getOrDefault(rid, 0L);
         var missing = new ArrayList<ManifestDelta>();
@@ -42,18 +42,18 @@ final class ManifestNews {
             if (change.getToVersion() <= version) continue;
             bytes += change.getSerializedSize();
             if (bytes > TOGETHER_BYTES && !missing.isEmpty()) {
-                send(step, rid, missing);
+                send(draft, rid, missing);
                 missing.clear();
                 bytes = change.getSerializedSize();
             }
             missing.add(change);
         }
-        if (!missing.isEmpty()) send(step, rid, missing);
+        if (!missing.isEmpty()) send(draft, rid, missing);
         told.put(rid, state.runs().version());
     }
 
-    private static void send(Step step, long rid, List<ManifestDelta> changes) {
-        step.send(rid, ServerMessage.newBuilder().setManifestDelta(changes.size() == 1 ? changes.getFirst() : together(changes)));
+    private static void send(DecisionDraft draft, long rid, List<ManifestDelta> changes) {
+        draft.send(rid, ServerMessage.newBuilder().setManifestDelta(changes.size() == 1 ? changes.getFirst() : together(changes)));
     }
 
     /// The mount is being told the whole manifest, or has made the latest change itself.
@@ -62,8 +62,8 @@ final class ManifestNews {
         told.put(rid, state.runs().version());
     }
 
-    void tellAll(Step step) {
-        for (long rid : state.mounts().keySet()) tell(step, rid);
+    void tellAll(DecisionDraft draft) {
+        for (long rid : state.mounts().keySet()) tell(draft, rid);
         told.keySet().retainAll(state.mounts().keySet());
         look();
         changes.clear();

@@ -3,6 +3,7 @@ package dev.cairn.quorum;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.quorum.journal.Journal;
+import dev.cairn.quorum.journal.SlotLabels;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import org.slf4j.Logger;

@@ -30,16 +30,16 @@ final class MergeDesk {
     private static final long ABANDONED_NANOS = 5_000_000_000L;
 
     private final ServerState state;
-    private final Checks checks;
+    private final RequestValidator validator;
     private final MergePlanner planner;
     private long lastCommit;
     private long emptiedUntil;
     private long noOfferBefore;
     private long lastOffered;     // the rid that the last offer went to
 
-    MergeDesk(ServerState state, Checks checks) {
+    MergeDesk(ServerState state, RequestValidator validator) {
         this.state = state;
-        this.checks = checks;
+        this.validator = validator;
         planner = new MergePlanner(state);
     }
 
@@ -65,44 +65,44 @@ final class MergeDesk {
     }
 
     /// Says to one mount that there is work: to `preferred`, or in turn.
-    void offer(Step step, long preferred, long nowNanos) {
+    void offer(DecisionDraft draft, long preferred, long nowNanos) {
         if (state.mountCount() == 0 || nowNanos - noOfferBefore < 0 || !planner.mayWant(zeal(nowNanos))
                 || planner.next(zeal(nowNanos)) == null) return;
         var next = state.mounts().higherKey(lastOffered);
         long rid = preferred != 0 ? preferred : next != null ? next : state.mounts().firstKey();
         lastOffered = rid;
         noOfferBefore = nowNanos + OFFER_AGAIN_NANOS;
-        step.send(rid, ServerMessage.newBuilder().setMergeAvailable(MergeAvailable.getDefaultInstance()));
+        draft.send(rid, ServerMessage.newBuilder().setMergeAvailable(MergeAvailable.getDefaultInstance()));
     }
 
-    void claim(Step step, long rid, long nr, long nowNanos) {
+    void claim(DecisionDraft draft, long rid, long nr, long nowNanos) {
         var plan = planner.next(zeal(nowNanos));
         for (int i = 0; i < SUNK_AT_ONCE && plan instanceof MergePlanner.Plan.Sink(RunRef run, int level); i++) {
-            step.emit(ServerEvent.newBuilder().setRunSunk(
+            draft.emit(ServerEvent.newBuilder().setRunSunk(
                     ServerEvent.RunSunk.newBuilder().setRunId(run.getRunId()).setLevel(level)));
             plan = planner.next(zeal(nowNanos));
         }
-        var task = plan instanceof MergePlanner.Plan.Job job ? assign(step, rid, job) : null;
+        var task = plan instanceof MergePlanner.Plan.Job job ? assign(draft, rid, job) : null;
         if (task == null) {
             // Free space in too many pieces: nothing presses, and asking at every tick would not mend it.
             if (plan instanceof MergePlanner.Plan.Job job && job.tidies()) noOfferBefore = nowNanos + ABANDONED_NANOS;
-            step.reply(rid, nr, ServerReply.newBuilder().setMergeJob(MergeJob.getDefaultInstance()));
+            draft.reply(rid, nr, ServerReply.newBuilder().setMergeJob(MergeJob.getDefaultInstance()));
         } else {
-            step.keep(rid, nr, ServerReply.newBuilder().setMergeJob(MergeJob.newBuilder().setJobId(task.getJobId())));
-            step.reply(rid, nr, ServerReply.newBuilder().setMergeJob(message(task)));
+            draft.keep(rid, nr, ServerReply.newBuilder().setMergeJob(MergeJob.newBuilder().setJobId(task.getJobId())));
+            draft.reply(rid, nr, ServerReply.newBuilder().setMergeJob(message(task)));
         }
     }
 
-    private MergeTask assign(Step step, long rid, MergePlanner.Plan.Job job) {
+    private MergeTask assign(DecisionDraft draft, long rid, MergePlanner.Plan.Job job) {
         var pools = state.pools();
-        step.swapIfDue();
+        draft.swapIfDue();
         var space = pools.chooseMetadataOfBoth(job.blocks(), MergePlanner.SPACE_EXTENTS_MAX);
         if (space.stream().mapToLong(Extent::count).sum() < (job.tidies() ? job.blocks() : MergePlanner.SPACE_BLOCKS_MIN)) return null;
         var task = MergeTask.newBuilder().setJobId(state.nextJobId()).setRid(rid)
                 .addAllInputRunIds(job.inputs().stream().map(RunRef::getRunId).toList())
                 .setTargetLevel(job.targetLevel()).setFromKey(job.from()).setThroughKey(job.through())
-                .setOutputRunId(step.seq()).addAllSpace(Runs.messages(space)).build();
-        step.emit(ServerEvent.newBuilder().setMergeAssigned(
+                .setOutputRunId(draft.seq()).addAllSpace(Runs.messages(space)).build();
+        draft.emit(ServerEvent.newBuilder().setMergeAssigned(
                 ServerEvent.MergeAssigned.newBuilder().setTask(task).addAllRoundRunIds(job.round())));
         return task;
     }
@@ -136,13 +136,13 @@ final class MergeDesk {
     }
 
     /// @return what contradicts the state, or null
-    String complete(Step step, long rid, long nr, CompleteMerge merge, long nowNanos) {
+    String complete(DecisionDraft draft, long rid, long nr, CompleteMerge merge, long nowNanos) {
         var task = state.tasks().get(merge.getJobId());
         if (task == null || task.getRid() != rid) return "job %d is not out with this mount".formatted(merge.getJobId());
-        var wrong = checks.merge(task, merge);
+        var wrong = validator.merge(task, merge);
         if (wrong != null) {
             // The worker is done with it either way: somebody else shall try.
-            dropped(step, task.getJobId(), nowNanos);
+            dropped(draft, task.getJobId(), nowNanos);
             return wrong;
         }
         var applied = ServerEvent.MergeApplied.newBuilder().setJobId(merge.getJobId()).addAllInputs(merge.getInputsList());
@@ -152,8 +152,8 @@ final class MergeDesk {
             // Whatever it still calls a deletion has no victim: counted, it would be rewritten over and over.
             if (older(task).isEmpty()) applied.getOutputBuilder().clearDeletions();
         }
-        step.emit(ServerEvent.newBuilder().setMergeApplied(applied));
-        recorded(step, rid, nr, planner.next(zeal(nowNanos)) != null);
+        draft.emit(ServerEvent.newBuilder().setMergeApplied(applied));
+        recorded(draft, rid, nr, planner.next(zeal(nowNanos)) != null);
         return null;
     }
 
@@ -164,22 +164,22 @@ final class MergeDesk {
                 .anyMatch(input -> !input.getExhausted() && !Runs.before(task.getThroughKey(), input.getFirstKey()));
     }
 
-    String abandon(Step step, long rid, long nr, long jobId, long nowNanos) {
+    String abandon(DecisionDraft draft, long rid, long nr, long jobId, long nowNanos) {
         var task = state.tasks().get(jobId);
         if (task == null || task.getRid() != rid) return "job %d is not out with this mount".formatted(jobId);
-        dropped(step, jobId, nowNanos);
-        recorded(step, rid, nr, false);
+        dropped(draft, jobId, nowNanos);
+        recorded(draft, rid, nr, false);
         return null;
     }
 
-    private void dropped(Step step, long jobId, long nowNanos) {
-        step.emit(ServerEvent.newBuilder().setMergeDropped(ServerEvent.MergeDropped.newBuilder().setJobId(jobId)));
+    private void dropped(DecisionDraft draft, long jobId, long nowNanos) {
+        draft.emit(ServerEvent.newBuilder().setMergeDropped(ServerEvent.MergeDropped.newBuilder().setJobId(jobId)));
         noOfferBefore = nowNanos + ABANDONED_NANOS;
     }
 
-    private static void recorded(Step step, long rid, long nr, boolean more) {
+    private static void recorded(DecisionDraft draft, long rid, long nr, boolean more) {
         var reply = ServerReply.newBuilder().setMergeRecorded(MergeRecorded.newBuilder().setMore(more));
-        step.keep(rid, nr, reply);
-        step.reply(rid, nr, reply);
+        draft.keep(rid, nr, reply);
+        draft.reply(rid, nr, reply);
     }
 }

@@ -42,7 +42,7 @@ public final class NodeIdentity implements AutoCloseable {
                 file.truncate(0);
                 file.write(ByteBuffer.wrap((ProcessHandle.current().pid() + "\n").getBytes(StandardCharsets.US_ASCII)), 0);
                 var nodeId = nodeId(state);
-                return new NodeIdentity(file, lock, nodeId, Place.hash(Path.of("/"), path, nodeId));
+                return new NodeIdentity(file, lock, nodeId, NodePlace.hash(Path.of("/"), path, nodeId));
             } catch (IOException | RuntimeException e) {
                 file.close();
                 throw e;

@@ -38,44 +38,44 @@ final class OpenFilesDesk {
         this.state = state;
     }
 
-    void ask(Step step, long rid, long requestNr, FindUsers request) {
+    void ask(DecisionDraft draft, long rid, long requestNr, FindUsers request) {
         for (var asked : questions.values()) if (asked.rid == rid && asked.requestNr == requestNr) return;
         var question = new Question(rid, requestNr, request, state.mounts().keySet());
-        long number = step.seq();
+        long number = draft.seq();
         questions.put(number, question);
-        push(step, number, question);
-        answer(step, number);
+        push(draft, number, question);
+        answer(draft, number);
     }
 
-    void heard(Step step, long rid, long number, List<Long> used) {
+    void heard(DecisionDraft draft, long rid, long number, List<Long> used) {
         var question = questions.get(number);
         if (question == null || !question.toHear.remove(rid)) return;
         question.used.addAll(used);
-        answer(step, number);
+        answer(draft, number);
     }
 
-    private void answer(Step step, long number) {
+    private void answer(DecisionDraft draft, long number) {
         var question = questions.get(number);
         if (!question.toHear.isEmpty()) return;
         questions.remove(number);
-        step.reply(question.rid, question.requestNr,
+        draft.reply(question.rid, question.requestNr,
                 ServerReply.newBuilder().setUsersFound(UsersFound.newBuilder().addAllInos(question.used)));
     }
 
     /// A mount that is gone uses nothing.
-    void drop(Step step, long rid) {
+    void drop(DecisionDraft draft, long rid) {
         questions.values().removeIf(question -> question.rid == rid);
-        for (long number : new ArrayList<>(questions.keySet())) heard(step, rid, number, List.of());
+        for (long number : new ArrayList<>(questions.keySet())) heard(draft, rid, number, List.of());
     }
 
     /// Once more to those who have not answered: the first message may have been lost.
-    void push(Step step) {
-        questions.forEach((number, question) -> push(step, number, question));
+    void push(DecisionDraft draft) {
+        questions.forEach((number, question) -> push(draft, number, question));
     }
 
-    private static void push(Step step, long number, Question question) {
+    private static void push(DecisionDraft draft, long number, Question question) {
         var ask = AskInUse.newBuilder().setQuestion(number).addAllInos(question.request.getInosList());
         if (question.request.hasGrew()) ask.setGrew(question.request.getGrew());
-        for (long other : question.toHear) step.send(other, ServerMessage.newBuilder().setAskInUse(ask));
+        for (long other : question.toHear) draft.send(other, ServerMessage.newBuilder().setAskInUse(ask));
     }
 }

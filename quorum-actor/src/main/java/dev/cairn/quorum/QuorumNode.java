@@ -8,6 +8,7 @@ import dev.cairn.proto.SlotsChanged;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.ServerStatus.Phase;
 import dev.cairn.quorum.journal.Journal;
+import dev.cairn.quorum.journal.SlotLabels;
 import dev.cairn.quorum.journal.JournalExtension;
 import java.io.IOException;
 import java.net.InetSocketAddress;

@@ -42,9 +42,9 @@ final class ServerClock {
         return VolumeClock.newBuilder().setUnixSeconds(TimeUnit.NANOSECONDS.toSeconds(reachedNanos)).setCompliance(compliance).build();
     }
 
-    void tick(Step step, long nowNanos) {
+    void tick(DecisionDraft draft, long nowNanos) {
         long seconds = now(nowNanos).getUnixSeconds();
         if (state.geometry().getCompliance() && seconds - state.clockSeconds() >= JOURNALLED_EVERY_SECONDS)
-            step.emit(ServerEvent.newBuilder().setClockReached(ServerEvent.ClockReached.newBuilder().setUnixSeconds(seconds)));
+            draft.emit(ServerEvent.newBuilder().setClockReached(ServerEvent.ClockReached.newBuilder().setUnixSeconds(seconds)));
     }
 }

@@ -60,17 +60,17 @@ public final class ServerCore {
 
     private final ServerState state;
     private final ServerSettings settings;
-    private final Step.Seqs seqs = new Step.Seqs();
+    private final DecisionDraft.Seqs seqs = new DecisionDraft.Seqs();
     /// The decision that is being made.
-    private Step step;
-    private final LockTable locks = new LockTable(() -> step.seq(), this::hasOneMount);
+    private DecisionDraft draft;
+    private final LockTable locks = new LockTable(() -> draft.seq(), this::hasOneMount);
     private final ManifestNews manifest;
     private final HorizonDesk horizon;
     private final OpenFilesDesk openFiles;
     private final FileLockDesk fileLocks = new FileLockDesk();
     private final ArchiveDesk archive;
     private final FreeingDesk freeing;
-    private final Checks checks;
+    private final RequestValidator validator;
     private final MergeDesk merges;
     private final StateReading reading;
     private final ServerClock clock;
@@ -93,13 +93,13 @@ public final class ServerCore {
     ServerCore(ServerState state, ServerSettings settings, Supplier<VolumeGeometry> capacity, LongSupplier timeOfDay) {
         this.state = state;
         this.settings = settings;
-        checks = new Checks(state);
+        validator = new RequestValidator(state);
         manifest = new ManifestNews(state);
         horizon = new HorizonDesk(state, manifest);
         openFiles = new OpenFilesDesk(state);
         archive = new ArchiveDesk(rid -> state.mounts().get(rid).nodeId);
         freeing = new FreeingDesk(state);
-        merges = new MergeDesk(state, checks);
+        merges = new MergeDesk(state, validator);
         reading = new StateReading(state);
         clock = new ServerClock(state, timeOfDay);
         leases = new LeaseDesk(state, settings, locks);
@@ -113,16 +113,16 @@ public final class ServerCore {
     ///
     /// @throws IllegalStateException when the journal belongs to a volume of another shape
     public Decision startTerm(VolumeGeometry geometry, int slot, long nowNanos) {
-        step = new Step(state, seqs);
+        draft = new DecisionDraft(state, seqs);
         if (!state.initialized())
-            step.emit(ServerEvent.newBuilder().setVolumeInitialized(
+            draft.emit(ServerEvent.newBuilder().setVolumeInitialized(
                     ServerEvent.VolumeInitialized.newBuilder().setGeometry(geometry)));
         else if (!size.mayBe(geometry))
             throw new IllegalStateException("the journal is of a volume with\n%s, but the devices' labels say\n%s"
                     .formatted(state.geometry(), geometry));
-        step.emit(ServerEvent.newBuilder().setTermStarted(
+        draft.emit(ServerEvent.newBuilder().setTermStarted(
                 ServerEvent.TermStarted.newBuilder().setTerm(state.term() + 1).setSlot(slot)));
-        formats.startTerm(step, geometry);
+        formats.startTerm(draft, geometry);
         state.takeDelta();     // what the replay collected
         seqs.startAt(state.seqEnd());
         locks.expect(state.mounts().keySet());
@@ -131,7 +131,7 @@ public final class ServerCore {
         lastPushes = nowNanos;
         clock.start(nowNanos);
         merges.heardCommit(nowNanos);
-        return step.decision();
+        return draft.decision();
     }
 
     /// No server has renewed a lease for so long before this term: who died with the former one is missed sooner.
@@ -140,19 +140,19 @@ public final class ServerCore {
     }
 
     private void began(long rid) {
-        step.send(rid, ServerMessage.newBuilder().setServerBegan(ServerBegan.getDefaultInstance()));
+        draft.send(rid, ServerMessage.newBuilder().setServerBegan(ServerBegan.getDefaultInstance()));
     }
 
     public Decision decide(ServerRequest request, long nowNanos) {
-        step = new Step(state, seqs);
+        draft = new DecisionDraft(state, seqs);
         if (request.getProtocol() != PROTOCOL)
             refuse(request, Refused.Kind.WRONG_PROTOCOL, "protocol %d, the server speaks %d".formatted(request.getProtocol(), PROTOCOL));
         else if (request.getFsid() != state.geometry().getFsid())
             refuse(request, Refused.Kind.WRONG_VOLUME, "volume %016x, this is %016x".formatted(request.getFsid(), state.geometry().getFsid()));
         else
             serve(request, nowNanos);
-        horizon.answer(step, seqs.next(), locks.allKnown());
-        return step.decision();
+        horizon.answer(draft, seqs.next(), locks.allKnown());
+        return draft.decision();
     }
 
     /// Every kind of request has its line here, in one of three groups: anybody may send it, a registered mount may send it
@@ -165,10 +165,10 @@ public final class ServerCore {
             case GET_TOTALS -> reply(request, ServerReply.newBuilder().setTotalsRead(totals(request.getGetTotals())));
             case GET_MOUNTS -> reply(request, ServerReply.newBuilder().setMountsSeen(mountsSeen(nowNanos)));
             case FIND_MOUNT -> reply(request, ServerReply.newBuilder().setMountFound(find(request.getFindMount(), nowNanos)));
-            case READ_STATE -> reading.read(step, rid, nr, request.getReadState());
-            case RESIZE -> refuseIfWrong(request, size.resize(step, rid, nr, request.getResize()));
+            case READ_STATE -> reading.read(draft, rid, nr, request.getReadState());
+            case RESIZE -> refuseIfWrong(request, size.resize(draft, rid, nr, request.getResize()));
             case MEND_TOTALS -> mend(request, request.getMendTotals());
-            case RAISE_FORMAT -> formats.raise(step, request).ifPresent(why -> invalid(request, why));
+            case RAISE_FORMAT -> formats.raise(draft, request).ifPresent(why -> invalid(request, why));
             case FENCE_MOUNT -> fencedByHand(request, request.getFenceMount().getRid(), nowNanos);
             case PROCESS_ENDED -> processEnded(request.getProcessEnded().getNodesList());
             case REGISTER_MOUNT -> admit(request, request.getRegisterMount(), nowNanos);
@@ -177,14 +177,14 @@ public final class ServerCore {
             case RENEW_LEASE -> ofMount(request, nowNanos, () -> renewLease(request, nowNanos));
             case ACQUIRE_LOCK -> ofMount(request, nowNanos, () -> acquire(request, request.getAcquireLock()));
             case RELEASE_LOCKS -> ofMount(request, nowNanos, () -> releaseLocks(request));
-            case GET_HORIZON -> ofMount(request, nowNanos, () -> horizon.ask(step, rid, nr, seqs.next()));
+            case GET_HORIZON -> ofMount(request, nowNanos, () -> horizon.ask(draft, rid, nr, seqs.next()));
             case EXCHANGE_SEQS -> ofMount(request, nowNanos, () -> exchangeSeqs(request));
-            case FIND_USERS -> ofMount(request, nowNanos, () -> openFiles.ask(step, rid, nr, request.getFindUsers()));
+            case FIND_USERS -> ofMount(request, nowNanos, () -> openFiles.ask(draft, rid, nr, request.getFindUsers()));
             case IN_USE -> ofMount(request, nowNanos, () -> inUse(request));
             case LOCK_FILE -> ofMount(request, nowNanos, () -> lockFile(request));
             case STOP_WAITING -> ofMount(request, nowNanos, () -> stopWaiting(request, nowNanos));
             case AWAIT_CONTENTS, CONTENTS_CAME, LIST_WAITS, TAKE_WAITS, FAIL_WAITS ->
-                    ofMount(request, nowNanos, () -> archive.heard(step, request, nowNanos));
+                    ofMount(request, nowNanos, () -> archive.heard(draft, request, nowNanos));
             case AWAIT_FULL -> ofMount(request, nowNanos, () -> freeing.heard(request, nowNanos));
             case GET_SNAPSHOTS -> ofMount(request, nowNanos,
                     () -> reply(request, ServerReply.newBuilder().setSnapshots(snapshots.list(request.getGetSnapshots()))));
@@ -193,10 +193,10 @@ public final class ServerCore {
             case REFILL -> once(request, nowNanos, () -> refill(rid, nr, request.getRefill(), nowNanos));
             case CHANGE_SNAPSHOTS -> once(request, nowNanos, () -> changeSnapshots(request, nowNanos));
             case SET_LIMITS -> once(request, nowNanos, () -> setLimits(request));
-            case CLAIM_MERGE -> once(request, nowNanos, () -> merges.claim(step, rid, nr, nowNanos));
+            case CLAIM_MERGE -> once(request, nowNanos, () -> merges.claim(draft, rid, nr, nowNanos));
             case COMPLETE_MERGE -> once(request, nowNanos, () -> completeMerge(request, nowNanos));
             case ABANDON_MERGE -> once(request, nowNanos,
-                    () -> refuseIfWrong(request, merges.abandon(step, rid, nr, request.getAbandonMerge().getJobId(), nowNanos)));
+                    () -> refuseIfWrong(request, merges.abandon(draft, rid, nr, request.getAbandonMerge().getJobId(), nowNanos)));
 
             case BODY_NOT_SET -> ofMount(request, nowNanos,
                     () -> invalid(request, "a request of a kind that this server does not know"));
@@ -232,24 +232,24 @@ public final class ServerCore {
 
     /// Every [ServerSettings#tick]: ends leases, repeats revokes, offers merge jobs.
     public Decision tick(long nowNanos) {
-        step = new Step(state, seqs);
-        leases.tick(step, nowNanos, () -> needed(nowNanos));
+        draft = new DecisionDraft(state, seqs);
+        leases.tick(draft, nowNanos, () -> needed(nowNanos));
         if (nowNanos - lastPushes > PUSH_AGAIN_NANOS) {
             lastPushes = nowNanos;
             carryOut(locks.unanswered());
-            horizon.push(step);
-            openFiles.push(step);
-            leases.fenceAll(step, nowNanos);
-            handovers.fenceAll(step, nowNanos);
+            horizon.push(draft);
+            openFiles.push(draft);
+            leases.fenceAll(draft, nowNanos);
+            handovers.fenceAll(draft, nowNanos);
         }
-        archive.tick(step, nowNanos);
-        freeing.tick(step, nowNanos);
-        clock.tick(step, nowNanos);
-        if (locks.allKnown()) snapshots.tick(step, clock.now(nowNanos).getUnixSeconds());
-        horizon.answer(step, seqs.next(), locks.allKnown());
-        merges.offer(step, 0, nowNanos);
-        manifest.tellAll(step);
-        return step.decision();
+        archive.tick(draft, nowNanos);
+        freeing.tick(draft, nowNanos);
+        clock.tick(draft, nowNanos);
+        if (locks.allKnown()) snapshots.tick(draft, clock.now(nowNanos).getUnixSeconds());
+        horizon.answer(draft, seqs.next(), locks.allKnown());
+        merges.offer(draft, 0, nowNanos);
+        manifest.tellAll(draft);
+        return draft.decision();
     }
 
     /// The mounts that others wait for. Freeing deleted files waits for every mount, but that matters only when space is low.
@@ -278,7 +278,7 @@ public final class ServerCore {
     private MountFound.Builder find(FindMount find, long nowNanos) {
         boolean known = leases.lives(find.getRid());
         return MountFound.newBuilder().setKnown(known)
-                .setAskAgain(known && find.hasUnsettled() && !handovers.isFenced(step, find.getRid(), find.getUnsettled(), nowNanos));
+                .setAskAgain(known && find.hasUnsettled() && !handovers.isFenced(draft, find.getRid(), find.getUnsettled(), nowNanos));
     }
 
     /// The processes of these nodes have ended; their own kernels say so. Their FUSE mounts have ended with them, so nobody can read
@@ -286,7 +286,7 @@ public final class ServerCore {
     private void processEnded(List<ProcessEnded.Node> nodes) {
         for (var mount : List.copyOf(state.mounts().values())) for (var node : nodes)
             if (mount.nodeIncarnation == node.getIncarnation() && mount.nodeId.equals(node.getId()))
-                leases.giveUp(step, mount.rid, ServerEvent.MountGone.Cause.PROCESS_ENDED);
+                leases.giveUp(draft, mount.rid, ServerEvent.MountGone.Cause.PROCESS_ENDED);
     }
 
     private MountsSeen mountsSeen(long nowNanos) {
@@ -334,44 +334,44 @@ public final class ServerCore {
 
     private void exchangeSeqs(ServerRequest request) {
         // Asked twice, the first answer is lost: its seqs are never used.
-        long first = step.seq(), second = step.seq();
+        long first = draft.seq(), second = draft.seq();
         horizon.exchanged(request.getRid(), List.of(first, second));
         reply(request, ServerReply.newBuilder().setSeqsExchanged(SeqsExchanged.newBuilder().setFirstSeq(first).setSecondSeq(second)));
     }
 
     private void inUse(ServerRequest request) {
-        openFiles.heard(step, request.getRid(), request.getInUse().getQuestion(), request.getInUse().getInosList());
+        openFiles.heard(draft, request.getRid(), request.getInUse().getQuestion(), request.getInUse().getInosList());
         reply(request, ServerReply.newBuilder().setInUseTaken(InUseTaken.getDefaultInstance()));
     }
 
     /// Until every mount has said what its programs hold, nobody is answered; they ask again.
     private void lockFile(ServerRequest request) {
-        if (locks.allKnown()) fileLocks.ask(step, request.getRid(), request.getRequestNr(), request.getLockFile());
+        if (locks.allKnown()) fileLocks.ask(draft, request.getRid(), request.getRequestNr(), request.getLockFile());
         else fileLockAsked = true;
     }
 
     private void stopWaiting(ServerRequest request, long nowNanos) {
         long rid = request.getRid(), waiter = request.getStopWaiting().getWaiter();
-        archive.stopWaiting(step, rid, waiter, nowNanos);
-        freeing.stopWaiting(step, rid, waiter);
-        fileLocks.stopWaiting(step, rid, request.getRequestNr(), waiter);
+        archive.stopWaiting(draft, rid, waiter, nowNanos);
+        freeing.stopWaiting(draft, rid, waiter);
+        fileLocks.stopWaiting(draft, rid, request.getRequestNr(), waiter);
     }
 
     private void changeSnapshots(ServerRequest request, long nowNanos) {
-        var changed = snapshots.change(step, request.getChangeSnapshots(), clock.now(nowNanos).getUnixSeconds());
+        var changed = snapshots.change(draft, request.getChangeSnapshots(), clock.now(nowNanos).getUnixSeconds());
         keepAndReply(request, ServerReply.newBuilder().setSnapshotsChanged(changed));
     }
 
     private void setLimits(ServerRequest request) {
-        step.emit(ServerEvent.newBuilder().setLimitsSet(ServerEvent.LimitsSet.newBuilder().setTotal(request.getSetLimits().getTotal())));
+        draft.emit(ServerEvent.newBuilder().setLimitsSet(ServerEvent.LimitsSet.newBuilder().setTotal(request.getSetLimits().getTotal())));
         keepAndReply(request, ServerReply.newBuilder().setLimitsSet(LimitsSet.newBuilder().setLimitsNr(state.limits().setBy())));
     }
 
     private void completeMerge(ServerRequest request, long nowNanos) {
-        var wrong = merges.complete(step, request.getRid(), request.getRequestNr(), request.getCompleteMerge(), nowNanos);
+        var wrong = merges.complete(draft, request.getRid(), request.getRequestNr(), request.getCompleteMerge(), nowNanos);
         if (wrong != null) invalid(request, wrong);
         // The blocks of what was merged are free now, and may soon have other contents.
-        else manifest.tellAll(step);
+        else manifest.tellAll(draft);
     }
 
     private void farewell(ServerRequest request, long nowNanos) {
@@ -397,7 +397,7 @@ public final class ServerCore {
             locks.fresh(rid, kept.getCommitted().getInodes());
             horizon.given(rid, List.of(kept.getCommitted().getNextSeq()));
         } else if (kept.hasMergeJob()) reply.setMergeJob(merges.again(kept.getMergeJob().getJobId()));
-        step.reply(rid, nr, reply);
+        draft.reply(rid, nr, reply);
     }
 
     private void admit(ServerRequest request, RegisterMount register, long nowNanos) {
@@ -424,9 +424,9 @@ public final class ServerCore {
             boolean sameId = mount.nodeId.equals(register.getNodeId());
             boolean copy = sameId && Incarnations.areCopies(register.getNodeIncarnation(), mount.nodeIncarnation);
             if (sameId && Incarnations.replaces(register.getNodeIncarnation(), mount.nodeIncarnation))
-                leases.giveUp(step, mount.rid, ServerEvent.MountGone.Cause.NODE_RESTARTED);
+                leases.giveUp(draft, mount.rid, ServerEvent.MountGone.Cause.NODE_RESTARTED);
             else if ((copy || state.geometry().getExclusive()) && leases.isSilent(mount.rid, nowNanos))
-                leases.giveUp(step, mount.rid, ServerEvent.MountGone.Cause.LEASE_ENDED);
+                leases.giveUp(draft, mount.rid, ServerEvent.MountGone.Cause.LEASE_ENDED);
             else if (copy && leases.lives(mount.rid)) {
                 // The request is repeated until that mount has spoken or is silent: a state directory may also have been moved.
                 if (leases.runsBeside(mount.rid, register.getNodeIncarnation()))
@@ -439,16 +439,16 @@ public final class ServerCore {
             refuse(request, Refused.Kind.IN_USE, "the volume was made for one mount at a time and is mounted elsewhere");
             return;
         }
-        step.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(rid)
+        draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(rid)
                 .setNodeId(register.getNodeId()).setNodeIncarnation(register.getNodeIncarnation()).setServed(register.getServed())));
         leases.heard(rid, nowNanos);
         var registered = MountRegistered.newBuilder().setLeaseMillis(settings.lease().toMillis())
-                .setFirstSeq(step.seq()).setSecondSeq(step.seq()).setSpace(grant(rid, true, true, nowNanos))
-                .setInodes(step.inodes(INODE_GROUPS)).setInodeCount(state.totals().inodes()).setLimitsNr(state.limits().setBy())
+                .setFirstSeq(draft.seq()).setSecondSeq(draft.seq()).setSpace(grant(rid, true, true, nowNanos))
+                .setInodes(draft.inodes(INODE_GROUPS)).setInodeCount(state.totals().inodes()).setLimitsNr(state.limits().setBy())
                 .setClock(clock.now(nowNanos));
         joined(rid, registered.build());
-        step.keep(rid, nr, ServerReply.newBuilder().setRegistered(registered));
-        step.reply(rid, nr, ServerReply.newBuilder().setRegistered(registered.setManifest(state.manifest())));
+        draft.keep(rid, nr, ServerReply.newBuilder().setRegistered(registered));
+        draft.reply(rid, nr, ServerReply.newBuilder().setRegistered(registered.setManifest(state.manifest())));
         manifest.knows(rid);
     }
 
@@ -474,20 +474,20 @@ public final class ServerCore {
             locks.told(rid, held, register.getFreshList());
             fileLocks.known(register.getFileLocksList());
             if (register.getMore()) {
-                step.reply(rid, request.getRequestNr(), ServerReply.newBuilder().setRegistered(MountRegistered.getDefaultInstance()));
+                draft.reply(rid, request.getRequestNr(), ServerReply.newBuilder().setRegistered(MountRegistered.getDefaultInstance()));
                 return;
             }
             horizon.given(rid, register.getSeqsList());
             carryOut(locks.known(rid));
         }
         manifest.knows(rid);
-        step.reply(rid, request.getRequestNr(), ServerReply.newBuilder().setRegistered(MountRegistered.newBuilder()
+        draft.reply(rid, request.getRequestNr(), ServerReply.newBuilder().setRegistered(MountRegistered.newBuilder()
                 .setLeaseMillis(settings.lease().toMillis()).setManifest(state.manifest()).setInodeCount(state.totals().inodes()).setLimitsNr(state.limits().setBy())));
     }
 
     private void commit(ServerRequest request, CommitLog commit, long nowNanos) {
         long rid = request.getRid();
-        var wrong = checks.commit(rid, commit);
+        var wrong = validator.commit(rid, commit);
         if (wrong != null) {
             invalid(request, wrong);
             return;
@@ -498,18 +498,18 @@ public final class ServerCore {
                 .addAllTotals(commit.getTotalsList());
         if (commit.hasRun()) log.setRun(commit.getRun());
         // What others have committed comes first; its own run the mount adds by itself.
-        manifest.tell(step, rid);
-        step.emit(ServerEvent.newBuilder().setLogRecorded(log));
+        manifest.tell(draft, rid);
+        draft.emit(ServerEvent.newBuilder().setLogRecorded(log));
         if (commit.getDataFreedCount() > 0) freeing.freed(nowNanos);
         var holder = HolderId.mount(rid);
         var pools = state.pools();
-        var committed = LogCommitted.newBuilder().setTransactionSeq(commit.getTransactionSeq()).setNextSeq(step.seq())
+        var committed = LogCommitted.newBuilder().setTransactionSeq(commit.getTransactionSeq()).setNextSeq(draft.seq())
                 .setSpace(grant(rid, pools.metadataShare(holder).blocks() < pools.policy().metadataLowMark(),
                         pools.dataShare(holder).blocks() < pools.policy().dataLowMark(), nowNanos))
                 .setManifestVersion(state.runs().version())
                 .setSlowDownPercent(merges.slowDownPercent()).setInodeCount(state.totals().inodes())
                 .addAllLimited(state.limits().among(commit.getTotalsList())).addAllDataKept(snapshots.kept(commit.getDataFreedList()));
-        if (commit.getWantsInodes()) committed.setInodes(step.inodes(INODE_GROUPS));
+        if (commit.getWantsInodes()) committed.setInodes(draft.inodes(INODE_GROUPS));
         locks.fresh(rid, committed.getInodes());
         horizon.passed(rid, commit.getTransactionSeq());
         horizon.given(rid, List.of(committed.getNextSeq()));
@@ -517,19 +517,19 @@ public final class ServerCore {
         manifest.knows(rid);
         for (var released : commit.getReleasedList()) release(rid, released);
         merges.heardCommit(nowNanos);
-        merges.offer(step, rid, nowNanos);
+        merges.offer(draft, rid, nowNanos);
     }
 
     private SpaceGrant grant(long rid, boolean metadata, boolean data, long nowNanos) {
-        return step.refill(rid, metadata, data).toBuilder().setDataComes(freeing.comes(nowNanos)).build();
+        return draft.refill(rid, metadata, data).toBuilder().setDataComes(freeing.comes(nowNanos)).build();
     }
 
     private void refill(long rid, long nr, Refill refill, long nowNanos) {
         var grant = grant(rid, refill.getMetadata(), refill.getData(), nowNanos);
         var reply = ServerReply.newBuilder().setRefilled(grant);
         // An answer that gave nothing can be given anew: a full volume is asked often, and that costs no journal.
-        if (grant.getMetadataCount() + grant.getDataCount() > 0) step.keep(rid, nr, reply);
-        step.reply(rid, nr, reply);
+        if (grant.getMetadataCount() + grant.getDataCount() > 0) draft.keep(rid, nr, reply);
+        draft.reply(rid, nr, reply);
     }
 
     /// From an operator. What was counted before somebody else has mended them is out of date.
@@ -538,7 +538,7 @@ public final class ServerCore {
             invalid(request, "totals have been mended since they were counted; count again");
             return;
         }
-        step.emit(ServerEvent.newBuilder().setTotalsMended(ServerEvent.TotalsMended.newBuilder().addAllMissing(mend.getMissingList())));
+        draft.emit(ServerEvent.newBuilder().setTotalsMended(ServerEvent.TotalsMended.newBuilder().addAllMissing(mend.getMissingList())));
         reply(request, ServerReply.newBuilder().setTotalsMended(TotalsMended.getDefaultInstance()));
     }
 
@@ -556,21 +556,21 @@ public final class ServerCore {
 
     /// The storage refuses the mount's I/O.
     public Decision fenced(long rid) {
-        step = new Step(state, seqs);
+        draft = new DecisionDraft(state, seqs);
         handovers.fenced(rid);
         var cause = leases.givenUpFor(rid);
         if (cause != null) gone(rid, cause);
-        horizon.answer(step, seqs.next(), locks.allKnown());
-        return step.decision();
+        horizon.answer(draft, seqs.next(), locks.allKnown());
+        return draft.decision();
     }
 
     /// No mount of these nodes can write, see [Fencing#shutOut]. Those that live come back by themselves, as other ones.
     public Decision shutOut(Set<Long> nodes) {
-        step = new Step(state, seqs);
+        draft = new DecisionDraft(state, seqs);
         state.mounts().forEach((rid, mount) -> {
             if (nodes.contains(mount.nodeIncarnation) && !mount.served) leases.shutOut(rid);
         });
-        return step.decision();
+        return draft.decision();
     }
 
     private void fencedByHand(ServerRequest request, long rid, long nowNanos) {
@@ -586,18 +586,18 @@ public final class ServerCore {
     }
 
     private void gone(long rid, ServerEvent.MountGone.Cause cause) {
-        step.emit(ServerEvent.newBuilder().setMountGone(ServerEvent.MountGone.newBuilder().setRid(rid).setCause(cause)));
+        draft.emit(ServerEvent.newBuilder().setMountGone(ServerEvent.MountGone.newBuilder().setRid(rid).setCause(cause)));
         leases.drop(rid);
         horizon.drop(rid);
-        openFiles.drop(step, rid);
-        fileLocks.drop(step, rid);
+        openFiles.drop(draft, rid);
+        fileLocks.drop(draft, rid);
         archive.drop(rid);
         freeing.drop(rid);
         carryOut(locks.drop(rid));
         // What it had open without a name is nobody's now.
         leases.heardLast().ifPresent(reaper -> {
-            manifest.tell(step, reaper);
-            step.send(reaper, ServerMessage.newBuilder().setReapOrphans(ReapOrphans.getDefaultInstance()));
+            manifest.tell(draft, reaper);
+            draft.send(reaper, ServerMessage.newBuilder().setReapOrphans(ReapOrphans.getDefaultInstance()));
         });
     }
 
@@ -641,11 +641,11 @@ public final class ServerCore {
             switch (effect) {
                 case LockTable.Effect.Grant(long rid, long nr, LockName name, LockMode mode, long seq) -> {
                     // Without it nobody may read under the lock.
-                    manifest.tell(step, rid);
-                    step.reply(rid, nr, ServerReply.newBuilder().setLockGranted(LockGranted.newBuilder().setName(name).setMode(mode)
+                    manifest.tell(draft, rid);
+                    draft.reply(rid, nr, ServerReply.newBuilder().setLockGranted(LockGranted.newBuilder().setName(name).setMode(mode)
                             .setSeq(seq).setManifestVersion(state.runs().version())));
                 }
-                case LockTable.Effect.Revoke(long rid, LockName name, LockMode keep, long seq) -> step.send(rid,
+                case LockTable.Effect.Revoke(long rid, LockName name, LockMode keep, long seq) -> draft.send(rid,
                         ServerMessage.newBuilder().setRevokeLock(RevokeLock.newBuilder().setName(name).setKeep(keep).setSeq(seq)));
             }
     }
@@ -653,11 +653,11 @@ public final class ServerCore {
     // ---- answers
 
     private void reply(ServerRequest request, ServerReply.Builder reply) {
-        step.reply(request.getRid(), request.getRequestNr(), reply);
+        draft.reply(request.getRid(), request.getRequestNr(), reply);
     }
 
     private void keepAndReply(ServerRequest request, ServerReply.Builder reply) {
-        step.keep(request.getRid(), request.getRequestNr(), reply);
+        draft.keep(request.getRid(), request.getRequestNr(), reply);
         reply(request, reply);
     }
 

@@ -28,7 +28,6 @@ import java.util.function.BiConsumer;
 public final class ServerState {
     /// Seqs below are never given out: 0 means none, and a few are left for whoever needs a name of their own.
     static final long FIRST_SEQ = 1024;
-    /// Inode numbers come in groups of this many; group 0 holds the root, number 1.
 
     private long eventNr;
     private VolumeGeometry geometry;

@@ -31,7 +31,7 @@ final class SizeDesk {
     /// The sizes are absolute, so a repeat finds nothing to do and needs no answer kept.
     ///
     /// @return what is wrong; null: it is done
-    String resize(Step step, long rid, long nr, Resize resize) {
+    String resize(DecisionDraft draft, long rid, long nr, Resize resize) {
         var before = state.geometry();
         VolumeGeometry has;
         try {
@@ -46,10 +46,10 @@ final class SizeDesk {
         if (wrong == null) wrong = wrong("data", DeviceLabel.DATA_BLOCK_BYTES, data, before.getDataBlocks(), has.getDataBlocks());
         if (wrong != null) return wrong;
         if (metadata != before.getMetadataBlocks() || data != before.getDataBlocks()) {
-            step.emit(ServerEvent.newBuilder().setVolumeGrown(ServerEvent.VolumeGrown.newBuilder().setMetadataBlocks(metadata).setDataBlocks(data)));
-            step.pushGrowth();
+            draft.emit(ServerEvent.newBuilder().setVolumeGrown(ServerEvent.VolumeGrown.newBuilder().setMetadataBlocks(metadata).setDataBlocks(data)));
+            draft.pushGrowth();
         }
-        step.reply(rid, nr, ServerReply.newBuilder().setResized(Resized.newBuilder().setMetadataBlocks(metadata).setDataBlocks(data)
+        draft.reply(rid, nr, ServerReply.newBuilder().setResized(Resized.newBuilder().setMetadataBlocks(metadata).setDataBlocks(data)
                 .setMetadataBlocksBefore(before.getMetadataBlocks()).setDataBlocksBefore(before.getDataBlocks())));
         return null;
     }

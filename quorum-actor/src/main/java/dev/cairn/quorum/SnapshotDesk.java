@@ -58,18 +58,18 @@ final class SnapshotDesk {
                 .flatMap(extent -> kept.within(extent.start(), extent.end(), Integer.MAX_VALUE).stream()).toList());
     }
 
-    SnapshotsChanged change(Step step, ChangeSnapshots change, long nowSeconds) {
+    SnapshotsChanged change(DecisionDraft draft, ChangeSnapshots change, long nowSeconds) {
         if (state.format() < Formats.V3) return refused("snapshots need format 3: run 'cairn upgrade' first");
         return switch (change.getBodyCase()) {
-            case CREATE -> create(step, SnapshotInfo.newBuilder().setName(change.getCreate().getName())
+            case CREATE -> create(draft, SnapshotInfo.newBuilder().setName(change.getCreate().getName())
                     .setRetainedUntil(change.getCreate().getRetainedUntil()).setCreatedSeconds(nowSeconds));
-            case DELETE -> deleteNamed(step, change.getDelete(), nowSeconds);
-            case SCHEDULE -> schedule(step, change.getSchedule());
+            case DELETE -> deleteNamed(draft, change.getDelete(), nowSeconds);
+            case SCHEDULE -> schedule(draft, change.getSchedule());
             case BODY_NOT_SET -> refused("the server does not know this request: upgrade its node");
         };
     }
 
-    private SnapshotsChanged create(Step step, SnapshotInfo.Builder info) {
+    private SnapshotsChanged create(DecisionDraft draft, SnapshotInfo.Builder info) {
         var table = state.snapshots();
         if (!NAME.matcher(info.getName()).matches())
             return refused("a snapshot's name has up to 64 letters, digits and @_.:+- and begins with a letter, a digit, @ or _");
@@ -83,12 +83,12 @@ final class SnapshotDesk {
                     .formatted(Math.ceilDiv(missing * SpacePools.METADATA_BLOCK_BYTES, 1 << 20)));
         info.setNr(table.lastNr() + 1).setSeq(horizon.getAsLong()).setFiles(state.totals().inodes())
                 .setOfflineBlocks(state.totals().ofVolume(Total.OFFLINE));
-        step.emit(ServerEvent.newBuilder().setSnapshotCreated(info));
-        step.pushGrowth();
+        draft.emit(ServerEvent.newBuilder().setSnapshotCreated(info));
+        draft.pushGrowth();
         return SnapshotsChanged.newBuilder().setSnapshot(info).build();
     }
 
-    private SnapshotsChanged deleteNamed(Step step, ChangeSnapshots.Delete delete, long nowSeconds) {
+    private SnapshotsChanged deleteNamed(DecisionDraft draft, ChangeSnapshots.Delete delete, long nowSeconds) {
         var info = state.snapshots().named(delete.getName()).orElse(null);
         if (info == null) return refused("there is no snapshot " + delete.getName() + ": 'cairn snapshot list' shows them");
         boolean compliance = state.geometry().getCompliance();
@@ -96,20 +96,20 @@ final class SnapshotDesk {
             return refused("snapshot " + info.getName() + " is retained: "
                     + (compliance ? "wait for the date that 'cairn snapshot list' shows" : "--force deletes it anyway"));
         var deleted = state.snapshots().withSizes(info);
-        delete(step, info);
+        delete(draft, info);
         return SnapshotsChanged.newBuilder().setSnapshot(deleted).build();
     }
 
-    private static void delete(Step step, SnapshotInfo info) {
-        step.emit(ServerEvent.newBuilder().setSnapshotDeleted(info.getNr()));
-        step.pushGrowth();
+    private static void delete(DecisionDraft draft, SnapshotInfo info) {
+        draft.emit(ServerEvent.newBuilder().setSnapshotDeleted(info.getNr()));
+        draft.pushGrowth();
     }
 
-    private static SnapshotsChanged schedule(Step step, SnapshotSchedule wanted) {
+    private static SnapshotsChanged schedule(DecisionDraft draft, SnapshotSchedule wanted) {
         var counts = IntStream.of(wanted.getHourly(), wanted.getDaily(), wanted.getMonthly());
         if (counts.mapToLong(Integer::toUnsignedLong).sum() > SCHEDULED_MAX)
             return refused("a schedule keeps between 0 and " + SCHEDULED_MAX + " snapshots in all");
-        step.emit(ServerEvent.newBuilder().setSnapshotsScheduled(wanted));
+        draft.emit(ServerEvent.newBuilder().setSnapshotsScheduled(wanted));
         return SnapshotsChanged.getDefaultInstance();
     }
 
@@ -117,24 +117,24 @@ final class SnapshotDesk {
         return SnapshotsChanged.newBuilder().setRefused(why).build();
     }
 
-    void tick(Step step, long nowSeconds) {
+    void tick(DecisionDraft draft, long nowSeconds) {
         var schedule = state.snapshots().schedule();
         trouble = "";
-        rotate(step, "monthly-", "yyyy-mm", schedule.getMonthly(), nowSeconds);
-        rotate(step, "daily-", "yyyy-mm-dd", schedule.getDaily(), nowSeconds);
-        rotate(step, "hourly-", "yyyy-mm-ddThh", schedule.getHourly(), nowSeconds);
+        rotate(draft, "monthly-", "yyyy-mm", schedule.getMonthly(), nowSeconds);
+        rotate(draft, "daily-", "yyyy-mm-dd", schedule.getDaily(), nowSeconds);
+        rotate(draft, "hourly-", "yyyy-mm-ddThh", schedule.getHourly(), nowSeconds);
     }
 
     /// An old snapshot goes only when a new one has been made, so neither downtime nor a jump of the clock empties the list.
-    private void rotate(Step step, String kind, String timeForm, int keep, long nowSeconds) {
+    private void rotate(DecisionDraft draft, String kind, String timeForm, int keep, long nowSeconds) {
         var table = state.snapshots();
         var name = kind + Instant.ofEpochSecond(nowSeconds).toString().substring(0, timeForm.length());
         if (keep > 0 && table.named(name).isEmpty()) {
-            var why = create(step, SnapshotInfo.newBuilder().setName(name).setScheduled(true).setCreatedSeconds(nowSeconds)).getRefused();
+            var why = create(draft, SnapshotInfo.newBuilder().setName(name).setScheduled(true).setCreatedSeconds(nowSeconds)).getRefused();
             if (!why.isEmpty()) trouble = "cannot make " + name + ": " + why;
         }
         var made = table.all().filter(info -> info.getScheduled() && info.getName().startsWith(kind)).toList();
-        made.stream().limit(Math.max(0, made.size() - keep)).forEach(info -> delete(step, info));
+        made.stream().limit(Math.max(0, made.size() - keep)).forEach(info -> delete(draft, info));
     }
 
     /// Why the schedule is behind; empty when it is not.

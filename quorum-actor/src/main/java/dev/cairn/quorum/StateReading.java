@@ -19,19 +19,19 @@ final class StateReading {
         this.state = state;
     }
 
-    void read(Step step, long rid, long nr, ReadState read) {
+    void read(DecisionDraft draft, long rid, long nr, ReadState read) {
         if (read.getOffset() == 0) {
             copy = state.snapshot().toByteString();
             eventNr = state.eventNr();
         }
         int from = (int) read.getOffset();
         if (from != 0 && read.getEventNr() != eventNr || from < 0 || from >= copy.size()) {
-            step.reply(rid, nr, ServerReply.newBuilder().setRefused(Refused.newBuilder().setKind(Refused.Kind.INVALID)
+            draft.reply(rid, nr, ServerReply.newBuilder().setRefused(Refused.newBuilder().setKind(Refused.Kind.INVALID)
                     .setWhy("another check of the volume has started; try again")));
             return;
         }
         int end = Math.min(from + PART_BYTES, copy.size());
-        step.reply(rid, nr, ServerReply.newBuilder().setStatePart(StatePart.newBuilder().setEventNr(eventNr)
+        draft.reply(rid, nr, ServerReply.newBuilder().setStatePart(StatePart.newBuilder().setEventNr(eventNr)
                 .setBytes(copy.substring(from, end)).setMore(end < copy.size())));
         if (end == copy.size()) copy = ByteString.EMPTY;
     }

@@ -25,7 +25,7 @@ class ArchiveDeskTest {
 
     private final ArchiveDesk desk = new ArchiveDesk(rid -> "node-" + rid);
     private final ServerState state = new ServerState();
-    private final Step.Seqs seqs = new Step.Seqs();
+    private final DecisionDraft.Seqs seqs = new DecisionDraft.Seqs();
     private long now, requests;
 
     ArchiveDeskTest() {
@@ -36,13 +36,13 @@ class ArchiveDeskTest {
     private record Answer(long rid, long nr, ServerReply reply) {}
 
     private List<Answer> send(long rid, long nr, ServerRequest.Builder body) {
-        var step = new Step(state, seqs);
-        desk.heard(step, body.setRid(rid).setRequestNr(nr).build(), now);
-        return answers(step);
+        var draft = new DecisionDraft(state, seqs);
+        desk.heard(draft, body.setRid(rid).setRequestNr(nr).build(), now);
+        return answers(draft);
     }
 
-    private static List<Answer> answers(Step step) {
-        return step.decision().sends().stream().map(send -> new Answer(send.getRid(), send.getReply().getRequestNr(), send.getReply())).toList();
+    private static List<Answer> answers(DecisionDraft draft) {
+        return draft.decision().sends().stream().map(send -> new Answer(send.getRid(), send.getReply().getRequestNr(), send.getReply())).toList();
     }
 
     private static BlockRange range(long first, long count) {
@@ -148,9 +148,9 @@ class ArchiveDeskTest {
         take(AGENT, 1);
         long waiter = requests;
         assertThat(take(OTHER, 1)).isEmpty();
-        var step = new Step(state, seqs);
-        desk.stopWaiting(step, A, waiter, now);
-        assertThat(firstBlocks(answers(step))).containsExactly(0L);
+        var draft = new DecisionDraft(state, seqs);
+        desk.stopWaiting(draft, A, waiter, now);
+        assertThat(firstBlocks(answers(draft))).containsExactly(0L);
     }
 
     /// Two archives, each with agents of its own.
@@ -173,7 +173,7 @@ class ArchiveDeskTest {
         send(A, requests - 2, ServerRequest.newBuilder().setTakeWaits(TakeWaits.newBuilder().setAgent(AGENT).setReport(AgentReport.getDefaultInstance())));
         assertThat(send(B, ++requests, list.clone()).getFirst().reply.getWaitsListed().getAgents(0).getTrouble()).as("an older request is repeated").isNotEmpty();
         now += 31 * SECOND;
-        desk.tick(new Step(state, seqs), now);
+        desk.tick(new DecisionDraft(state, seqs), now);
         assertThat(send(B, ++requests, list.clone()).getFirst().reply.getWaitsListed().getAgentsList()).isEmpty();
     }
 
@@ -195,12 +195,12 @@ class ArchiveDeskTest {
             assertThat(answer.nr).isEqualTo(follower);
             assertThat(answer.reply.getWaitsListed().getWaits(0).getNr()).isGreaterThan(last);
         });
-        var step = new Step(state, seqs);
+        var draft = new DecisionDraft(state, seqs);
         list(Long.MAX_VALUE, true);
-        desk.stopWaiting(step, B, requests, now);
-        assertThat(answers(step)).as("a signal for another mount").isEmpty();
-        desk.stopWaiting(step, A, requests, now);
-        assertThat(answers(step)).hasSize(1);
+        desk.stopWaiting(draft, B, requests, now);
+        assertThat(answers(draft)).as("a signal for another mount").isEmpty();
+        desk.stopWaiting(draft, A, requests, now);
+        assertThat(answers(draft)).hasSize(1);
     }
 
     private List<Answer> list(long after, boolean follow) {

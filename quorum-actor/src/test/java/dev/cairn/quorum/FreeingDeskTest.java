@@ -34,9 +34,9 @@ class FreeingDeskTest {
     /// @return how many agents are told
     private int passes(Duration time) {
         now += time.toNanos();
-        var step = new Step(state, new Step.Seqs());
-        desk.tick(step, now);
-        return step.decision().sends().size();
+        var draft = new DecisionDraft(state, new DecisionDraft.Seqs());
+        desk.tick(draft, now);
+        return draft.decision().sends().size();
     }
 
     @Test
@@ -69,7 +69,7 @@ class FreeingDeskTest {
     @Test
     void not_for_one_that_has_ended() {
         asks(true);
-        desk.stopWaiting(new Step(state, new Step.Seqs()), MOUNT, WAITER);
+        desk.stopWaiting(new DecisionDraft(state, new DecisionDraft.Seqs()), MOUNT, WAITER);
         assertThat(desk.comes(now)).isFalse();
         asks(true);
         passes(Duration.ofSeconds(1));

@@ -52,8 +52,8 @@ class ServerClockTest {
     void it_goes_on_from_what_was_journalled_and_catches_up() {
         var state = state(true);
         var clock = start(state);
-        var step = new Step(state, new Step.Seqs());
-        clock.tick(step, passed * NANOS);
+        var draft = new DecisionDraft(state, new DecisionDraft.Seqs());
+        clock.tick(draft, passed * NANOS);
         assertThat(state.clockSeconds()).isEqualTo(machine);
         pass(10 * DAY);
         var next = start(ServerState.restore(state.snapshot()));

@@ -10,6 +10,7 @@ import dev.cairn.block.SlotTable;
 import dev.cairn.link.Secret;
 import dev.cairn.link.SlotTls;
 import dev.cairn.quorum.journal.Journals;
+import dev.cairn.quorum.journal.MemoryLabels;
 import java.io.IOException;
 import java.net.Socket;
 import java.net.SocketException;
@@ -34,7 +35,7 @@ class SlotTlsTest {
     @TempDir
     Path temporary;
     private final List<QuorumSlot> slots = Journals.slots(3);
-    private final TestNode.Labels labels = new TestNode.Labels(SlotTable.of(slots));
+    private final MemoryLabels labels = new MemoryLabels(SlotTable.of(slots));
     private final TestNode[] nodes = new TestNode[3];
 
     private void start(int slot) {

@@ -120,14 +120,14 @@ class SnapshotHistoryTest {
         change(create("hourly-mine", 0));
         change(ChangeSnapshots.newBuilder().setSchedule(SnapshotSchedule.newBuilder().setHourly(3).setDaily(2).setMonthly(2)));
         var desk = new SnapshotDesk(volume.state, () -> 0);
-        var step = new Step(volume.state, new Step.Seqs());
+        var draft = new DecisionDraft(volume.state, new DecisionDraft.Seqs());
         long end = Instant.parse("2027-01-02T01:30:00Z").getEpochSecond();
-        for (long now = Instant.parse("2026-11-29T00:10:00Z").getEpochSecond(); now <= end; now += 1200) desk.tick(step, now);
+        for (long now = Instant.parse("2026-11-29T00:10:00Z").getEpochSecond(); now <= end; now += 1200) desk.tick(draft, now);
         assertThat(volume.state.snapshots().all().map(SnapshotInfo::getName)).containsExactlyInAnyOrder("hourly-mine", "monthly-2026-12",
                 "monthly-2027-01", "daily-2027-01-01", "daily-2027-01-02", "hourly-2027-01-01T23", "hourly-2027-01-02T00",
                 "hourly-2027-01-02T01");
 
-        desk.tick(step, Instant.parse("2030-01-01T00:00:00Z").getEpochSecond());
+        desk.tick(draft, Instant.parse("2030-01-01T00:00:00Z").getEpochSecond());
         assertThat(volume.state.snapshots().all().map(SnapshotInfo::getName)).hasSize(8).contains("hourly-2027-01-02T01");
     }
 }

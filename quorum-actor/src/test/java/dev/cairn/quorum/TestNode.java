@@ -46,17 +46,10 @@ final class TestNode implements AutoCloseable {
     }
 
     TestNode(Path directory, boolean journalBorn, List<QuorumSlot> slots, int self, String overrides) {
-        this(directory, journalBorn, new Labels(SlotTable.of(slots)), self, overrides);
+        this(directory, journalBorn, new MemoryLabels(SlotTable.of(slots)), self, overrides);
     }
 
-    /// Of devices that all nodes have.
-    static final class Labels extends MemoryLabels implements SlotLabels {
-        Labels(SlotTable slots) {
-            super(slots);
-        }
-    }
-
-    TestNode(Path directory, boolean journalBorn, Labels labels, int self, String overrides) {
+    TestNode(Path directory, boolean journalBorn, MemoryLabels labels, int self, String overrides) {
         node = QuorumNode.start(new QuorumNode.Settings(FSID, GEOMETRY, DeviceSizes.fixed(GEOMETRY), labels.read(), labels, self,
                 directory, ServerSettings.DEFAULT, journalBorn, markedBorn::incrementAndGet, _ -> java.util.concurrent.CompletableFuture.completedFuture(null),
                 statuses::add, ConfigFactory.parseString(overrides)), QuorumNode.startMounts(ConfigFactory.parseString(overrides)));

@@ -38,7 +38,7 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
     /// @param slots   of the volume, as its labels say
     /// @param timeout after which an entry that no majority has acknowledged counts as failed (its fate is unknown)
     /// @param labels  not used by the only slot of a volume
-    public record Settings(Path directory, long fsid, int self, SlotTable slots, Duration timeout, JournalLabels labels) {
+    public record Settings(Path directory, long fsid, int self, SlotTable slots, Duration timeout, SlotLabels labels) {
         QuorumSlot slot() {
             return slots.slot(self).orElseThrow();
         }

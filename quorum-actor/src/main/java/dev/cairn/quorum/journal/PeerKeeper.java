@@ -26,7 +26,7 @@ final class PeerKeeper {
     private static final Duration CLOSED_WITHIN = Duration.ofSeconds(15);
 
     private final Journal.Settings settings;
-    private final JournalLabels labels;
+    private final SlotLabels labels;
     private final RaftGroup group;
     private final Runnable onFailure;
     private final CountDownLatch closing = new CountDownLatch(1);

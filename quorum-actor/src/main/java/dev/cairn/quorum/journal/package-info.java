@@ -2,7 +2,7 @@
 /// the only quorum slot or by a majority of several.
 ///
 /// Start at [Journal][dev.cairn.quorum.journal.Journal]: one slot has a log in a file (`FileJournal`), several have a Raft group
-/// (`RatisJournal`), and no volume ever has both. The plugins find it through
+/// (`RatisJournal`); a volume uses one of them at a time. The plugins find it through
 /// [JournalExtension][dev.cairn.quorum.journal.JournalExtension]. `JournalState` is the core of both: what each entry of the
 /// log does. `SnapshotFile` is the state's image on disk. Damage to any file is an error with the file's name (`FileLog`, `RaftFiles`).
 ///

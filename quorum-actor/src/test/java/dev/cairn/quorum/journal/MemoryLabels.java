@@ -10,7 +10,7 @@ import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 
 /// The label area of devices that all slots of a test share.
-public class MemoryLabels implements JournalLabels {
+public final class MemoryLabels implements SlotLabels {
     public volatile int format = Formats.NEWEST;
     volatile boolean journalBorn;
 
@@ -28,6 +28,7 @@ public class MemoryLabels implements JournalLabels {
         return slots;
     }
 
+    @Override
     public synchronized void write(SlotTable next) {
         if (next.version() > slots.version()) slots = next;
     }

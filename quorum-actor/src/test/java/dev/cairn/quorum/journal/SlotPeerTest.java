@@ -62,7 +62,7 @@ class SlotPeerTest {
     private Leader one, other;
 
     /// @param index of the last entry that the leaders agree on
-    private record Place(long term, long index) {
+    private record LogEnd(long term, long index) {
         TermIndexProto toMessage() {
             return TermIndexProto.newBuilder().setTerm(term).setIndex(index).build();
         }
@@ -80,7 +80,7 @@ class SlotPeerTest {
         }
 
         /// These entries follow that one, and so much is committed.
-        CompletableFuture<AppendResult> say(long term, Place previous, long committed, List<JournalEntry> entries) {
+        CompletableFuture<AppendResult> say(long term, LogEnd previous, long committed, List<JournalEntry> entries) {
             long call = calls.incrementAndGet(), index = previous.index;
             var request = AppendEntriesRequestProto.newBuilder().setLeaderTerm(term).setLeaderCommit(committed)
                     .setServerRequest(RaftRpcRequestProto.newBuilder().setRequestorId(id.toByteString()).setReplyId(SELF.toByteString()).setCallId(call)
@@ -125,7 +125,7 @@ class SlotPeerTest {
 
     private void claim() {
         var claim = JournalEntry.newBuilder().setPersistenceId(ID).setClaim(JournalClaim.newBuilder().setClaimId(1)).build();
-        assertThat(one.say(1, new Place(0, -1), 0, List.of(claim)).join()).isEqualTo(AppendResult.SUCCESS);
+        assertThat(one.say(1, new LogEnd(0, -1), 0, List.of(claim)).join()).isEqualTo(AppendResult.SUCCESS);
     }
 
     @AfterEach
@@ -142,13 +142,13 @@ class SlotPeerTest {
     @Test
     void what_only_a_former_leader_said_is_never_applied() throws Exception {
         claim();
-        var agreed = new Place(1, 0);
+        var agreed = new LogEnd(1, 0);
         for (int round = 0; round < ROUNDS; round++) {
             long term = 2 + 2 * round, last = agreed.index + ENTRIES;
             assertThat(one.say(term, agreed, agreed.index, NOTHING).join()).isEqualTo(AppendResult.SUCCESS);
             int first = 1 + round * ENTRIES;
             var taken = other.say(term + 1, agreed, agreed.index, IntStream.range(first, first + ENTRIES).mapToObj(event -> append(1, event, 1, 10)).toList());
-            agreed = new Place(term + 1, last);
+            agreed = new LogEnd(term + 1, last);
             other.say(term + 1, agreed, last, List.of());
             assertThat(taken.join()).isEqualTo(AppendResult.SUCCESS);
             assertThat(division().getRaftLog().getFlushIndex()).as("fsynced before the answer").isEqualTo(last);
@@ -161,12 +161,12 @@ class SlotPeerTest {
     @Test
     void two_leaders_that_speak_at_once_are_heard_one_after_the_other() throws Exception {
         claim();
-        var agreed = new Place(1, 0);
+        var agreed = new LogEnd(1, 0);
         for (int round = 0; round < ROUNDS; round++) {
             long term = 2 + 2 * round;
             var former = one.say(term, agreed, agreed.index, NOTHING);
             assertThat(other.say(term + 1, agreed, agreed.index, NOTHING).join()).isEqualTo(AppendResult.SUCCESS);
-            agreed = new Place(term + 1, agreed.index + ENTRIES);
+            agreed = new LogEnd(term + 1, agreed.index + ENTRIES);
             assertThat(former.join()).isIn(AppendResult.SUCCESS, AppendResult.NOT_LEADER);
             assertThat(division().getRaftLog().getTermIndex(agreed.index).getTerm()).isEqualTo(agreed.term);
         }
@@ -177,14 +177,14 @@ class SlotPeerTest {
         claim();
         await().until(() -> peer.applied().index() == 0);
         ((BaseStateMachine) division().getStateMachine()).notifyTermIndexUpdated(2, 0);
-        other.say(3, new Place(1, 0), ENTRIES, NOTHING);
+        other.say(3, new LogEnd(1, 0), ENTRIES, NOTHING);
         assertThat(failed.get(10, TimeUnit.SECONDS)).hasMessageContaining("has applied entry (t:2, i:0), and its log has (t:1, i:0) there");
         await().until(() -> !peer.alive());
     }
 
     @Test
     void a_heartbeat_does_not_commit_the_first_entry_of_another_leader() throws Exception {
-        var start = new Place(0, -1);
+        var start = new LogEnd(0, -1);
         assertThat(one.say(1, start, -1, NOTHING.subList(0, 1)).join()).isEqualTo(AppendResult.SUCCESS);
         other.say(2, start, 0, List.of()).join();
         assertThat(other.say(2, start, 0, NOTHING.subList(0, 1)).join()).isEqualTo(AppendResult.SUCCESS);

@@ -13,10 +13,10 @@ import java.util.Set;
 
 /// Says what in a request contradicts the server's state, before anything is decided about it: null when nothing does.
 /// What passes here can be applied without a broken invariant.
-final class Checks {
+final class RequestValidator {
     private final ServerState state;
 
-    Checks(ServerState state) {
+    RequestValidator(ServerState state) {
         this.state = state;
     }
 

@@ -8,7 +8,7 @@ import java.nio.file.Path;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-class PlaceTest {
+class NodePlaceTest {
     private static final String BOOT = "proc/sys/kernel/random/boot_id";
 
     @TempDir
@@ -17,7 +17,7 @@ class PlaceTest {
     private long with(String file, String text) throws IOException {
         Files.createDirectories(root.resolve(file).getParent());
         Files.writeString(root.resolve(file), text);
-        return Place.hash(root, root, "node");
+        return NodePlace.hash(root, root, "node");
     }
 
     @Test

@@ -8,10 +8,16 @@ import dev.cairn.link.Secret;
 import java.io.IOException;
 import java.util.Optional;
 
-/// What a journal of several slots needs from the label area of the volume's devices. Every call may block on a device.
-public interface JournalLabels {
+/// What a slot needs from the label area of the volume's devices. Every call may block on a device, and says in words what is wrong.
+///
+/// The journal says who the slots are, and the labels follow it: a removed slot loses its vote first, then the labels are written. So a
+/// slot that the labels do not know has no vote that counts.
+public interface SlotLabels {
     /// What the labels say now; other nodes write them, too.
     SlotTable read();
+
+    /// Does nothing when the labels say so already, or have a later version.
+    void write(SlotTable slots);
 
     /// The volume's format as the labels have it now. `cairn upgrade` raises it while the slots run.
     int format();

@@ -15,7 +15,7 @@ import java.util.List;
 
 /// One decision of [ServerCore] while it is being made: each event is applied as it is decided, so what is decided after it
 /// stands on it.
-final class Step {
+final class DecisionDraft {
     /// A grant is one event and one message: a pool of crumbs gives less in one refill rather than a huge message.
     private static final int GRANT_EXTENTS_MAX = 512;
 
@@ -25,7 +25,7 @@ final class Step {
     private final List<ServerEvent> events = new ArrayList<>();
     private final List<ServerMessage> sends = new ArrayList<>();
 
-    Step(ServerState state, Seqs seqs) {
+    DecisionDraft(ServerState state, Seqs seqs) {
         this.state = state;
         this.seqs = seqs;
     }
@@ -78,7 +78,7 @@ final class Step {
             next = seq;
         }
 
-        /// The one that the next [Step#seq] gives.
+        /// The one that the next [DecisionDraft#seq] gives.
         long next() {
             return next;
         }

@@ -8,8 +8,8 @@ import java.util.TreeSet;
 import java.util.UUID;
 
 /// Where a node runs. A reboot keeps the place; a copy of the state directory or of the machine's disk has another one.
-final class Place {
-    private Place() {}
+final class NodePlace {
+    private NodePlace() {}
 
     /// @param root where `sys` and `proc` are
     /// @param lock the locked file in the state directory
