@@ -10,7 +10,7 @@ import picocli.CommandLine.Parameters;
         description = {"Confirms that the machine of a mount is off, which releases the mount's locks.", "",
             "Use it when 'cairn status' names a mount that blocks others. That mount's machine has the devices and does not",
             "answer, so nobody but you can tell whether it still writes. Switch it off first, or cut it off from the devices: if it",
-            "keeps writing, it destroys files. Works on any machine that has the volume mounted."})
+            "keeps writing, it destroys files. Works on any machine with a running node of the volume, even while it starts."})
 final class FenceCommand extends Cairn.Subcommand {
     private static final Duration WITHIN = Duration.ofSeconds(60);
 
