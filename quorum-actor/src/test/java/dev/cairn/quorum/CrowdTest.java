@@ -14,6 +14,7 @@ import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeGeometry;
 import java.lang.management.ManagementFactory;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// The figures of docs/configuration.md on what 200 mounts take of their server, with all the locks that they may keep.
@@ -37,6 +38,7 @@ class CrowdTest {
     }
 
     @Test
+    @Tag("slow")
     void what_two_hundred_mounts_take_is_bounded_and_half_of_them_go_at_once() {
         core.startTerm(GEOMETRY, 0, now);
         for (long rid = 1; rid <= MOUNTS; rid++) {

@@ -16,6 +16,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -83,6 +84,7 @@ class QuorumNodeTest {
     }
 
     @Test
+    @Tag("slow")
     void thousands_of_commits_leave_a_small_directory_and_the_same_state() throws Exception {
         dev.cairn.proto.SpaceReport before;
         try (var node = new TestNode(directory, false)) {

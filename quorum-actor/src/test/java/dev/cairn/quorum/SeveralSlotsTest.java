@@ -16,6 +16,7 @@ import java.util.stream.IntStream;
 import org.apache.pekko.cluster.typed.Cluster;
 import org.apache.pekko.cluster.typed.Down;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.TestReporter;
 import org.junit.jupiter.api.io.TempDir;
@@ -89,6 +90,7 @@ class SeveralSlotsTest {
 
     /// What a kernel says of a process holds for that one, and not for the next one in its slot.
     @Test
+    @Tag("slow")
     void who_has_ended_is_not_waited_for_and_its_successor_stays(TestReporter reporter) throws Exception {
         IntStream.range(0, 3).parallel().forEach(this::start);
         int first = server(0, 1, 2);
@@ -109,6 +111,7 @@ class SeveralSlotsTest {
     }
 
     @Test
+    @Tag("slow")
     void who_was_taken_for_dead_joins_again_and_who_lost_the_majority_answers_nothing() throws Exception {
         start(0);
         start(1);

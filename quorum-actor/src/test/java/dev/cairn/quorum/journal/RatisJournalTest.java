@@ -20,6 +20,7 @@ import java.util.List;
 import java.util.stream.IntStream;
 import org.apache.ratis.protocol.RaftPeer;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -85,6 +86,7 @@ class RatisJournalTest {
     }
 
     @Test
+    @Tag("slow")
     void what_one_slot_kept_alone_is_the_beginning_of_the_journal_of_two() throws Exception {
         var two = SlotTable.of(List.of(table.all().get(0))).with(table.all().get(1));
         try (var alone = Journal.open(new Journal.Settings(directory(0), Journals.FSID, 0, SlotTable.of(table.all().subList(0, 1)),
@@ -118,6 +120,7 @@ class RatisJournalTest {
     }
 
     @Test
+    @Tag("slow")
     void a_slot_that_replaces_a_dead_one_votes_and_the_dead_one_does_not_when_it_comes_back() throws Exception {
         start(0, 1, 2);
         submit(slots[0], append(claim(slots[0]).getEpoch(), 1, 3, 1000));
@@ -167,6 +170,7 @@ class RatisJournalTest {
     }
 
     @Test
+    @Tag("slow")
     void damage_to_a_log_is_an_error_that_names_file_and_position_and_a_torn_end_is_cut_off() throws Exception {
         start(0, 1, 2);
         long epoch = claim(slots[1]).getEpoch();
