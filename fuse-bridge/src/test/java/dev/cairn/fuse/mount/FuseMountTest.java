@@ -519,6 +519,15 @@ class FuseMountTest {
     }
 
     @Test
+    void a_program_that_only_glances_at_the_mount_does_not_prevent_unmounting() throws Exception {
+        int user = Libc.open(at.toString(), Libc.O_RDONLY | Libc.O_CLOEXEC);
+        assertThat(user).isNotNegative();
+        CompletableFuture.delayedExecutor(100, TimeUnit.MILLISECONDS).execute(() -> Libc.close(user));
+        session.unmount();
+        assertThat(MountTable.read().cairnAt(at)).isFalse();
+    }
+
+    @Test
     void a_forced_umount_of_a_busy_mount_leaves_no_dead_one() throws Exception {
         int user = Libc.open(at.toString(), Libc.O_RDONLY | Libc.O_CLOEXEC);
         try {
