@@ -72,7 +72,7 @@ class FailoverTest {
     @Test
     void the_volume_outlives_its_machines() throws Exception {
         DebianTool.assumeThere("ss", "iproute2");
-        DebianTool.assumeThere("sqlite3", "sqlite3");
+        DebianTool.assumeInstalled("sqlite3", "sqlite3");
         assumeTrue(Machines.arePossible(), "needs root, loop devices and network namespaces");
         try (var all = new Machines()) {
             machines = all;
