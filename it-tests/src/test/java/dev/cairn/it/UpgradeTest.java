@@ -31,7 +31,7 @@ class UpgradeTest {
     }
 
     @ParameterizedTest
-    @ValueSource(ints = {1, 2})
+    @ValueSource(ints = {1, 2, 3})
     void a_volume_opens_whole_and_can_be_changed(int format) throws IOException {
         play("opens", format);
     }

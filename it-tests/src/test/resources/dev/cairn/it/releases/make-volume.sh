@@ -3,7 +3,7 @@
 #
 #   make-volume.sh LAUNCHER NAME [everything|power-cut|cluster]      writes NAME.tar.zst and NAME.manifest.gz beside this script
 #
-#   everything  one of everything; needs format 2 or later
+#   everything  one of everything; needs format 2 or later, and includes snapshots and recorded sums from format 3 on
 #   power-cut   a file whose synced contents are in the journal only; for format 1
 #   cluster     three quorum slots, each with loop devices of its own (format 1 may give up on one of the mounts)
 set -euo pipefail
@@ -47,6 +47,19 @@ if [ "$kind" = everything ]; then
     setfattr -n cairn.srch.found -v 1 large
     setfattr -n cairn.indx.place.1.2 large
     setfattr -n cairn.hide.note -v 1 large
+    if "$cairn" snapshot list . >/dev/null 2>&1; then
+        mkdir past
+        printf 'first %.0s' $(seq 2000) >past/changed
+        echo deleted >past/deleted
+        "$cairn" snapshot create --until 2200-01-01 first .
+        printf later | dd of=past/changed bs=1 seek=6000 conv=notrunc status=none
+        rm past/deleted
+        "$cairn" snapshot create second .
+        echo last >past/changed
+        echo 'a block that the test damages' >checksummed
+        "$cairn" sum large
+        "$cairn" quota set --total 1.2.3 --size 50 .
+    fi
     exec 3>orphan
     echo open >&3
     rm orphan

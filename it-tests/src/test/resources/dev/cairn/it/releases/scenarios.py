@@ -84,6 +84,38 @@ def consistent(mount):
         same(sorted(int(json.loads(row)['ino']) for row in rows), sorted(expected))
 
 
+def fails(code, call, *arguments):
+    try:
+        call(*arguments)
+    except OSError as failure:
+        same(failure.errno, code)
+    else:
+        raise AssertionError(f'{call.__name__}{arguments} did not fail')
+
+
+def snapshots_and_checksums():
+    """What make-volume.sh adds from format 3 on."""
+    first = 'first ' * 2000
+    same(sorted(os.listdir('m/.snapshots')), ['first', 'second'])
+    same((read('m/.snapshots/first/past/changed'), read('m/.snapshots/first/past/deleted')), (first, 'deleted\n'))
+    same(os.listdir('m/.snapshots/second/past'), ['changed'])
+    refused('retained', 'snapshot', 'delete', 'first', 'm')
+    cairn('snapshot', 'delete', '--force', 'first', 'm')
+    same(read('m/.snapshots/second/past/changed'), first[:6000] + 'later' + first[6005:])
+
+    same(ask('sum', 'm/large')['read'], False)
+    cairn('sum', '--check', 'm/large')
+    fails(errno.EDQUOT, os.setxattr, 'm/owned', 'cairn.totl.more.1.2.3', b'9')
+
+    # Only a checksum that the old version stored can tell that this block has changed.
+    with open('state/data.img', 'r+b') as device:
+        device.seek(int(ask('fiemap', 'm/checksummed')['physical']) * 4096)
+        device.write(b'A')
+    fails(errno.EIO, os.read, direct := os.open('m/checksummed', os.O_RDONLY | os.O_DIRECT), 4096)
+    os.close(direct)
+    os.unlink('m/checksummed')
+
+
 def opens(number):
     name = 'format-' + number
     unpack(name)
@@ -93,7 +125,9 @@ def opens(number):
     if number != '1':
         same(ask('stat', 'm/away')['offline_blocks'], '3000')
         same(ask('stat', 'm/kept')['retained_until'] > 7_000_000_000, True)
-        same(ask('quota', 'list', 'm')['kind'], 'USER')
+        same(json.loads(cairn('quota', 'list', '--json', 'm').splitlines()[0])['kind'], 'USER')
+    if int(number) >= 3:
+        snapshots_and_checksums()
     os.mkdir('m/tree/a/new')
     for directory in 'm', 'm/tree', 'm/tree/a/b', 'm/tree/a/new':
         write(directory + '/added', directory)
