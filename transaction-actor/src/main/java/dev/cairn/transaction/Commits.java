@@ -2,8 +2,12 @@ package dev.cairn.transaction;
 
 import dev.cairn.block.Extent;
 import dev.cairn.proto.CommitLog;
+import dev.cairn.proto.ExchangeSeqs;
 import dev.cairn.proto.LogCommitted;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.transaction.MountEvent.CommitWritten;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
@@ -20,35 +24,60 @@ final class Commits {
     private static final Logger log = LoggerFactory.getLogger(Commits.class);
     private static final Duration RETRY_AFTER = Duration.ofSeconds(2);
     private static final Duration REFILL_WAIT = Duration.ofMillis(50);
+    /// 64 MiB: what is written at once without being discarded when there is nothing else in hand.
+    private static final long DISCARD_BLOCKS = 16 << 10;
+    /// While metadata are low, and for some time after, in ticks: only deletions that are committed can be merged, so those that
+    /// bring the space back do not wait for the ordinary interval.
+    private static final int HURRIED_COMMIT_TICKS = 4, HURRY_TICKS = 120;
 
+    private final MountSettings settings;
+    private final Effects effects;
+    private final ServerSession session;
     private final Transactions transactions;
-    private final CommitWriter writer;
-    private final CoordinatorMeters meters;
-    private final Surroundings surroundings;
-    private final ServerLink server;
-    private final MountCore mount;
+    private final Refills refills;
+    private final Manifests manifests;
 
     /// Another commit is to start when the one that is going on has passed.
     private boolean another;
     private final Gathering gathering = new Gathering();
-    /// Cancels the end of the wait for others to ask for the open transaction's commit; null when none is waited for.
-    private Runnable gatheringEnd;
+    /// The open transaction's commit waits for others to ask for it.
+    private boolean waitingForOthers;
     private List<Extent> runSpace;
-    private CommitWriter.Written written;
+    private CommitWritten written;
+    /// The inline runs whose items the written run includes.
+    private List<Long> replacedRuns;
     private boolean drained;
     private boolean journalling;
     private long frozenAtNanos;
     private String failure;
     private boolean over;
+    private long intervalBeganNanos;
+    private int hurryTicks;
+    /// What has been done up to this seq is to be committed soon.
+    private long passThrough;
 
-    Commits(Transactions transactions, CommitWriter writer, CoordinatorMeters meters, Surroundings surroundings, ServerLink server,
-            MountCore mount) {
+    Commits(MountSettings settings, Effects effects, ServerSession session, Transactions transactions, Refills refills, Manifests manifests) {
+        this.settings = settings;
+        this.effects = effects;
+        this.session = session;
         this.transactions = transactions;
-        this.writer = writer;
-        this.meters = meters;
-        this.surroundings = surroundings;
-        this.server = server;
-        this.mount = mount;
+        this.refills = refills;
+        this.manifests = manifests;
+        intervalBeganNanos = effects.nowNanos;
+    }
+
+    void tick() {
+        boolean due = effects.nowNanos - intervalBeganNanos >= settings.commitInterval().toNanos();
+        if (due) intervalBeganNanos = effects.nowNanos;
+        if (!hurries() && !due) return;
+        if (!transactions.open.dirty()) transactions.share.idle();
+        if (transactions.open.dirty() || transactions.share.hasSurplus()) soon();
+    }
+
+    // At the end of every so many ticks of a hurry.
+    private boolean hurries() {
+        if (transactions.share.metadataLow()) hurryTicks = hurryTicks % HURRIED_COMMIT_TICKS + HURRY_TICKS;
+        return hurryTicks > 0 && --hurryTicks % HURRIED_COMMIT_TICKS == 0;
     }
 
     /// Tells `done` when everything that has been done so far is durable.
@@ -65,12 +94,13 @@ final class Commits {
     private void together() {
         if (!transactions.mayFreeze()) return;
         int asked = transactions.open.waiters.size();
-        if (gatheringEnd == null) {
+        if (!waitingForOthers) {
             long nanos = gathering.waitNanos(asked);
             if (nanos == 0) soon();
             else {
                 var gathered = transactions.open;
-                gatheringEnd = surroundings.after(Duration.ofNanos(nanos), () -> gathered(gathered));
+                waitingForOthers = true;
+                effects.after(Duration.ofNanos(nanos), () -> gathered(gathered));
             }
         } else if (gathering.complete(asked)) {
             gathering.waited(false);
@@ -80,7 +110,7 @@ final class Commits {
 
     /// The others have been waited for long enough.
     private void gathered(Transaction transaction) {
-        if (gatheringEnd == null || transactions.open != transaction) return;
+        if (!waitingForOthers || transactions.open != transaction) return;
         gathering.waited(true);
         soon();
     }
@@ -92,23 +122,35 @@ final class Commits {
             another = true;
             return;
         }
-        if (gatheringEnd != null) gatheringEnd.run();
-        gatheringEnd = null;
+        waitingForOthers = false;
         another = false;
         var frozen = transactions.freeze();
         written = null;
         drained = false;
         journalling = false;
-        frozenAtNanos = surroundings.nanoTime();
-        frozen.pins.freeze(() -> surroundings.later(() -> {
+        frozenAtNanos = effects.nowNanos;
+        frozen.pins.freeze(() -> effects.later(() -> {
             drained = true;
-            journal(frozen);
+            journal();
         }));
         write();
     }
 
-    /// What kept the open transaction from being frozen may be over.
-    void mayGoOn() {
+    /// A reader of an index waits until this mount can no longer write at or below this seq.
+    void passSeqs(long through) {
+        passThrough = Math.max(passThrough, through);
+        leaveOldSeqs();
+    }
+
+    /// By a commit, or by exchanging the seqs of an empty transaction for newer ones.
+    void leaveOldSeqs() {
+        if (over || transactions.open == null || transactions.seqs().stream().noneMatch(seq -> seq <= passThrough)) return;
+        if (transactions.forgoSeqs()) session.send(ServerRequest.newBuilder().setExchangeSeqs(ExchangeSeqs.getDefaultInstance()));
+        else soon();
+    }
+
+    /// The open transaction has a seq again, so it can be frozen.
+    void renumbered() {
         if (another) soon();
     }
 
@@ -123,67 +165,67 @@ final class Commits {
         if (!inline && runSpace == null) {
             log.warn("transaction {} needs more metadata blocks than the {} in hand; asking for a refill",
                     frozen.seq, transactions.share.metadataBlocks());
-            server.refill();
-            surroundings.after(REFILL_WAIT, this::retry);
+            refills.ask();
+            effects.after(REFILL_WAIT, this::retry);
             return;
         }
-        writer.write(frozen.seq, items, runSpace, outcome -> surroundings.laterAfterCommit(() -> written(frozen, outcome)));
+        effects.add(new MountEffect.WriteCommit(frozen.seq, items, runSpace));
     }
 
-    private void written(Transaction transaction, CommitWriter.Written outcome) {
+    void written(CommitWritten outcome) {
         if (outcome.error() == null) {
             failure = null;
             written = outcome;
-            journal(transaction);
+            journal();
             return;
         }
-        meters.commitFailed();
+        settings.meters().commitFailed();
         failure = outcome.error().toString();
-        if (outcome.dataLost()) {
-            // The kernel drops what it could not write: a later flush would succeed and mean nothing.
-            mount.fail("file data was lost in a flush (" + outcome.error().getMessage() + "); check the device, then stop and start the node");
-            return;
-        }
+        if (outcome.dataLost()) return;
         log.error("the commit of transaction {} failed; it is tried again in {} s, fsync gets EIO meanwhile: {}",
-                transaction.seq, RETRY_AFTER.toSeconds(), failure);
-        transaction.tellWaiters(Errno.EIO);
-        surroundings.after(RETRY_AFTER, this::retry);
+                transactions.frozen.seq, RETRY_AFTER.toSeconds(), failure);
+        transactions.frozen.tellWaiters(Errno.EIO);
+        effects.after(RETRY_AFTER, this::retry);
     }
 
     private void retry() {
         if (transactions.frozen != null && written == null && !over) write();
     }
 
-    private void journal(Transaction transaction) {
+    private void journal() {
         if (written == null || !drained || over) return;
         journalling = true;
+        var transaction = transactions.frozen;
         var commit = CommitLog.newBuilder().setTransactionSeq(transaction.seq).addAllTotals(transaction.totals.messages())
                 .setWantsInodes(transactions.inodeGroups.low());
         for (var extent : transaction.dataReferred) commit.addDataAllocated(proto(extent));
         for (var extent : transaction.dataFreed.toList()) commit.addDataFreed(proto(extent));
         for (var extent : transaction.dataReturned) commit.addDataReturned(proto(extent));
         var run = written.run();
-        List<Long> replaced = List.of();
+        replacedRuns = List.of();
         if (run != null) {
             commit.setRun(run);
             if (runSpace != null) {
                 transactions.usedRunSpace(runSpace, run);
-                replaced = transactions.carriedRuns();
-                commit.addAllReplacedInlineRuns(replaced);
+                replacedRuns = transactions.carriedRuns();
+                commit.addAllReplacedInlineRuns(replacedRuns);
             }
         }
         for (var extent : transactions.takeMetadataSurplus()) commit.addMetadataReturned(proto(extent));
-        var replacedRuns = replaced;
-        server.journal(commit, mount.revocations.goingWithCommit(), answer -> passed(answer, replacedRuns));
+        var released = transactions.locks.goingWithCommit(transactions.open.seq);
+        for (var lock : released) commit.addReleased(LockClient.release(lock));
+        long requestNr = session.send(ServerRequest.newBuilder().setCommitLog(commit));
+        for (var lock : released) lock.releasedBy = requestNr;
     }
 
     private static dev.cairn.proto.Extent proto(Extent extent) {
         return dev.cairn.proto.Extent.newBuilder().setStart(extent.start()).setCount(extent.count()).build();
     }
 
-    private void passed(LogCommitted answer, List<Long> replacedRuns) {
+    /// The server has journalled the frozen transaction, which this returns. [#next] follows when its waiters have been told.
+    Transaction passed(LogCommitted answer) {
         var run = written.run();
-        server.inodes(answer.getInodes());
+        transactions.granted(answer.getInodes());
         for (var kept : answer.getDataKeptList()) transactions.frozen.dataFreed.remove(kept.getStart(), kept.getCount());
         transactions.share.granted(answer.getSpace());
         transactions.counted(answer.getInodeCount());
@@ -195,14 +237,35 @@ final class Commits {
         boolean known = run == null || answer.getManifestVersion() <= before;
         var runs = known ? transactions.runs() : transactions.runs().with(run, replacedRuns, followed ? answer.getManifestVersion() : before);
         var passed = transactions.passed(runs, run != null && runSpace == null ? run.getRunId() : 0, answer.getNextSeq());
-        long tookNanos = surroundings.nanoTime() - frozenAtNanos;
-        meters.committed(tookNanos, passed);
-        if (!passed.waiters.isEmpty()) surroundings.fsynced();
+        long tookNanos = effects.nowNanos - frozenAtNanos;
+        settings.meters().committed(tookNanos, passed);
+        if (!passed.waiters.isEmpty()) effects.add(new MountEffect.DeferDiscards());
         gathering.passed(passed.waiters.size(), transactions.open.waiters.size(), tookNanos);
         runSpace = null;
         written = null;
-        mount.passed(answer, followed, passed.dataFreed.toList());
-        passed.tellWaiters(null);
+        if (!followed) manifests.ask();
+        discard(passed.dataFreed.toList());
+        return passed;
+    }
+
+    private void discard(List<Extent> freed) {
+        var part = new ArrayList<Extent>();
+        long blocks = 0;
+        for (var extent : freed)
+            for (var piece : extent.pieces(DISCARD_BLOCKS)) {
+                if (blocks + piece.count() > DISCARD_BLOCKS) {
+                    effects.add(new MountEffect.Discard(part));
+                    part = new ArrayList<>();
+                    blocks = 0;
+                }
+                part.add(piece);
+                blocks += piece.count();
+            }
+        if (blocks > 0) effects.add(new MountEffect.Discard(part));
+    }
+
+    /// Begins the next commit, if one is wanted.
+    void next() {
         if (another || transactions.wantsCommit()) soon();
         else if (!transactions.open.waiters.isEmpty()) together();
     }

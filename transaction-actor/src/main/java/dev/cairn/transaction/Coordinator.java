@@ -2,15 +2,12 @@ package dev.cairn.transaction;
 
 import dev.cairn.block.Caller;
 import dev.cairn.block.DeviceGate;
-import dev.cairn.block.Extent;
 import dev.cairn.proto.FileLockAnswer;
 import dev.cairn.proto.LockFile;
-import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import java.security.SecureRandom;
 import java.time.Duration;
-import java.util.List;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -23,49 +20,50 @@ import org.apache.pekko.actor.typed.javadsl.ActorContext;
 import org.apache.pekko.actor.typed.javadsl.Behaviors;
 import org.apache.pekko.actor.typed.receptionist.Receptionist;
 
-/// The transaction coordinator of one mount: the mailbox, timers and addresses of a [MountCore], which has the rules.
+/// The transaction coordinator of one mount: hands events to a [MountCore], which has the rules, and carries out its effects.
 ///
 /// Its dispatcher runs it on the sender's thread ([CallingThread]): nothing here may block.
 public final class Coordinator {
-    public sealed interface Command permits Operation, Commit, FindUsers, FileLocking, Ask, StopWaiting, Cancel, Stop, Internal {}
+    public sealed interface Command permits MountEvent, Internal {}
 
-    /// See [MountCore#commit].
-    public record Commit(Consumer<Errno> done) implements Command {}
+    /// Commits everything done so far (fsync, sync, umount). `done` is called once, with null or the error, when all of it is durable.
+    public record Commit(Consumer<Errno> done) implements MountEvent {}
 
-    /// See [MountCore#findUsers].
-    public record FindUsers(long[] inos, Consumer<long[]> then) implements Command {}
+    /// Which of these inodes without a name are in use on other machines, which then delete them.
+    public record FindUsers(long[] inos, Consumer<long[]> then) implements MountEvent {}
 
-    /// See [MountCore#lockFile].
-    public record FileLocking(LockFile request, Consumer<FileLockAnswer> then) implements Command {}
+    /// A program locks bytes of a file, or unlocks them. `then` gets null when the mount ends before the server has answered.
+    public record FileLocking(LockFile request, Consumer<FileLockAnswer> then) implements MountEvent {}
 
-    /// See [MountCore#ask].
-    public record Ask(ServerRequest body, Consumer<ServerReply> then) implements Command {}
+    /// Asks the server for an answer that may come late. `then` gets null when the mount ends before.
+    ///
+    /// @param body a request with only its body set
+    public record Ask(ServerRequest body, Consumer<ServerReply> then) implements MountEvent {}
 
-    /// See [MountCore#stopWaiting].
-    public record StopWaiting(long waiter) implements Command {}
+    /// See [LockFile#getWaiter].
+    public record StopWaiting(long waiter) implements MountEvent {}
 
-    /// See [MountCore#cancel].
-    public record Cancel(long waiter) implements Command {}
+    /// A caller has been killed. Its request for a file lock ends, and so do cancelled operations that wait for the server or a lock.
+    public record Cancel(long waiter) implements MountEvent {}
 
-    /// See [MountCore#stop].
-    public record Stop(Consumer<Errno> done) implements Command {}
+    /// Commits, says farewell to the server; `done` as for [Commit]. No operation may come any more.
+    public record Stop(Consumer<Errno> done) implements MountEvent {}
 
     sealed interface Internal extends Command {}
     private record ServerListed(Receptionist.Listing listing, long fsid) implements Internal {}
-    private record FromServer(ServerMessage message) implements Internal {}
-    private record Step(MountCore core, Runnable step) implements Internal {}
-    private enum Timer implements Internal { TICK }
+    /// What a mount has begun comes back to it, also when there is another one by then.
+    private record ForMount(Mount mount, MountEvent event) implements Internal {}
 
     private static final Duration TICK = Duration.ofMillis(250);
 
     private final ActorContext<Command> context;
-    private final LongFunction<MountSettings> settings;
+    private final LongFunction<MountSettings> settingsOf;
     private final DeviceGate metadata, data;
     private final Supplier<CompletionStage<Void>> letIn;
     private final ScheduledExecutorService soon;
     private final Consumer<MountStatus> status;
     private final ActorRef<ServerProtocol.ToMount> replies;
-    private MountCore core;
+    private Mount mount;
     private ActorRef<ServerProtocol.FromMount> server;
     private boolean stopped;
 
@@ -76,9 +74,9 @@ public final class Coordinator {
     static Behavior<Command> create(long fsid, LongFunction<MountSettings> settings, DeviceGate metadata, DeviceGate data,
                                     Supplier<CompletionStage<Void>> letIn, ScheduledExecutorService soon, Consumer<MountStatus> status) {
         return Behaviors.setup(context -> Behaviors.withTimers(timers -> {
-            timers.startTimerWithFixedDelay(Timer.TICK, TICK);
+            timers.startTimerWithFixedDelay(new MountEvent.Tick(), TICK);
             var coordinator = new Coordinator(context, fsid, settings, metadata, data, letIn, soon, status);
-            coordinator.mount(List.of()).start();
+            coordinator.mount.take(new MountEvent.Start(0));
             return Behaviors.receiveMessage(coordinator::on);
         }));
     }
@@ -86,116 +84,86 @@ public final class Coordinator {
     private Coordinator(ActorContext<Command> context, long fsid, LongFunction<MountSettings> settings, DeviceGate metadata, DeviceGate data,
                         Supplier<CompletionStage<Void>> letIn, ScheduledExecutorService soon, Consumer<MountStatus> status) {
         this.context = context;
-        this.settings = settings;
+        this.settingsOf = settings;
         this.metadata = metadata;
         this.data = data;
         this.letIn = letIn;
         this.soon = soon;
         this.status = status;
-        replies = context.messageAdapter(ServerProtocol.ToMount.class, m -> new FromServer(m.message()));
+        replies = context.messageAdapter(ServerProtocol.ToMount.class, m -> new MountEvent.Heard(m.message()));
         var listings = context.messageAdapter(Receptionist.Listing.class, listing -> new ServerListed(listing, fsid));
         context.getSystem().receptionist().tell(Receptionist.subscribe(ServerProtocol.serviceKey(fsid), listings));
-    }
-
-    /// It has to be started; operations wait until then.
-    private MountCore mount(List<Operation> operations) {
-        long rid = new SecureRandom().nextLong();
-        var surroundings = new Outside(rid);
-        core = surroundings.core = new MountCore(settings.apply(rid), surroundings);
-        operations.forEach(core::run);
-        return core;
+        mount = new Mount();
     }
 
     private Behavior<Command> on(Command command) {
         switch (command) {
-            case Operation operation -> core.run(operation);
-            case Commit commit -> core.commit(commit.done);
-            case FindUsers find -> core.findUsers(find.inos, find.then);
-            case FileLocking locking -> core.lockFile(locking.request, locking.then);
-            case Ask ask -> core.ask(ask.body, ask.then);
-            case StopWaiting stop -> core.stopWaiting(stop.waiter);
-            case Cancel cancel -> core.cancel(cancel.waiter);
-            case Stop stop -> core.stop(outcome -> {
+            case Operation operation -> mount.take(operation);
+            case ForMount(var addressee, var event) -> addressee.take(event);
+            case Stop(var done) -> mount.take(new Stop(outcome -> {
                 stopped = true;
-                stop.done.accept(outcome);
-            });
-            case Step step -> step.core.guarded("a step", step.step);
-            case FromServer from -> core.heard(from.message);
+                done.accept(outcome);
+            }));
+            case MountEvent.Tick tick -> {
+                mount.take(tick);
+                status.accept(mount.core.status(System.nanoTime()));
+            }
+            case MountEvent event -> mount.take(event);
             case ServerListed listed -> listed.listing.getServiceInstances(ServerProtocol.serviceKey(listed.fsid)).stream()
                     .findFirst().ifPresent(found -> {
                         server = found;
-                        core.connected();
+                        mount.take(new MountEvent.Connected());
                     });
-            case Timer.TICK -> {
-                core.tick();
-                status.accept(core.status());
-            }
         }
         // Not `this`: Pekko would wrap it up anew, for each message, in what supervises it.
         return stopped ? Behaviors.stopped() : Behaviors.same();
     }
 
-    /// What one core needs. What it has begun comes back to it, also when there is another one by then.
-    private final class Outside implements Surroundings {
-        private final Caller caller;
-        private MountCore core;
+    /// One core, under a rid of its own.
+    private final class Mount {
+        private final Caller caller = new Caller(new SecureRandom().nextLong(), MountClient.EPOCH);
+        private final MountSettings settings = settingsOf.apply(caller.rid());
+        private final MountCore core = new MountCore(settings, this::later, System.nanoTime());
 
-        Outside(long rid) {
-            caller = new Caller(rid, MountClient.EPOCH);
+        void take(MountEvent event) {
+            var effects = core.on(event, System.nanoTime());
+            // The threads of a mount that has stopped take no more work.
+            for (int i = 0; i < effects.size() && !stopped; i++) {
+                try {
+                    carryOut(effects.get(i));
+                } catch (RuntimeException e) {
+                    later(new MountEvent.Broken(e));
+                }
+            }
         }
 
-        @Override
-        public long nanoTime() {
-            return System.nanoTime();
+        private void later(MountEvent event) {
+            CallingThread.tell(context.getSelf(), new ForMount(this, event));
         }
 
-        @Override
-        public void later(Runnable step) {
-            CallingThread.tell(context.getSelf(), new Step(core, step));
-        }
-
-        @Override
-        public void laterAfterCommit(Runnable step) {
-            CallingThread.tellWaiting(context.getSelf(), new Step(core, step));
-        }
-
-        @Override
-        public Runnable after(Duration time, Runnable step) {
-            var timer = soon.schedule(() -> later(step), time.toNanos(), TimeUnit.NANOSECONDS);
-            return () -> timer.cancel(false);
-        }
-
-        @Override
-        public void send(ServerRequest request) {
-            if (server != null) server.tell(new ServerProtocol.FromMount(request, replies));
-        }
-
-        // The server takes the next registration as the proof that nothing of this mount is written any more.
-        @Override
-        public void givenUp(List<Operation> operations) {
-            var next = mount(operations);
-            metadata.fence(caller.rid(), Long.MAX_VALUE).thenCombine(data.fence(caller.rid(), Long.MAX_VALUE), (_, _) -> caller).thenCompose(_ -> letIn.get())
-                    .thenRun(() -> CallingThread.tell(context.getSelf(), new Step(next, () -> next.startInsteadOf(caller.rid()))));
-        }
-
-        @Override
-        public void discard(List<Extent> freed, Runnable then) {
-            data.discard(caller, freed, then);
-        }
-
-        @Override
-        public void forgoDiscard() {
-            data.forgoDiscard(caller);
-        }
-
-        @Override
-        public void fsynced() {
-            data.fsynced();
-        }
-
-        @Override
-        public void endDiscards(Runnable then) {
-            data.endDiscards(caller, then);
+        private void carryOut(MountEffect effect) {
+            switch (effect) {
+                case MountEffect.Send(var request) -> {
+                    if (server != null) server.tell(new ServerProtocol.FromMount(request, replies));
+                }
+                case MountEffect.After(var time, var then) -> soon.schedule(() -> later(then), time.toNanos(), TimeUnit.NANOSECONDS);
+                case MountEffect.Load(var needs, var then) -> settings.cache().load(needs, settings.io(), result -> later(then.apply(result)));
+                // The thread that has written may do all that follows, however long it takes.
+                case MountEffect.WriteCommit commit -> CommitWriter.start(settings, commit,
+                        written -> CallingThread.tellWaiting(context.getSelf(), new ForMount(this, written)));
+                case MountEffect.Merge(var job) -> MergeWorker.start(settings, job, this::later);
+                case MountEffect.Discard(var blocks) -> data.discard(caller, blocks, () -> later(new MountEvent.Discarded(blocks)));
+                case MountEffect.ForgoDiscard _ -> data.forgoDiscard(caller);
+                case MountEffect.DeferDiscards _ -> data.fsynced();
+                case MountEffect.EndDiscards(var then) -> data.endDiscards(caller, () -> later(then));
+                case MountEffect.MountAgain(var operations) -> {
+                    var next = mount = new Mount();
+                    operations.forEach(next::take);
+                    // The server takes the next registration as the proof that nothing of this mount is written any more.
+                    metadata.fence(caller.rid(), Long.MAX_VALUE).thenCombine(data.fence(caller.rid(), Long.MAX_VALUE), (_, _) -> caller)
+                            .thenCompose(_ -> letIn.get()).thenRun(() -> next.later(new MountEvent.Start(caller.rid())));
+                }
+            }
         }
     }
 }

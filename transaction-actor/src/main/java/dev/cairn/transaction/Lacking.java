@@ -10,10 +10,21 @@ import java.util.Map;
 import java.util.function.Consumer;
 
 /// What the last attempt of an operation lacked, and what it keeps until the next one; filled by the [Attempt] that threw
-/// [NotReady], read by the [MountCore].
+/// [NotReady], read by [Operations].
 final class Lacking {
     /// BLOCKS unless something else was noted: missing blocks are noted in the needs.
-    enum Kind { BLOCKS, LOCK, COMMIT, SPACE, DISCARD, FREED, SEQ, HORIZON, LIMIT, ANSWER }
+    enum Kind {
+        BLOCKS(Waiting.BLOCKS), MANIFEST(Waiting.MANIFEST), LOCK(Waiting.LOCK), COMMIT(Waiting.COMMIT), MERGE(Waiting.MERGE),
+        SPACE(Waiting.SPACE), DISCARD(Waiting.SPACE), FREED(Waiting.FREED),
+        LEASE(Waiting.SERVER), SEQ(Waiting.SERVER), ANSWER(Waiting.SERVER), HORIZON(Waiting.HORIZON), LIMIT(Waiting.HORIZON);
+
+        /// Its name in the status and in metrics.
+        final Waiting shownAs;
+
+        Kind(Waiting shownAs) {
+            this.shownAs = shownAs;
+        }
+    }
 
     private static final int SELECTIONS_MAX = 128;
 
@@ -151,17 +162,5 @@ final class Lacking {
         kind = Kind.ANSWER;
         question = asked;
         return NotReady.INSTANCE;
-    }
-
-    Waiting waiting() {
-        return switch (kind) {
-            case BLOCKS -> Waiting.BLOCKS;
-            case LOCK -> Waiting.LOCK;
-            case COMMIT -> Waiting.COMMIT;
-            case SPACE, DISCARD -> Waiting.SPACE;
-            case FREED -> Waiting.FREED;
-            case SEQ, ANSWER -> Waiting.SERVER;
-            case HORIZON, LIMIT -> Waiting.HORIZON;
-        };
     }
 }

@@ -4,16 +4,19 @@ import dev.cairn.proto.HeldLock;
 import dev.cairn.proto.InodeGrant;
 import dev.cairn.proto.LockGranted;
 import dev.cairn.proto.LockName;
+import dev.cairn.proto.ReleaseLock;
 import dev.cairn.proto.RevokeLock;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Locale;
+import java.util.Map;
 import org.agrona.collections.Long2ObjectHashMap;
 
 /// The cluster locks that this mount holds, asks for and is asked to give back. No clock, no I/O: [Revocations] and
-/// [ServerLink] do what follows.
+/// [LockRequests] do what follows.
 ///
 ///     free --wanted--> asked --granted--> held --revoked--> no new users --last one gone, committed, kernel told--> free or READ
 ///
@@ -45,6 +48,8 @@ final class LockClient {
 
     private final Long2ObjectHashMap<Lock> locks = new Long2ObjectHashMap<>();
     private final FreshGroups fresh = new FreshGroups();
+    /// Locks that are being given back, and since when.
+    final Map<Lock, Long> wanted = new LinkedHashMap<>();
     /// The last lock looked at: operations in one directory ask for the same one again and again.
     private Lock last = new Lock(-1);
 
@@ -111,6 +116,16 @@ final class LockClient {
         lock.revoked = true;
         lock.keep = keep;
         return lock;
+    }
+
+    /// The locks that go with the commit that is about to be sent: the open transaction has no changes under them.
+    List<Lock> goingWithCommit(long openSeq) {
+        return wanted.keySet().stream().filter(lock -> lock.kernelTold && !lock.tellingKernel && !lock.used() && lock.changedIn != openSeq).toList();
+    }
+
+    /// What the server is told of a lock that goes. Made before [#givenBack].
+    static ReleaseLock release(Lock lock) {
+        return ReleaseLock.newBuilder().setName(name(lock.id)).setKeep(mode(lock.keep)).setSeq(lock.seq).setChanged(lock.changedIn != 0).build();
     }
 
     /// Nobody uses the lock, nothing that was done under it is uncommitted, and no cache depends on it.

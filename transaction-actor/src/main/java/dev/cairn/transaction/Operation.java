@@ -7,7 +7,7 @@ package dev.cairn.transaction;
 ///
 /// All three are called on whatever thread the mount runs on, often the submitter's own, inside `submit`: they
 /// must not block. An implementation may be reused after it has ended.
-public abstract non-sealed class Operation implements Coordinator.Command {
+public abstract non-sealed class Operation implements MountEvent {
     /// What an operation does to space; the rule of section 6: allocating operations get ENOSPC on a mount whose metadata
     /// is flagged low, the others always proceed. What turns out only while it runs is asked of [Tx#metadataLow].
     public enum Hold {
@@ -42,7 +42,7 @@ public abstract non-sealed class Operation implements Coordinator.Command {
         return false;
     }
 
-    /// Whether its caller has been killed: see [MountCore#cancel].
+    /// Whether its caller has been killed: see [Coordinator.Cancel].
     public boolean isCancelled() {
         return false;
     }

@@ -6,7 +6,6 @@ import dev.cairn.transaction.Waits.Parked;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
-import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
@@ -15,7 +14,7 @@ import java.util.function.Consumer;
 ///
 ///     revoked --[it has had its time]--> no new users --[last one gone]--> [kernel told] --> [changes under it committed] --> released
 ///
-/// The commit gives the lock back by itself ([#goingWithCommit]), so that the next holder waits for one message and not for three.
+/// The commit gives the lock back by itself ([LockClient#goingWithCommit]), so that the next holder waits for one message and not for three.
 ///
 /// **Locked pages.** The kernel cannot drop a page that somebody is just reading or writing, and that operation may have come too late
 /// for the lock. So when the kernel takes long, operations of that kind are let in under the old lock. What comes after
@@ -26,32 +25,36 @@ final class Revocations {
     private static final int IDLE_GOING_MAX = 32;
 
     private final MountSettings settings;
-    private final Surroundings surroundings;
+    private final Effects effects;
     private final Transactions transactions;
-    private final MountCore mount;
-    /// Locks that are wanted back, and since when.
-    private final Map<Lock, Long> wanted = new LinkedHashMap<>();
+    private final LockRequests requests;
+    private final Commits commits;
+    private final Operations operations;
+    private final Map<Lock, Long> wanted;
     /// Locks that are too many, to be given back one after the other, and how many of them are going: the kernel is told of each.
     private final ArrayDeque<Lock> idle = new ArrayDeque<>();
     private int idleGoing;
 
-    Revocations(MountSettings settings, Surroundings surroundings, Transactions transactions, MountCore mount) {
+    Revocations(MountSettings settings, Effects effects, Transactions transactions, LockRequests requests, Commits commits, Operations operations) {
         this.settings = settings;
-        this.surroundings = surroundings;
+        this.effects = effects;
         this.transactions = transactions;
-        this.mount = mount;
+        this.requests = requests;
+        this.commits = commits;
+        this.operations = operations;
+        wanted = transactions.locks.wanted;
     }
 
     void revoke(RevokeLock revoke) {
         var lock = transactions.locks.get(LockClient.id(revoke.getName()));
         if (staysBusy(lock, revoke)) {
-            surroundings.after(LOOK_AGAIN, () -> revoke(revoke));
+            effects.after(LOOK_AGAIN, () -> revoke(revoke));
             return;
         }
         // Now somebody waits for it.
         if (lock.idle) noLongerIdle(lock);
         if (transactions.locks.revoke(revoke) == null) return;
-        wanted.put(lock, surroundings.nanoTime());
+        wanted.put(lock, effects.nowNanos);
         giveBack(lock);
     }
 
@@ -69,7 +72,7 @@ final class Revocations {
             lock.idle = lock.revoked = true;
             lock.keep = null;
             idleGoing++;
-            wanted.put(lock, surroundings.nanoTime());
+            wanted.put(lock, effects.nowNanos);
             giveBack(lock);
         }
     }
@@ -77,7 +80,7 @@ final class Revocations {
     private void noLongerIdle(Lock lock) {
         lock.idle = false;
         idleGoing--;
-        surroundings.later(this::nextIdle);
+        effects.later(this::nextIdle);
     }
 
     /// A writer that waits for an answer is not idle. Otherwise machines that append in turn would hand the lock over at every write.
@@ -94,7 +97,7 @@ final class Revocations {
 
     private boolean staysBusy(Lock lock, RevokeLock revoke) {
         if (lock.revoked || lock.held == null || revoke.getSeq() != lock.seq
-                || surroundings.nanoTime() - lock.grantedAtNanos >= LockClient.STAY.toNanos()) return false;
+                || effects.nowNanos - lock.grantedAtNanos >= LockClient.STAY.toNanos()) return false;
         boolean used = lock.uses != lock.usesSeen || lock.questions > 0;
         lock.usesSeen = lock.uses;
         return used;
@@ -110,27 +113,20 @@ final class Revocations {
         }
         lock.kernelTold = true;
         if (!transactions.mayHandOver(lock)) {
-            mount.commitSoon();
+            commits.soon();
             return;
         }
         if (lock.held == LockMode.WRITE) transactions.stopCarrying();
-        boolean soon = !lock.idle, changed = lock.changedIn != 0;
+        requests.release(LockClient.release(lock), !lock.idle);
         release(lock);
-        mount.tellReleased(lock, soon, changed);
-        mount.released(lock);
-    }
-
-    /// The locks that go with the commit that is about to be sent: the open transaction has no changes under them.
-    List<Lock> goingWithCommit() {
-        return wanted.keySet().stream().filter(lock -> lock.kernelTold && !lock.tellingKernel && !lock.used()
-                && lock.changedIn != transactions.open.seq).toList();
+        operations.released(lock);
     }
 
     private void tellKernel(Lock lock, long first) {
         lock.tellingKernel = true;
-        var telling = new Telling(lock, mount.pagesWaitingFor(lock));
-        surroundings.after(PAGES_DROPPED_WITHIN, telling::takesLong);
-        settings.listener().revoked(first, first + InodeGroups.INODES - 1, lock.keep != null, () -> surroundings.later(telling::ended));
+        var telling = new Telling(lock, operations.pagesWaitingFor(lock));
+        effects.after(PAGES_DROPPED_WITHIN, telling::takesLong);
+        settings.listener().revoked(first, first + InodeGroups.INODES - 1, lock.keep != null, () -> effects.later(telling::ended));
     }
 
     /// The kernel is dropping what it has cached under a lock.
@@ -149,16 +145,16 @@ final class Revocations {
 
         void takesLong() {
             if (over) return;
-            for (var waiter : mount.pagesWaitingFor(lock)) {
+            for (var waiter : operations.pagesWaitingFor(lock)) {
                 // It needs more than this mount has, which only comes after the release.
                 if (!lock.covers(waiter.lacking().lockMode)) {
                     ended();
                     return;
                 }
                 again |= !before.contains(waiter);
-                mount.letIn(waiter, lock);
+                operations.letIn(waiter, lock);
             }
-            surroundings.after(PAGES_DROPPED_WITHIN, this::takesLong);
+            effects.after(PAGES_DROPPED_WITHIN, this::takesLong);
         }
 
         void ended() {
@@ -173,7 +169,7 @@ final class Revocations {
     private void release(Lock lock) {
         long since = wanted.remove(lock);
         if (lock.idle) noLongerIdle(lock);
-        else settings.meters().revoked(surroundings.nanoTime() - since);
+        else settings.meters().revoked(effects.nowNanos - since);
         transactions.locks.givenBack(lock);
     }
 
@@ -183,7 +179,7 @@ final class Revocations {
         var gone = wanted.keySet().stream().filter(lock -> lock.releasedBy != 0).toList();
         if (!gone.isEmpty()) transactions.stopCarrying();
         gone.forEach(this::release);
-        gone.forEach(mount::released);
+        gone.forEach(operations::released);
         List.copyOf(wanted.keySet()).forEach(this::giveBack);
     }
 

@@ -3,64 +3,95 @@ package dev.cairn.transaction;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import java.time.Duration;
-import java.util.ArrayList;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 
-/// A mount's side of its conversation with whichever server there is: numbers requests, remembers the unanswered ones for
-/// resending, and takes each answer once. No clock: it is told the time.
+/// A mount's side of its conversation with whichever server there is: numbers requests, repeats the unanswered ones, and takes each
+/// answer once.
 final class ServerSession {
     static final int PROTOCOL = 1;
     private static final int SENT_COUNTS_MAX = 10;
 
-    private static final class Asked {
+    static final class Asked {
         final ServerRequest request;
-        final Consumer<ServerReply> then;
-        long sentAtNanos;
-        int sent = 1;
+        /// Gets the answer to a question. Null for the mount's own requests, whose answers [MountCore] hands out.
+        final Consumer<ServerReply> asker;
+        final long atNanos;
+        private long sentAtNanos;
+        private int sent = 1;
 
-        Asked(ServerRequest request, Consumer<ServerReply> then, long sentAtNanos) {
+        private Asked(ServerRequest request, Consumer<ServerReply> asker, long atNanos) {
             this.request = request;
-            this.then = then;
-            this.sentAtNanos = sentAtNanos;
+            this.asker = asker;
+            this.atNanos = sentAtNanos = atNanos;
         }
     }
 
     private final long fsid;
     private final long rid;
+    private final Effects effects;
     private final TreeMap<Long, Asked> asked = new TreeMap<>();
+    /// The askers who are told when the mount ends before they have an answer.
+    private final Set<Consumer<ServerReply>> awaiting = new LinkedHashSet<>();
     private long lastNumber;
     private long term;
+    private boolean ended;
 
-    ServerSession(long fsid, long rid) {
+    ServerSession(long fsid, long rid, Effects effects) {
         this.fsid = fsid;
         this.rid = rid;
+        this.effects = effects;
     }
 
     /// @param body a request with only its body set
-    /// @param then gets the answer, once
-    /// @return the request to send now; it may be sent again until its answer is [#taken]
-    ServerRequest next(ServerRequest.Builder body, long nowNanos, Consumer<ServerReply> then) {
-        var request = body.setProtocol(PROTOCOL).setFsid(fsid).setRid(rid).setRequestNr(++lastNumber).build();
-        asked.put(lastNumber, new Asked(request, then, nowNanos));
-        return request;
+    /// @return the request's number
+    long send(ServerRequest.Builder body) {
+        return ask(body, null);
     }
 
-    /// The requests without an answer that were sent so long ago, oldest first. They count as sent now. What has been sent
-    /// several times waits for something, perhaps for hours, and is repeated less often.
-    List<ServerRequest> unanswered(Duration since, long nowNanos) {
-        var due = new ArrayList<ServerRequest>();
+    /// As [#send], for a question: `asker` gets the answer once, unless it is a refusal.
+    long ask(ServerRequest.Builder body, Consumer<ServerReply> asker) {
+        var request = body.setProtocol(PROTOCOL).setFsid(fsid).setRid(rid).setRequestNr(++lastNumber).build();
+        asked.put(lastNumber, new Asked(request, asker, effects.nowNanos));
+        effects.add(new MountEffect.Send(request));
+        return lastNumber;
+    }
+
+    /// As [#ask], but `asker` gets null when the mount ends before there is an answer.
+    void await(ServerRequest.Builder body, Consumer<ServerReply> asker) {
+        if (ended) {
+            asker.accept(null);
+            return;
+        }
+        awaiting.add(asker);
+        ask(body, reply -> {
+            if (awaiting.remove(asker)) asker.accept(reply);
+        });
+    }
+
+    /// The mount has failed or was given up.
+    void end() {
+        ended = true;
+        var unanswered = List.copyOf(awaiting);
+        awaiting.clear();
+        unanswered.forEach(asker -> asker.accept(null));
+    }
+
+    /// Repeats the unanswered requests that were sent so long ago, oldest first. What has been sent several times waits for something,
+    /// perhaps for hours, and is repeated less often.
+    void resend(Duration since) {
         for (var one : asked.values()) {
-            if (nowNanos - one.sentAtNanos < since.toNanos() * Math.min(one.sent, SENT_COUNTS_MAX)) continue;
-            one.sentAtNanos = nowNanos;
+            if (effects.nowNanos - one.sentAtNanos < since.toNanos() * Math.min(one.sent, SENT_COUNTS_MAX)) continue;
+            one.sentAtNanos = effects.nowNanos;
             // Everything else waits for these two.
             if (!one.request.hasRenewLease() && !one.request.hasRegisterMount()) one.sent++;
-            due.add(one.request);
+            effects.add(new MountEffect.Send(one.request));
         }
-        return due;
     }
 
     /// Among the unanswered ones.
@@ -68,9 +99,11 @@ final class ServerSession {
         return asked.values().stream().map(one -> one.request).filter(test).findFirst();
     }
 
-    /// No answer to this request is of interest any more.
-    void forget(long requestNr) {
-        asked.remove(requestNr);
+    /// The request is answered, or no longer of interest.
+    ///
+    /// @return null when it was taken before
+    Asked take(long requestNr) {
+        return asked.remove(requestNr);
     }
 
     /// Whether a message of a server of this term is to be listened to. Terms only rise.
@@ -82,11 +115,5 @@ final class ServerSession {
 
     long term() {
         return term;
-    }
-
-    /// Hands an answer to whoever asked; a second answer to the same request is nothing new.
-    void taken(ServerReply reply) {
-        var one = asked.remove(reply.getRequestNr());
-        if (one != null) one.then.accept(reply);
     }
 }

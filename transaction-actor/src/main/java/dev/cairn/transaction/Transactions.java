@@ -6,6 +6,7 @@ import dev.cairn.block.BlockDevice;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.proto.BlockRange;
+import dev.cairn.proto.InodeGrant;
 import dev.cairn.proto.RunRef;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
@@ -91,6 +92,11 @@ final class Transactions {
         follow(runs);
         this.open = new Transaction(firstSeq);
         this.nextSeq = secondSeq;
+    }
+
+    void granted(InodeGrant grant) {
+        inodeGroups.grant(grant);
+        locks.granted(grant);
     }
 
     /// A newer version of the manifest.

@@ -31,7 +31,9 @@ final class Waits {
         for (var reason : Waiting.values()) parked.put(reason, new LinkedHashSet<>());
     }
 
-    Parked park(Operation operation, Lacking lacking, Waiting reason, long nowNanos) {
+    Parked park(Operation operation, Lacking lacking, Lacking.Kind kind, long nowNanos) {
+        lacking.kind = kind;
+        var reason = kind.shownAs;
         var waiter = new Parked(operation, lacking, reason, nowNanos);
         parked.get(reason).add(waiter);
         meters.waits(reason);
@@ -43,6 +45,12 @@ final class Waits {
         if (!parked.get(waiter.reason).remove(waiter)) return false;
         meters.waitsNoMore(waiter.reason);
         return true;
+    }
+
+    /// Those that lack this, in the order in which they came.
+    List<Parked> lacking(Lacking.Kind kind) {
+        var waiters = parked.get(kind.shownAs);
+        return waiters.isEmpty() ? List.of() : waiters.stream().filter(waiter -> waiter.lacking.kind == kind).toList();
     }
 
     /// Nobody waits any more; what they waited for finds them gone.

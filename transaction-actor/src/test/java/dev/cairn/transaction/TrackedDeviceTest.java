@@ -8,6 +8,7 @@ import dev.cairn.block.ShutOutException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.reflect.Proxy;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Test;
@@ -40,8 +41,9 @@ class TrackedDeviceTest {
             }
         }, Runnable::run);
         shutOut.write(0, MemorySegment.NULL);
-        var outcomes = new ArrayList<CommitWriter.Written>();
-        for (int n = 0; n < 2; n++) new CommitWriter(1, 1, device, shutOut, Runnable::run).write(1, List.of(), null, outcomes::add);
+        var outcomes = new ArrayList<MountEvent.CommitWritten>();
+        var settings = new MountSettings(1, 1, "node", 1, device, shutOut, null, null, null, Runnable::run, null, 1 << 20, Duration.ofSeconds(5), 1, null, null);
+        for (int n = 0; n < 2; n++) CommitWriter.start(settings, new MountEffect.WriteCommit(1, List.of(), null), outcomes::add);
         assertThat(outcomes).hasSize(2).allMatch(one -> one.error() != null && !one.dataLost());
     }
 

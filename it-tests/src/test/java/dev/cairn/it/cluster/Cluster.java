@@ -203,7 +203,7 @@ final class Cluster {
             if (machines.stream().allMatch(Machine::idle) && twins.values().stream().allMatch(twin -> twin.dead) && now >= journalFullUntil) return;
         }
         var waits = new ArrayList<List<MountStatus.Wait>>();
-        for (var machine : machines) waits.add(machine.core.status().waits());
+        for (var machine : machines) waits.add(machine.status().waits());
         throw new AssertionError("calls never end: " + machines.stream().map(Machine::underWay).toList() + " wait for " + waits);
     }
 }

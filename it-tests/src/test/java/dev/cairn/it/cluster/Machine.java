@@ -1,7 +1,6 @@
 package dev.cairn.it.cluster;
 
 import dev.cairn.block.DeviceException;
-import dev.cairn.block.Extent;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.filesystem.FileSystem;
@@ -10,16 +9,21 @@ import dev.cairn.link.Link;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.quorum.Incarnations;
+import dev.cairn.transaction.CommitWriter;
 import dev.cairn.transaction.CommittedItems;
+import dev.cairn.transaction.Coordinator;
 import dev.cairn.transaction.CoordinatorMeters;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Key;
+import dev.cairn.transaction.MergeWorker;
 import dev.cairn.transaction.MountCore;
+import dev.cairn.transaction.MountEffect;
+import dev.cairn.transaction.MountEvent;
 import dev.cairn.transaction.MountListener;
 import dev.cairn.transaction.MountSettings;
+import dev.cairn.transaction.MountStatus;
 import dev.cairn.transaction.Operation;
-import dev.cairn.transaction.Surroundings;
 import dev.cairn.transaction.TrackedDevice;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.run.BlockCache;
@@ -29,7 +33,6 @@ import java.lang.foreign.MemorySegment;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.HashMap;
-import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.function.Consumer;
@@ -48,7 +51,7 @@ final class Machine extends Cluster.Process implements MountListener {
     long rid;
     private long incarnation, place;
     private long leaseEndNanos;
-    MountCore core;
+    private Mount mount;
     /// That the last call was part of.
     long transaction;
     private boolean failed;
@@ -92,12 +95,19 @@ final class Machine extends Cluster.Process implements MountListener {
         cluster.mounts.put(rid, this);
         var of = process;
         var metadata = new Fenced(cluster.metadata, rid);
-        var outside = new Outside();
-        core = outside.of = new MountCore(new MountSettings(Cluster.FSID, rid, "node" + nr, incarnation(), metadata,
+        mount = new Mount(new MountSettings(Cluster.FSID, rid, "node" + nr, incarnation(), metadata,
                 new TrackedDevice(new Fenced(cluster.data, rid), task -> onIo(of, task)), until -> leaseEndNanos = until, () -> {},
                 new BlockCache(new Fenced(cluster.metadata, 0), Cluster.FSID, 1 << 20, new SimpleMeterRegistry(), Tags.empty()),
-                task -> onIo(of, task), task -> onIo(of, task), 1 << 20, Duration.ofSeconds(5), 3, new CoordinatorMeters(new SimpleMeterRegistry()), this), outside);
-        core.start();
+                task -> onIo(of, task), task -> onIo(of, task), 1 << 20, Duration.ofSeconds(5), 3, new CoordinatorMeters(new SimpleMeterRegistry()), this));
+        take(new MountEvent.Start(0));
+    }
+
+    void take(MountEvent event) {
+        mount.take(event);
+    }
+
+    MountStatus status() {
+        return mount.core.status(cluster.now);
     }
 
     void onIo(Cluster.Process of, Runnable task) {
@@ -108,7 +118,7 @@ final class Machine extends Cluster.Process implements MountListener {
     }
 
     private void tick(Cluster.Process of) {
-        core.tick();
+        take(new MountEvent.Tick());
         cluster.at(cluster.now + 250 * MILLI, of, () -> tick(of));
     }
 
@@ -164,7 +174,7 @@ final class Machine extends Cluster.Process implements MountListener {
         if (of != null) cluster.at(Math.max(cutUntil, cluster.now) + cluster.random.nextLong(50 * MILLI), of, () -> {
             if (connection != mine) return;
             connected = true;
-            core.connected();
+            take(new MountEvent.Connected());
         });
     }
 
@@ -179,71 +189,51 @@ final class Machine extends Cluster.Process implements MountListener {
     }
 
     boolean idle() {
-        return programs.underWay().isEmpty() && background == 0 && !process.dead && process.pausedUntil <= cluster.now && core.status().serving();
+        return programs.underWay().isEmpty() && background == 0 && !process.dead && process.pausedUntil <= cluster.now && status().serving();
     }
 
     String underWay() {
-        return "%x: %s, %d in the background%s".formatted(rid, programs.underWay(), background, core.status().serving() ? "" : ", not serving");
+        return "%x: %s, %d in the background%s".formatted(rid, programs.underWay(), background, status().serving() ? "" : ", not serving");
     }
 
     // ---- what a mount needs
 
     /// What one mount has begun comes back to it, also when the machine has mounted again meanwhile.
-    private final class Outside implements Surroundings {
+    private final class Mount {
         private final Cluster.Process its = process;
-        private MountCore of;
+        private final MountSettings settings;
+        private final MountCore core;
 
-        @Override
-        public long nanoTime() {
-            return cluster.now;
+        Mount(MountSettings settings) {
+            this.settings = settings;
+            core = new MountCore(settings, this::later, cluster.now);
         }
 
-        @Override
-        public void later(Runnable step) {
-            cluster.soon(its, 20 * MICRO, () -> of.guarded("a step", step));
+        void take(MountEvent event) {
+            core.on(event, cluster.now).forEach(this::carryOut);
         }
 
-        @Override
-        public void laterAfterCommit(Runnable step) {
-            later(step);
+        private void later(MountEvent event) {
+            cluster.soon(its, 20 * MICRO, () -> take(event));
         }
 
-        @Override
-        public Runnable after(Duration time, Runnable step) {
-            var cancelled = new boolean[1];
-            cluster.at(cluster.now + time.toNanos(), its, () -> {
-                if (!cancelled[0]) of.guarded("a step", step);
-            });
-            return () -> cancelled[0] = true;
-        }
-
-        @Override
-        public void send(ServerRequest request) {
-            Machine.this.send(request);
-        }
-
-        @Override
-        public void givenUp(List<Operation> operations) {
-            cluster.say("mount %x was given up".formatted(rid));
-            rid += 1 << 16;
-            mount();
-            operations.forEach(core::run);
-        }
-
-        @Override
-        public void discard(List<Extent> freed, Runnable then) {
-            onIo(its, then);
-        }
-
-        @Override
-        public void forgoDiscard() {}
-
-        @Override
-        public void fsynced() {}
-
-        @Override
-        public void endDiscards(Runnable then) {
-            then.run();
+        private void carryOut(MountEffect effect) {
+            switch (effect) {
+                case MountEffect.Send(var request) -> send(request);
+                case MountEffect.After(var time, var then) -> cluster.at(cluster.now + time.toNanos(), its, () -> take(then));
+                case MountEffect.Load(var needs, var then) -> settings.cache().load(needs, settings.io(), result -> later(then.apply(result)));
+                case MountEffect.WriteCommit commit -> CommitWriter.start(settings, commit, this::later);
+                case MountEffect.Merge(var job) -> MergeWorker.start(settings, job, this::later);
+                case MountEffect.Discard(var blocks) -> onIo(its, () -> later(new MountEvent.Discarded(blocks)));
+                case MountEffect.ForgoDiscard _, MountEffect.DeferDiscards _ -> {}
+                case MountEffect.EndDiscards(var then) -> later(then);
+                case MountEffect.MountAgain(var operations) -> {
+                    cluster.say("mount %x was given up".formatted(rid));
+                    rid += 1 << 16;
+                    mount();
+                    operations.forEach(mount::take);
+                }
+            }
         }
     }
 
@@ -265,7 +255,7 @@ final class Machine extends Cluster.Process implements MountListener {
         int over = connection;
         heardUntil = Math.max(heardUntil, cluster.now + cluster.random.nextLong(200 * MICRO));
         cluster.at(heardUntil, process, () -> {
-            if (connection == over) core.heard(message);
+            if (connection == over) take(new MountEvent.Heard(message));
         });
     }
 
@@ -381,10 +371,10 @@ final class Machine extends Cluster.Process implements MountListener {
 
     private void reap(long ino) {
         background++;
-        core.findUsers(new long[] {ino}, used -> {
+        take(new Coordinator.FindUsers(new long[] {ino}, used -> {
             if (used.length == 0 && !failed) delete(ino, 0);
             else background--;
-        });
+        }));
     }
 
     private void delete(long ino, long from) {
@@ -411,7 +401,7 @@ final class Machine extends Cluster.Process implements MountListener {
     }
 
     void call(String name, Operation.Hold hold, DataPin pin, Function<Tx, String> body, Consumer<String> done, Consumer<Errno> failed) {
-        core.run(new Operation() {
+        take(new Operation() {
             private String answer;
             private long seq;
 

@@ -7,6 +7,7 @@ import dev.cairn.filesystem.DataPlan;
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Outcome;
 import dev.cairn.filesystem.SetAttr;
+import dev.cairn.transaction.Coordinator;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Operation;
 import dev.cairn.transaction.Tx;
@@ -332,9 +333,9 @@ final class Programs {
 
     private void sync(int program) {
         begin(program, "sync");
-        machine.core.commit(errno -> {
+        machine.take(new Coordinator.Commit(errno -> {
             if (errno != null && !excused(errno)) throw new AssertionError("sync by %x: %s".formatted(machine.rid, errno));
             end(program);
-        });
+        }));
     }
 }
