@@ -1,8 +1,15 @@
 package dev.cairn.fuse.calls;
 
+import static dev.cairn.fuse.wire.FuseProtocol.*;
+
+import dev.cairn.filesystem.OperationKind;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.Tx;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Set;
+import java.util.function.Consumer;
+import java.util.function.Function;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -29,23 +36,45 @@ final class AccessTimes {
         ofDirectories = ofFiles && !options.contains("nodiratime");
     }
 
-    /// Whether it is worth asking: as far as one knows it moves them, or one has to look again.
-    boolean mayMove(boolean directory, long nanoTime) {
-        return isToLook(nanoTime) || moves(directory);
+    /// Runs the operation by which a request reads its inode. If the access time is due, it is moved first: a stat after the read sees it.
+    ///
+    /// @param attempt does not return null
+    <T> T read(Request request, OperationKind kind, Function<Tx, T> attempt, Consumer<T> done) {
+        if (!moves(request)) return request.run(kind, attempt, done);
+        var files = request.calls.fileSystem;
+        long ino = request.buffer.node();
+        T result = request.run(kind, tx -> files.accessDue(tx, ino, System.currentTimeMillis() / 1000) ? null : attempt.apply(tx), read -> {
+            if (read != null) done.accept(read);
+        });
+        if (result != null) return result;
+        try {
+            request.run(OperationKind.NOTE_ACCESS, tx -> {
+                files.noteAccess(tx, ino, Calls.now());
+                return null;
+            });
+        } catch (Errno.Failure e) {
+            log.debug("inode {} is read without a new access time: {}", ino, e.errno());
+        }
+        // The kernel knows that a read may move the time, but not that a copy may.
+        if (kind == OperationKind.PLAN_COPY) request.calls.kernelCache.attributesChanged(ino);
+        return request.run(kind, attempt, done);
     }
 
-    /// What is known is too old.
-    boolean isToLook(long nanoTime) {
-        return nanoTime - lookedAt > VALID_NANOS;
+    private boolean moves(Request request) {
+        var buffer = request.buffer;
+        boolean listing = buffer.opcode() == READDIR || buffer.opcode() == READDIRPLUS;
+        // A copy does not say how its source was opened.
+        boolean hasFlags = (listing || buffer.opcode() == READ) && buffer.has(IO_BYTES);
+        if (hasFlags && ((buffer.argU32(IO_OPEN_FLAGS) & O_NOATIME) != 0 || listing && buffer.argU64(IO_OFFSET) != 0)) return false;
+        if (request.isInSnapshot()) return false;
+        if (System.nanoTime() - lookedAt > VALID_NANOS) {
+            request.mayWait();
+            look();
+        }
+        return listing ? ofDirectories : ofFiles;
     }
 
-    /// As of the last look.
-    boolean moves(boolean directory) {
-        return directory ? ofDirectories : ofFiles;
-    }
-
-    /// Reads a file of /proc: on an I/O thread.
-    void look() {
+    private void look() {
         try {
             mounted.options().ifPresent(this::take);
         } catch (IOException e) {

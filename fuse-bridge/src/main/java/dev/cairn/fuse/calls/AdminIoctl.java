@@ -1,7 +1,6 @@
 package dev.cairn.fuse.calls;
 
 import com.google.protobuf.ByteString;
-import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
@@ -23,13 +22,10 @@ public final class AdminIoctl {
     /// Both ways. FUSE lets pass what the number itself says, at most 16 383 bytes.
     static final int BUFFER_BYTES = 8192;
     static final int MESSAGE_BYTES_MAX = BUFFER_BYTES - 4;
-    /// `_IOWR(0xCA, 1, char[8192])` asks something, `_IOWR(0xCA, 2, char[8192])` changes something: the mount has to know before it
-    /// reads the message. `_IOWR(0xCA, 3, char[8192])` is for archives, and may wait for long ([ArchiveCall]);
-    /// `_IOWR(0xCA, 4, char[8192])` takes a long look at the volume ([LookCall]).
+    /// `_IOWR(0xCA, N, char[8192])` with N = 1, 2, 3, 4 and 8. [AdminTable] says which one carries a request. All but a QUESTION change
+    /// something or take long, and go to a thread that may wait at once.
     static final int QUESTION = 3 << 30 | BUFFER_BYTES << 16 | 0xCA << 8 | 1, ORDER = QUESTION + 1, ARCHIVE = QUESTION + 2,
-            LOOK = QUESTION + 3;
-    /// `_IOWR(0xCA, 8, char[8192])` is about snapshots ([SnapshotCall]).
-    static final int SNAPSHOTS = QUESTION + 7;
+            LOOK = QUESTION + 3, SNAPSHOTS = QUESTION + 7;
     static final int PROTOCOL = 1;
 
     private static final ValueLayout.OfInt LENGTH = ValueLayout.JAVA_INT_UNALIGNED.withOrder(ByteOrder.BIG_ENDIAN);
@@ -67,7 +63,7 @@ public final class AdminIoctl {
             var buffer = arena.allocate(BUFFER_BYTES);
             var asked = request.toBuilder().setProtocol(PROTOCOL).build();
             if (write(asked.toByteArray(), buffer, 0) < 0) throw new IOException("the request is too large");
-            int r = Libc.ioctl(fd, Integer.toUnsignedLong(command(request)), buffer);
+            int r = Libc.ioctl(fd, Integer.toUnsignedLong(AdminTable.row(request.getBodyCase()).ioctl()), buffer);
             if (r == -Libc.ENOTTY) throw new IOException(path + " is not a Cairn mount");
             if (r < 0) throw new IOException(path + ": " + Libc.reason(-r));
             var message = read(buffer, 0, BUFFER_BYTES);
@@ -78,15 +74,8 @@ public final class AdminIoctl {
         }
     }
 
-    static int command(AdminRequest request) {
-        return switch (request.getBodyCase()) {
-            case SET_PROJECT, SET_LIMITS, SET_RETENTION, FORGET_NAMES -> ORDER;
-            case LIST_CHANGES, FIND, LIST_DELETED, SUM_TREE -> LOOK;
-            case GET_SNAPSHOTS, CHANGE_SNAPSHOTS, SEARCH_SNAPSHOTS -> SNAPSHOTS;
-            case RELEASE, MOVE_BLOCKS, PUNCH_OFFLINE, RESTORE, WRITE_NOTES, BRING_CONTENTS, LIST_WAITS, TAKE_WAITS, FAIL_WAITS, AWAIT_FULL, UNDELETE,
-                    FORGET_DELETED, PREPARE_STAGE, READ_BLOCK -> ARCHIVE;
-            default -> QUESTION;
-        };
+    static boolean isOwn(int command) {
+        return command >= QUESTION && command <= LOOK || command == SNAPSHOTS;
     }
 
     /// @return the bytes written, or -1 when the message does not fit
@@ -104,13 +93,4 @@ public final class AdminIoctl {
         if (length < 0 || length > bytes - 4) return null;
         return from.asSlice(at + 4, length).toArray(ValueLayout.JAVA_BYTE);
     }
-
-    /// Bytes that one more extent takes at the most: three varints, two flags, tag and length.
-    static final int EXTENT_ROW_BYTES_MAX = 3 * (1 + CodedOutputStream.computeUInt64SizeNoTag(-1)) + 2 * 2 + 2;
-
-    /// Bytes that one more row of a walk takes at the most: two varints of up to 10 bytes, their tags, tag and length.
-    static final int WALK_ROW_BYTES_MAX = 2 * (1 + CodedOutputStream.computeUInt64SizeNoTag(-1)) + 2;
-
-    /// Bytes that one more total takes at the most: a kind, nine varints, tags and lengths.
-    static final int TOTAL_ROW_BYTES_MAX = 2 + 9 * CodedOutputStream.computeUInt64SizeNoTag(-1) + 5 + 3 * 2;
 }

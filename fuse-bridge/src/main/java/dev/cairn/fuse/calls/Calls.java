@@ -2,6 +2,7 @@ package dev.cairn.fuse.calls;
 
 import dev.cairn.block.DeviceException;
 import dev.cairn.filesystem.ChecksumException;
+import dev.cairn.filesystem.DataPlan;
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Time;
 import dev.cairn.fuse.transport.CpuLatency;
@@ -12,7 +13,10 @@ import dev.cairn.fuse.transport.Transport;
 import dev.cairn.fuse.wire.CachePolicy;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.InitNegotiation;
+import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.Coordinator;
+import dev.cairn.transaction.Errno;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.time.Duration;
@@ -34,8 +38,6 @@ import org.slf4j.LoggerFactory;
 /// Serves the requests of one mount: what all of them share, and their end.
 public final class Calls implements Server {
     private static final Logger log = LoggerFactory.getLogger(Calls.class);
-    /// An operation takes about 10 µs, a wake-up across CPUs 70.
-    private static final long SPIN_NANOS = 30_000;
     private static final int INTERRUPTED_MAX = 1000;
 
     /// @param mount   the mount point, for metrics and the log
@@ -62,7 +64,7 @@ public final class Calls implements Server {
     /// Guarded by itself.
     final LockOwners lockOwners = new LockOwners();
     /// Requests that wait for what other programs do: for locks, and for contents from an archive.
-    final Set<Long> waiting = ConcurrentHashMap.newKeySet();
+    private final Set<Long> waiting = ConcurrentHashMap.newKeySet();
     /// The latest requests for which a signal has come. The kernel says it once, perhaps before anything waits.
     private final ConcurrentSkipListSet<Long> interrupted = new ConcurrentSkipListSet<>();
     private volatile boolean ending;
@@ -72,17 +74,18 @@ public final class Calls implements Server {
     final Reclaimer reclaimer;
     final Snapshots snapshots;
     final RecallFiles recallFiles;
-    /// Requests below `.snapshots` wait for the server, which the few threads of `background` must not do.
-    final ExecutorService snapshotThreads = Executors.newCachedThreadPool(Thread.ofPlatform().daemon().name("cairn-snapshot-", 0).factory());
     public final Coherence coherence;
     private volatile Consumer<ChecksumException> onDamage = _ -> {};
-    /// For file data that has to wait for the disk, and for whatever else may wait.
-    final ExecutorService background;
-    /// How long a reader waits for an operation that another one runs; 0 where nobody can run it meanwhile.
-    final long spinNanos = Runtime.getRuntime().availableProcessors() > 1 ? SPIN_NANOS : 0;
+    final LongReplies longReplies = new LongReplies();
+    /// The data device is on another machine: the first write finds out.
+    volatile boolean dataIsRemote;
+    /// A thread for each call that waits. They are not virtual threads: one that waits for a disk in a native call keeps its carrier,
+    /// so a stalled disk would stop every other call.
+    private final ExecutorService waiters = Executors.newCachedThreadPool(Thread.ofPlatform().daemon().name("cairn-fuse-call-", 0).factory());
+    private final AtomicInteger away = new AtomicInteger();
+    private final ExecutorService background;
     /// Null when nothing is asked.
     private final CpuLatency.Asking cpuLatency;
-    private final Away away = new Away();
 
     /// @param submitter  may be used until [#end] has returned
     /// @param cpuLatency told of requests that somebody waits for; null: nobody
@@ -97,9 +100,7 @@ public final class Calls implements Server {
         this.cpuLatency = cpuLatency;
         metrics = new FuseMetrics(registry, settings.mount(), known, settings.transport());
         if (cpuLatency != null) metrics.promptFor(cpuLatency);
-        var threads = new AtomicInteger();
-        background = Executors.newFixedThreadPool(Math.max(4, 2 * Runtime.getRuntime().availableProcessors()),
-                task -> Thread.ofPlatform().daemon().name("cairn-fuse-io-" + threads.getAndIncrement()).unstarted(task));
+        background = Executors.newFixedThreadPool(4, Thread.ofPlatform().daemon().name("cairn-reclaim-", 0).factory());
         kills = new KillWatch(submitter);
         stalePages = new StalePages(kernelCache::contentsChanged);
         reclaimer = new Reclaimer(fileSystem, submitter, background, known, this::unlinkedElsewhere, kernelCache::attributesChanged);
@@ -114,8 +115,8 @@ public final class Calls implements Server {
     }
 
     @Override
-    public Request request(ReplyLine line) {
-        return new Runner(this, line);
+    public Exchange request(ReplyLine line) {
+        return new Request(this, line);
     }
 
     /// The listener hears of each request that meets a wrong checksum. It must not wait.
@@ -130,8 +131,60 @@ public final class Calls implements Server {
 
     // ---- for requests
 
-    void ioFailed(DeviceException why) {
-        if (why instanceof ChecksumException damage) onDamage.accept(damage);
+    /// Reports a failed transfer, and returns the error for its caller.
+    Errno.Failure ioFailed(DataPlan plan, String verb, DeviceException why) {
+        if (why instanceof ChecksumException damage) damaged(damage);
+        log.error("inode {}: {} bytes at {} cannot be {}: {}", plan.ino(), plan.bytes(), plan.offset(), verb, why.getMessage());
+        return Errno.EIO.failure();
+    }
+
+    void damaged(ChecksumException damage) {
+        onDamage.accept(damage);
+    }
+
+    /// Goes on with a request on a thread that may wait. The connection is kept until that has ended.
+    void away(Runnable request) {
+        away.incrementAndGet();
+        try {
+            waiters.execute(() -> {
+                try {
+                    request.run();
+                } finally {
+                    cameBack();
+                }
+            });
+        } catch (OutOfMemoryError noThread) {
+            cameBack();
+            throw noThread;
+        }
+    }
+
+    private void cameBack() {
+        if (away.decrementAndGet() == 0 && ending)
+            synchronized (away) {
+                away.notifyAll();
+            }
+    }
+
+    /// Commits all changes so far. The result is null, or the error.
+    CompletableFuture<Errno> commit() {
+        var committed = new CompletableFuture<Errno>();
+        submitter.submit(new Coordinator.Commit(committed::complete));
+        return committed;
+    }
+
+    /// Asks the server for an answer that may take days. The result is null when the mount ends before.
+    CompletableFuture<ServerReply> ask(long request, ServerRequest.Builder body) {
+        var answered = new CompletableFuture<ServerReply>();
+        submitter.submit(new Coordinator.Ask(body.build(), answered::complete));
+        return interruptible(request, answered);
+    }
+
+    /// Lets a signal end a wait that has been submitted, also a signal that has come already.
+    <T> CompletableFuture<T> interruptible(long request, CompletableFuture<T> answered) {
+        waiting.add(request);
+        if (isInterrupted(request)) submitter.submit(new Coordinator.StopWaiting(request));
+        return answered.whenComplete((_, _) -> waiting.remove(request));
     }
 
     boolean has(long capability) {
@@ -171,17 +224,8 @@ public final class Calls implements Server {
         if (waiting.contains(request)) submitter.submit(new Coordinator.StopWaiting(request));
     }
 
-    /// For who has said before that it waits.
     boolean isInterrupted(long request) {
         return ending || interrupted.contains(request);
-    }
-
-    void wentAway() {
-        away.went();
-    }
-
-    void cameBack() {
-        away.came();
     }
 
     // ---- what is freed in the background
@@ -208,7 +252,15 @@ public final class Calls implements Server {
     public boolean awaitAnswered(Duration timeout) throws InterruptedException {
         ending = true;
         waiting.forEach(this::stopWaiting);
-        return away.awaitNone(timeout);
+        long deadline = System.nanoTime() + timeout.toNanos();
+        synchronized (away) {
+            while (away.get() > 0) {
+                long left = deadline - System.nanoTime();
+                if (left <= 0) return false;
+                TimeUnit.NANOSECONDS.timedWait(away, left);
+            }
+        }
+        return true;
     }
 
     /// Deletes what was unlinked but in use: nobody can have it open any more. What is not deleted in time, the next mount deletes.
@@ -221,36 +273,11 @@ public final class Calls implements Server {
         if (!reclaimer.awaitIdle(timeout)) log.info("{}: deleted files are still being freed; the next mount continues that", settings.mount());
         reclaimer.stop();
         if (answered && reclaimer.awaitIdle(timeout)) background.shutdown();
+        if (answered) waiters.shutdown();
         return answered & kills.stop(timeout) & stalePages.stop(timeout) & coherence.stop(timeout);
     }
 
     public void closeMetrics() {
         metrics.close();
-    }
-
-    /// Counts the requests that have left their readers.
-    private static final class Away {
-        private final AtomicInteger count = new AtomicInteger();
-
-        void went() {
-            count.incrementAndGet();
-        }
-
-        void came() {
-            if (count.decrementAndGet() == 0)
-                synchronized (this) {
-                    notifyAll();
-                }
-        }
-
-        synchronized boolean awaitNone(Duration timeout) throws InterruptedException {
-            long deadline = System.nanoTime() + timeout.toNanos();
-            while (count.get() > 0) {
-                long left = deadline - System.nanoTime();
-                if (left <= 0) return false;
-                TimeUnit.NANOSECONDS.timedWait(this, left);
-            }
-            return true;
-        }
     }
 }

@@ -127,11 +127,10 @@ public final class Coherence {
         })) then.run();
     }
 
-    /// Has the kernel write back what mappings have stored in a range. `then` gets false when that takes too long.
-    void writeBack(long ino, long offset, long bytes, Consumer<Boolean> then) {
-        var written = new CompletableFuture<Boolean>();
-        written.completeOnTimeout(false, WRITTEN_BACK_WITHIN.toMillis(), TimeUnit.MILLISECONDS).thenAccept(then);
-        if (!tell(() -> written.complete(kernelCache.contentsChanged(ino, offset, bytes)))) written.complete(false);
+    /// Has the kernel write back what mappings have stored in a range. Returns false when that takes too long.
+    boolean writeBack(long ino, long offset, long bytes) {
+        var written = new CompletableFuture<Boolean>().completeOnTimeout(false, WRITTEN_BACK_WITHIN.toMillis(), TimeUnit.MILLISECONDS);
+        return tell(() -> written.complete(kernelCache.contentsChanged(ino, offset, bytes))) && written.join();
     }
 
     /// Keeps the number of inodes that the kernel knows bounded until the mount ends.

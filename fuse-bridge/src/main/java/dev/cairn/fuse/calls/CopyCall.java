@@ -4,183 +4,103 @@ import static dev.cairn.fuse.wire.FuseProtocol.*;
 
 import dev.cairn.block.DeviceException;
 import dev.cairn.filesystem.DataIo;
+import dev.cairn.filesystem.DataPlan;
 import dev.cairn.filesystem.OperationKind;
-import dev.cairn.fuse.calls.Runner.Next;
-import dev.cairn.fuse.calls.Runner.On;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
+import java.util.function.Function;
 
 /// COPY_FILE_RANGE goes stretch by stretch: data through the payload as a write, holes as holes.
-///
-///     (PLAN -+-> bytes to the payload -> WRITE            )… -> DROP, after an error -> COMMIT, where it has to be durable -> answer
-///            +-> ZERO: the ends of a hole -> HOLE         )
-final class CopyCall extends Call {
-    private static final Logger log = LoggerFactory.getLogger(CopyCall.class);
-    /// One request copies no more, so that who asked for a copy of everything can be interrupted: the kernel asks on.
+final class CopyCall implements Call {
+    /// One request copies no more, so that a copy of everything can be interrupted: the kernel asks on.
     private static final long BYTES_MAX = 64 << 20;
 
-    private enum Step { PLAN, WRITE, ZERO, HOLE, DROP, COMMIT }
-
-    private final Writing writing;
-    private Step step;
+    private final Request request;
+    private final Calls calls;
     /// The arguments lie where the payload goes, so they are taken out first.
-    private long toNode, fromOffset, toOffset, bytes;
-    /// Bytes that are copied, and the stretch at hand.
-    private long copied, stretchEnd;
-    private long holeBytes;
-    private boolean durable, zeroed;
-    private Errno failure;
+    private final long fromNode, toNode, fromOffset, toOffset, bytes;
+    private long copied;
+    private boolean zeroed;
 
-    CopyCall(Runner runner) {
-        super(runner);
-        writing = new Writing(runner);
-    }
-
-    @Override
-    Next begin() {
-        if (!buffer.has(COPY_BYTES)) return runner.malformed();
-        if (buffer.argU64(COPY_FLAGS) != 0 || buffer.argU64(COPY_LENGTH) < 0) return runner.answer(Errno.EINVAL);
+    CopyCall(Request request) {
+        this.request = request;
+        calls = request.calls;
+        var buffer = request.buffer;
+        buffer.need(COPY_BYTES);
+        if (buffer.argU64(COPY_FLAGS) != 0 || buffer.argU64(COPY_LENGTH) < 0) throw Errno.EINVAL.failure();
+        fromNode = buffer.node();
         toNode = buffer.argU64(COPY_TO_NODE);
         fromOffset = buffer.argU64(COPY_FROM_OFFSET);
         toOffset = buffer.argU64(COPY_TO_OFFSET);
         bytes = Math.min(buffer.argU64(COPY_LENGTH), BYTES_MAX);
-        durable = calls.durability.all();
-        copied = 0;
-        failure = null;
-        zeroed = false;
-        if (bytes == 0) return answerWritten(0, null);
-        step = Step.PLAN;
-        return runner.enterGateAlone(toNode) ? Next.SUBMIT : Next.AWAY;
     }
 
     @Override
-    OperationKind kind() {
-        return switch (step) {
-            case PLAN -> OperationKind.PLAN_COPY;
-            case WRITE, ZERO -> writing.kind();
-            case HOLE -> OperationKind.COPY_HOLE;
-            case DROP, COMMIT -> super.kind();
+    public void serve() {
+        request.mayWait();
+        request.enterGateAlone(toNode);
+        try {
+            copy();
+        } catch (Errno.Failure e) {
+            // Of a copy that fails the kernel drops only the pages that the reply calls copied.
+            if (zeroed) request.dropPages(toNode, toOffset, bytes);
+            if (copied == 0) throw e;
+        }
+        try {
+            if (copied > 0 && calls.durability.all()) request.commit();
+        } catch (Errno.Failure e) {
+            request.dropPages(toNode, toOffset, copied);
+            throw e;
+        }
+        request.replyWritten(copied);
+    }
+
+    private void copy() {
+        var plan = request.plan;
+        Function<Tx, DataPlan> planning = tx -> {
+            calls.fileSystem.planCopy(tx, fromNode, fromOffset + copied, bytes - copied, request.buffer.payload().byteSize(), plan);
+            return plan;
         };
-    }
-
-    @Override
-    void attempt(Tx tx) {
-        switch (step) {
-            case PLAN -> calls.fileSystem.planCopy(tx, buffer.node(), fromOffset + copied, bytes - copied, buffer.payload().byteSize(), runner.plan);
-            case WRITE, ZERO -> writing.attempt(tx);
-            case HOLE -> holeBytes = calls.fileSystem.copyHole(tx, toNode, toOffset + copied, stretchEnd - copied, Calls.now(), killPriv());
-            case DROP, COMMIT -> super.attempt(tx);
+        while (copied < bytes) {
+            if (copied == 0) calls.accessTimes.read(request, OperationKind.PLAN_COPY, planning, _ -> {});
+            else request.run(OperationKind.PLAN_COPY, planning);
+            if (plan.bytes() == 0) return;
+            if (plan.segments() > 0) copyData(plan);
+            else copyHole(copied + plan.bytes());
         }
     }
 
-    @Override
-    void done() {
-        if (step == Step.WRITE && writing.grewTo() > 0) runner.grew(toNode, writing.grewTo());
-        if (step == Step.HOLE && holeBytes > 0) runner.grew(toNode, toOffset + copied + holeBytes);
-    }
-
-    private Runner killPriv() {
-        return runner.byRoot() ? null : runner;
-    }
-
-    @Override
-    long changes() {
-        return toNode;
-    }
-
-    @Override
-    Next after(On thread) {
-        return switch (step) {
-            case PLAN -> afterPlan(thread);
-            case WRITE -> {
-                var next = writing.after(thread);
-                yield next != null ? next : afterWriting();
-            }
-            case ZERO -> afterZeros(thread);
-            case HOLE -> afterHole();
-            case DROP -> dropped();
-            case COMMIT -> runner.error == null ? runner.answer(null) : notDurable();
-        };
-    }
-
-    private Next afterPlan(On thread) {
-        var plan = runner.plan;
-        if (runner.error != null) return ended(runner.error);
-        if (plan.bytes() == 0) return ended(null);
-        if (plan.segments() > 0) {
-            if (thread != On.IO) return Next.ELSEWHERE;
-            try {
-                DataIo.read(plan, buffer.payload());
-            } catch (DeviceException e) {
-                calls.ioFailed(e);
-                log.error("inode {}: {} bytes at {} cannot be read: {}", buffer.node(), plan.bytes(), plan.offset(), e.getMessage());
-                plan.release();
-                return ended(Errno.EIO);
-            }
-        }
-        stretchEnd = copied + plan.bytes();
-        step = plan.segments() > 0 ? Step.WRITE : Step.ZERO;
-        if (step == Step.WRITE) {
-            writing.begin(toNode, toOffset + copied, plan.bytes(), !runner.byRoot());
+    private void copyData(DataPlan plan) {
+        try {
+            DataIo.read(plan, request.buffer.payload());
+        } catch (DeviceException e) {
+            throw calls.ioFailed(plan, "read", e);
+        } finally {
             plan.release();
-        } else {
-            writing.beginZeroingEnds(toNode, toOffset + copied, plan.bytes(), true);
         }
-        return Next.SUBMIT;
+        var writing = new Writing(request, toNode, toOffset + copied, plan.bytes(), Writing.Mode.AT_OFFSET, request.killPriv());
+        try {
+            writing.write();
+        } finally {
+            copied += writing.written;
+        }
     }
 
-    private Next afterWriting() {
-        copied += writing.written();
-        return copied < stretchEnd ? ended(writing.failure()) : nextStretch();
-    }
-
-    private Next afterZeros(On thread) {
-        var next = writing.after(thread);
-        if (next != null) return next;
-        if (writing.failure() != null) return ended(writing.failure());
-        zeroed |= writing.written() > 0;
-        step = Step.HOLE;
-        return Next.SUBMIT;
-    }
-
-    private Next afterHole() {
-        if (runner.error != null) return ended(runner.error);
-        copied += holeBytes;
-        return copied < stretchEnd ? Next.SUBMIT : nextStretch();
-    }
-
-    private Next nextStretch() {
-        if (copied == bytes) return ended(null);
-        step = Step.PLAN;
-        return Next.SUBMIT;
-    }
-
-    // Of a copy that fails the kernel drops only what it is told to be copied.
-    private Next ended(Errno because) {
-        failure = because;
-        step = Step.DROP;
-        return because != null && zeroed ? dropPages(toNode, toOffset, bytes) : dropped();
+    private void copyHole(long end) {
+        var ends = new Writing(request, toNode, toOffset + copied, end - copied, Writing.Mode.ENDS_OF_HOLE, request.killPriv());
+        ends.write();
+        zeroed |= ends.written > 0;
+        while (copied < end) {
+            long at = toOffset + copied;
+            copied += request.run(OperationKind.COPY_HOLE,
+                    tx -> calls.fileSystem.copyHole(tx, toNode, at, end - copied, Calls.now(), request.killPriv()), step -> {
+                        if (step > 0) request.grew(toNode, at + step);
+                    });
+        }
     }
 
     @Override
-    Next dropped() {
-        if (!durable || copied == 0) return answerWritten(copied, failure);
-        // Other writes of the file need not wait for the disk.
-        runner.leaveGate();
-        replyWritten(copied);
-        step = Step.COMMIT;
-        return Next.COMMIT;
-    }
-
-    /// The copy is done and not durable: that is an error, and the kernel has yet to hear of what is done.
-    private Next notDurable() {
-        failure = runner.error;
-        durable = false;
-        long stale = copied;
-        copied = 0;
-        step = Step.DROP;
-        return dropPages(toNode, toOffset, stale);
+    public long changes() {
+        return toNode;
     }
 }

@@ -8,9 +8,10 @@ import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import java.lang.foreign.ValueLayout;
 
-/// Which ioctl is whose: Cairn's own ([AdminIoctl]), and those by which lsattr(1) and chattr(1) read and set projects.
+/// The ioctls by which lsattr(1) and chattr(1) read and set projects.
 final class Ioctls {
-    private static final int GET_FLAGS = 0x8008_6601, SET_FLAGS = 0x4008_6602, GET_PROJECT = 0x801C_581F, SET_PROJECT = 0x401C_5820;
+    private static final int GET_FLAGS = 0x8008_6601, SET_FLAGS = 0x4008_6602, GET_PROJECT = 0x801C_581F;
+    static final int SET_PROJECT = 0x401C_5820;
     /// `struct fsxattr`
     private static final int FLAGS_AT = 0, PROJECT_AT = 12, FSXATTR_BYTES = 28;
     /// What is made in a directory has its project, always: the same flag in both kinds of ioctl.
@@ -18,14 +19,14 @@ final class Ioctls {
 
     private Ioctls() {}
 
-    static boolean changes(int command) {
-        return command == AdminIoctl.ORDER || command == SET_PROJECT;
+    /// 0 for another request than a whole IOCTL.
+    static int command(RequestBuffer request) {
+        return request.opcode() == IOCTL && request.has(IOCTL_BYTES) ? request.argU32(IOCTL_COMMAND) : 0;
     }
 
     static void answer(RequestBuffer r, Calls calls, Tx tx) {
         r.need(IOCTL_BYTES);
         switch (r.argU32(IOCTL_COMMAND)) {
-            case AdminIoctl.QUESTION, AdminIoctl.ORDER -> AdminService.ioctl(r, calls, tx);
             case GET_FLAGS -> reply(r, 4, flags(calls.fileSystem.getattr(tx, r.node())), 0);
             case SET_FLAGS -> {
                 r.need(IOCTL_BYTES + 4);

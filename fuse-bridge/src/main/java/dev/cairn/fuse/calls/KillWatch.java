@@ -26,8 +26,8 @@ final class KillWatch {
     private static final Duration INTERVAL = Duration.ofMillis(500);
     private static final long CLOSED = 0, CANCELLED = -1;
 
-    /// The current request of one [Runner].
-    static final class Request {
+    /// The current request of one buffer.
+    static final class Watched {
         private final ReplyLine line;
         /// The kernel's number of the request while it is open.
         private final AtomicLong state = new AtomicLong(CLOSED);
@@ -36,7 +36,7 @@ final class KillWatch {
         /// The number at the last look; only the watch's thread uses it.
         private long seen;
 
-        private Request(ReplyLine line) {
+        private Watched(ReplyLine line) {
             this.line = line;
         }
 
@@ -69,7 +69,7 @@ final class KillWatch {
         }
     }
 
-    private final Set<Request> requests = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
+    private final Set<Watched> requests = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
     private final Submitter submitter;
     private final ScheduledExecutorService thread =
             Executors.newSingleThreadScheduledExecutor(Thread.ofPlatform().daemon().name("cairn-fuse-kills").factory());
@@ -79,14 +79,14 @@ final class KillWatch {
         var _ = thread.scheduleWithFixedDelay(this::look, INTERVAL.toMillis(), INTERVAL.toMillis(), TimeUnit.MILLISECONDS);
     }
 
-    Request newRequest(ReplyLine line) {
-        var request = new Request(line);
+    Watched watch(ReplyLine line) {
+        var request = new Watched(line);
         requests.add(request);
         return request;
     }
 
     private void look() {
-        for (var request : requests.toArray(new Request[0])) {
+        for (var request : requests.toArray(new Watched[0])) {
             long unique = request.state.get();
             if (unique == CLOSED || unique == CANCELLED) continue;
             if (unique == request.seen && Program.isKilled(request.pid) && request.state.compareAndSet(unique, CANCELLED)) {

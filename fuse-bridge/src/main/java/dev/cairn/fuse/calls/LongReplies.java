@@ -19,25 +19,26 @@ final class LongReplies {
     private final SequencedMap<Long, ByteString> replies = new LinkedHashMap<>();
     private long keptBytes;
 
-    synchronized AdminReply firstPart(AdminReply whole) {
+    /// Keeps the reply, and leaves its first part in the builder.
+    synchronized void keep(AdminReply.Builder reply) {
         while (keptBytes > KEPT_BYTES_MAX) {
             keptBytes -= replies.pollFirstEntry().getValue().size();
         }
         long ticket = random.nextLong();
-        replies.put(ticket, whole.toByteString());
-        keptBytes += whole.getSerializedSize();
-        return part(ticket, 0);
+        var whole = reply.build().toByteString();
+        replies.put(ticket, whole);
+        keptBytes += whole.size();
+        part(ticket, 0, reply.clear());
     }
 
-    synchronized AdminReply part(long ticket, int offset) {
+    synchronized void part(long ticket, int offset, AdminReply.Builder reply) {
         var whole = replies.get(ticket);
         if (whole == null || offset < 0 || offset >= whole.size()) {
-            return AdminService.refused(Errno.EAGAIN, "the rest of a long reply has expired: try again");
+            throw new AdminCall.Refusal(Errno.EAGAIN, "the rest of a long reply has expired: try again");
         }
         int end = Math.min(whole.size(), offset + PART_BYTES);
         // A program that knows no parts sees the error.
-        return AdminService.refused(Errno.EOVERFLOW, "the reply is too long for this version of the command").toBuilder()
-                .setPart(ReplyPart.newBuilder().setTicket(ticket).setData(whole.substring(offset, end)).setMore(end < whole.size()))
-                .build();
+        reply.setErrno(Errno.EOVERFLOW.number()).setWhy("the reply is too long for this version of the command")
+                .setPart(ReplyPart.newBuilder().setTicket(ticket).setData(whole.substring(offset, end)).setMore(end < whole.size()));
     }
 }

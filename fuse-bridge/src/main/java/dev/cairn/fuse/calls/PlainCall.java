@@ -9,27 +9,23 @@ import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.Outcome;
 import dev.cairn.filesystem.SetAttr;
 import dev.cairn.filesystem.Time;
-import dev.cairn.fuse.calls.Runner.Next;
-import dev.cairn.fuse.calls.Runner.On;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Operation.Hold;
 import dev.cairn.transaction.Tx;
 
-/// What one call of [FileSystem] answers: names, attributes, listings. The table from opcode to that call is [#kind] and [#attempt].
-///
-///     ANSWER -> COMMIT, where it has to be durable -> answer
-final class PlainCall extends Call {
+/// What one call of [FileSystem] answers: names, attributes, listings. The table from opcode to that call is [#kindOf] and [#attempt].
+final class PlainCall implements Call {
     private static final int O_EXCL = 0200, O_TRUNC = 01000, STICKY = 01000, MAY_READ = 4, MAY_WRITE = 2;
     /// Names are at least 8 bytes as a directory entry pads them; what is usual is longer, but too large a guess costs
     /// only fetching ahead.
     private static final int DIRENT_BYTES_USUAL = 40;
 
-    private enum Step { ANSWER, COMMIT }
-
-    private Step step;
-    private OperationKind kind;
-    // What the attempt that just ran says. Taken note of when it counts: in #done, or after it.
+    private final Request request;
+    private final Calls calls;
+    private final RequestBuffer buffer;
+    private final OperationKind kind;
+    // What the last attempt has done.
     private Outcome outcome;
     private Time now;
     private long linked, unlinked, truncated;
@@ -38,20 +34,42 @@ final class PlainCall extends Call {
     /// A name that was looked up is not there.
     private boolean absent;
     private boolean created;
+    /// The inodes in the reply are counted as known to the kernel.
+    private boolean counted;
 
-    PlainCall(Runner runner) {
-        super(runner);
+    PlainCall(Request request) {
+        this.request = request;
+        calls = request.calls;
+        buffer = request.buffer;
+        kind = kindOf(buffer);
     }
 
     @Override
-    Next begin() {
-        kind = kindOf(buffer);
-        if (kind == null) return runner.answer(Errno.ENOSYS);
-        step = Step.ANSWER;
-        return Next.SUBMIT;
+    public void serve() {
+        boolean durable = calls.durability.wants(buffer.opcode(), kind.hold() != Hold.READ);
+        if (durable) request.mayWait();
+        if (kind == OperationKind.READDIR || kind == OperationKind.READLINK) calls.accessTimes.read(request, kind, this::attempt, _ -> done());
+        else
+            do request.run(kind, this::attempt, _ -> done());
+            while (outcome == Outcome.AGAIN);
+        if (moved != 0) calls.kernelCache.parentChanged(moved);
+        if (movedBack != 0) calls.kernelCache.parentChanged(movedBack);
+        if (absent) replyAbsent();
+        try {
+            if (durable) request.commit();
+        } catch (Errno.Failure e) {
+            takeBack();
+            throw e;
+        }
     }
 
-    /// What the request does to space; null for an opcode that is not served. ENOSYS is an answer that the kernel
+    private void replyAbsent() {
+        if (SnapshotCall.namesDirectory(buffer)) new SnapshotCall(request).serve();
+        else if (calls.settings.cache().names()) buffer.replyNoEntry();
+        else throw Errno.ENOENT.failure();
+    }
+
+    /// What the request does to space. An opcode that is not served gets ENOSYS, an answer that the kernel
     /// remembers for most opcodes, so it is asked once.
     ///
     /// * ACCESS: the kernel checks modes itself (default_permissions).
@@ -80,18 +98,16 @@ final class PlainCall extends Call {
             case LISTXATTR -> OperationKind.LISTXATTR;
             case REMOVEXATTR -> OperationKind.REMOVEXATTR;
             case READDIR, READDIRPLUS -> OperationKind.READDIR;
-            case IOCTL -> request.has(IOCTL_BYTES) && Ioctls.changes(request.argU32(IOCTL_COMMAND)) ? OperationKind.SETATTR : OperationKind.WALK_INODES;
-            default -> null;
+            case IOCTL -> Ioctls.command(request) == Ioctls.SET_PROJECT ? OperationKind.SETATTR : OperationKind.GETATTR;
+            default -> throw Errno.ENOSYS.failure();
         };
     }
 
-    @Override
-    OperationKind kind() {
-        return kind;
-    }
-
-    @Override
-    void attempt(Tx tx) {
+    private Outcome attempt(Tx tx) {
+        outcome = Outcome.DONE;
+        linked = unlinked = truncated = moved = movedBack = 0;
+        absent = created = false;
+        buffer.clearReply();
         var fs = calls.fileSystem;
         long node = buffer.node();
         // Not when it was asked for: since then it may have waited long. Whoever reads what was there before, and later looks for
@@ -164,6 +180,7 @@ final class PlainCall extends Call {
             case IOCTL -> Ioctls.answer(buffer, calls, tx);
             default -> throw new IllegalStateException("opcode " + buffer.opcode() + " has a kind but no call");
         }
+        return outcome;
     }
 
     /// The kernel has applied the umask unless it was told not to.
@@ -200,7 +217,7 @@ final class PlainCall extends Call {
         boolean mayBeBusy = (truncates && inode.size > 0 || (inode.mode & 0111) != 0) && calls.known.known(inode.ino);
         if (!inode.isRegular() || mayBeBusy || (plainlyAllowed(tx, inode) & wanted) != wanted) throw Errno.ESTALE.failure();
         if (!truncates) return inode;
-        outcome = calls.fileSystem.setattr(tx, inode.ino, SetAttr.NONE.size(0).killPriv(runner.byRoot() ? null : runner), now);
+        outcome = calls.fileSystem.setattr(tx, inode.ino, SetAttr.NONE.size(0).killPriv(request.killPriv()), now);
         var cut = calls.fileSystem.getattr(tx, inode.ino);
         if (outcome == Outcome.DONE && cut.truncating()) truncated = cut.ino;
         return cut;
@@ -227,7 +244,7 @@ final class PlainCall extends Call {
                 time(valid, FATTR_ATIME, FATTR_ATIME_NOW, SETATTR_ATIME, SETATTR_ATIME_NSEC),
                 time(valid, FATTR_MTIME, FATTR_MTIME_NOW, SETATTR_MTIME, SETATTR_MTIME_NSEC),
                 time(valid, FATTR_CTIME, 0, SETATTR_CTIME, SETATTR_CTIME_NSEC),
-                emptyChown || (valid & FATTR_KILL_SUIDGID) != 0 ? runner : null,
+                emptyChown || (valid & FATTR_KILL_SUIDGID) != 0 ? request : null,
                 // O_TRUNC comes without a handle, too, but to no other size than 0.
                 (valid & (FATTR_SIZE | FATTR_FH)) == FATTR_SIZE && buffer.argU64(SETATTR_SIZE) != 0);
         outcome = calls.fileSystem.setattr(tx, buffer.node(), change, now);
@@ -256,6 +273,8 @@ final class PlainCall extends Call {
         if (toDir == fromDir) return;
         moved = directoryNumber(fs.lookup(tx, toDir, to));
         if ((flags & FileSystem.RENAME_EXCHANGE) != 0) movedBack = directoryNumber(fs.lookup(tx, fromDir, from));
+        // Telling the kernel of a new parent may wait.
+        if (moved != 0 || movedBack != 0) request.mayWait();
     }
 
     private static long directoryNumber(Inode inode) {
@@ -268,23 +287,15 @@ final class PlainCall extends Call {
 
     // ---- what becomes of it
 
-    @Override
-    void forgetAttempt() {
-        outcome = Outcome.DONE;
-        linked = unlinked = truncated = moved = movedBack = 0;
-        absent = created = false;
-        buffer.clearReply();
-    }
-
-    @Override
-    void done() {
+    private void done() {
+        counted = !absent;
         for (int i = 0; i < buffer.given().size(); i++) calls.known.given(buffer.given().getLong(i), buffer.sizeGiven(i), created);
         switch (buffer.opcode()) {
             case GETATTR, STATX -> calls.known.attributesGiven(buffer.node(), buffer.sizeGiven(0));
             case SETATTR -> {
                 if (outcome == Outcome.AGAIN || !calls.settings.cache().shared()) break;
                 calls.known.truncated(buffer.node(), buffer.sizeGiven(0));
-                if (kind == OperationKind.TRUNCATE && buffer.sizeGiven(0) > 0) runner.grew(buffer.node(), buffer.sizeGiven(0));
+                if (kind == OperationKind.TRUNCATE && buffer.sizeGiven(0) > 0) request.grew(buffer.node(), buffer.sizeGiven(0));
             }
             case OPEN -> calls.countOpen(buffer.node(), buffer.argU32(OPEN_FLAGS), 1);
             case CREATE, TMPFILE -> {
@@ -312,38 +323,8 @@ final class PlainCall extends Call {
     }
 
     @Override
-    Next after(On thread) {
-        return switch (step) {
-            case ANSWER -> afterAnswer(thread);
-            case COMMIT -> {
-                if (runner.error != null) takeBack();
-                yield runner.answer(runner.error);
-            }
-        };
-    }
-
-    private Next afterAnswer(On thread) {
-        if (runner.error != null) return runner.answer(runner.error);
-        if (moved != 0 || movedBack != 0) {
-            if (thread != On.IO) return Next.ELSEWHERE;
-            if (moved != 0) calls.kernelCache.parentChanged(moved);
-            if (movedBack != 0) calls.kernelCache.parentChanged(movedBack);
-        }
-        if (outcome == Outcome.AGAIN) return Next.SUBMIT;
-        if (absent) {
-            if (SnapshotCall.namesDirectory(buffer)) return runner.lookUpSnapshots();
-            if (!calls.settings.cache().names()) return runner.answer(Errno.ENOENT);
-            buffer.replyNoEntry();
-            return runner.answer(null);
-        }
-        if (!calls.durability.wants(buffer.opcode(), kind.hold() != Hold.READ)) return runner.answer(null);
-        step = Step.COMMIT;
-        return Next.COMMIT;
-    }
-
-    /// The kernel does not learn of the inodes in the reply.
-    @Override
-    void takeBack() {
+    public void takeBack() {
+        if (!counted) return;
         for (int i = 0; i < buffer.given().size(); i++) {
             long ino = buffer.given().getLong(i);
             if (calls.known.forget(ino, 1)) calls.reclaimer.delete(ino);

@@ -4,94 +4,63 @@ import static dev.cairn.fuse.wire.FuseProtocol.*;
 
 import dev.cairn.block.DeviceException;
 import dev.cairn.filesystem.DataIo;
+import dev.cairn.filesystem.DataPlan;
 import dev.cairn.filesystem.OperationKind;
-import dev.cairn.fuse.calls.Runner.Next;
-import dev.cairn.fuse.calls.Runner.On;
 import dev.cairn.fuse.wire.InitNegotiation;
-import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.linux.Libc;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Tx;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
-/// READ: plan -> bytes from the device -> answer.
-final class ReadCall extends Call {
-    private static final Logger log = LoggerFactory.getLogger(ReadCall.class);
+/// READ.
+final class ReadCall implements Call {
+    private final Request request;
+    private final Calls calls;
+    private final DataPlan plan;
+    private final long ino, offset, size;
+    private final boolean cached;
 
-    private boolean cached, planned, beyondEnd;
-
-    ReadCall(Runner runner) {
-        super(runner);
-    }
-
-    @Override
-    Next begin() {
-        if (!buffer.has(IO_BYTES)) return runner.malformed();
-        cached = runner.locksPages();
+    ReadCall(Request request) {
+        this.request = request;
+        calls = request.calls;
+        plan = request.plan;
+        var buffer = request.buffer;
+        buffer.need(IO_BYTES);
+        ino = buffer.node();
+        offset = buffer.argU64(IO_OFFSET);
+        size = Math.min(Integer.toUnsignedLong(buffer.argU32(IO_SIZE)), InitNegotiation.IO_BYTES_MAX);
+        cached = request.locksPages();
         if (cached) {
-            // The kernel has the pages locked, and whoever drops those of a lock has to wait for them.
-            calls.known.pagesGiven(buffer.node());
-            runner.pageRead.begin(buffer.node(), buffer.argU64(IO_OFFSET));
+            // The kernel has the pages locked, and a revoke has to wait for them.
+            calls.known.pagesGiven(ino);
+            request.pageRead.begin(ino, offset);
         }
-        planned = false;
-        return Next.SUBMIT;
     }
 
     @Override
-    OperationKind kind() {
-        return OperationKind.READ;
-    }
-
-    @Override
-    void attempt(Tx tx) {
-        calls.fileSystem.planRead(tx, buffer.node(), buffer.argU64(IO_OFFSET),
-                Math.min(Integer.toUnsignedLong(buffer.argU32(IO_SIZE)), InitNegotiation.IO_BYTES_MAX), runner.plan);
-        planned = true;
-    }
-
-    @Override
-    void done() {
-        // The operation may have been the one that moves the access time.
-        if (!planned) return;
-        var plan = runner.plan;
-        // Again: the lock may have gone and come back since the request came.
-        if (cached) calls.known.pagesRead(buffer.node(), plan.fileBytes(), plan.bytes() > 0 && plan.pin() == null);
-        beyondEnd = cached && plan.offset() > plan.fileBytes() && calls.settings.cache().shared();
-    }
-
-    @Override
-    Next after(On thread) {
-        if (runner.error != null) return runner.answer(runner.error);
-        var plan = runner.plan;
-        if (beyondEnd) {
-            beyondEnd = false;
-            // Several pages are read-ahead. Its failure reaches no program, and leaves neither zeros nor a wrong size behind.
-            if (buffer.argU32(IO_SIZE) > Libc.pageBytes()) return runner.answer(Errno.ESTALE);
-            // The kernel takes the file's size from the first short reply only, so these go in order.
-            return runner.awaiting(then -> calls.coherence.afterReadsUpTo(buffer.node(), plan.offset() - 1, then));
-        }
-        long bytes = plan.bytes();
-        if (bytes > 0) {
-            if (thread == On.COORDINATOR) return Next.ELSEWHERE;
-            try {
-                if (thread == On.IO) DataIo.read(plan, buffer.payload());
-                else if (!DataIo.tryReadNow(plan, buffer.payload())) return Next.ELSEWHERE;
-            } catch (DeviceException e) {
-                calls.ioFailed(e);
-                log.error("inode {}: {} bytes at {} cannot be read: {}", buffer.node(), bytes, plan.offset(), e.getMessage());
-                plan.release();
-                return runner.answer(Errno.EIO);
+    public void serve() {
+        calls.accessTimes.read(request, OperationKind.READ, tx -> {
+            calls.fileSystem.planRead(tx, ino, offset, size, plan);
+            return plan;
+        }, _ -> {
+            // Again: the lock may have gone and come back since the request came.
+            if (cached) calls.known.pagesRead(ino, plan.fileBytes(), plan.bytes() > 0 && plan.pin() == null);
+        });
+        if (cached && offset > plan.fileBytes() && calls.settings.cache().shared()) orderBeyondEnd();
+        try {
+            var payload = request.buffer.payload();
+            if (plan.bytes() > 0 && !(request.isOnReader() && DataIo.tryReadNow(plan, payload))) {
+                request.mayWait();
+                DataIo.read(plan, payload);
             }
+        } catch (DeviceException e) {
+            throw calls.ioFailed(plan, "read", e);
         }
-        calls.metrics.read(bytes);
-        runner.sent(runner.line.sendPayload(finished(bytes), bytes));
-        plan.release();
-        return Next.ENDED;
+        request.replyPayload(plan.bytes());
     }
 
-    private RequestBuffer finished(long bytes) {
-        buffer.finishPayload(bytes);
-        return buffer;
+    private void orderBeyondEnd() {
+        // Several pages are read-ahead. Its failure reaches no program, and leaves neither zeros nor a wrong size behind.
+        if (size > Libc.pageBytes()) throw Errno.ESTALE.failure();
+        // The kernel takes the file's size from the first short reply only, so these go in order.
+        request.waitFor(then -> calls.coherence.afterReadsUpTo(ino, offset - 1, then));
     }
 }

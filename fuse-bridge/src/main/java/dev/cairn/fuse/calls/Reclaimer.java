@@ -6,6 +6,7 @@ import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Coordinator;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Operation;
+import dev.cairn.transaction.Operation.Hold;
 import dev.cairn.transaction.Tx;
 import java.time.Duration;
 import java.util.Arrays;

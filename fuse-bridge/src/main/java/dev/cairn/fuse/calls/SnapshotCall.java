@@ -15,8 +15,6 @@ import static dev.cairn.fuse.wire.FuseProtocol.GETLK;
 import static dev.cairn.fuse.wire.FuseProtocol.GETXATTR;
 import static dev.cairn.fuse.wire.FuseProtocol.INTERRUPT;
 import static dev.cairn.fuse.wire.FuseProtocol.IOCTL;
-import static dev.cairn.fuse.wire.FuseProtocol.IOCTL_BYTES;
-import static dev.cairn.fuse.wire.FuseProtocol.IOCTL_COMMAND;
 import static dev.cairn.fuse.wire.FuseProtocol.IO_BYTES;
 import static dev.cairn.fuse.wire.FuseProtocol.IO_OFFSET;
 import static dev.cairn.fuse.wire.FuseProtocol.IO_SIZE;
@@ -61,42 +59,31 @@ import static dev.cairn.fuse.wire.FuseProtocol.WRITE;
 
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Inode;
-import dev.cairn.filesystem.OperationKind;
-import dev.cairn.fuse.calls.Runner.Next;
-import dev.cairn.fuse.calls.Runner.On;
 import dev.cairn.fuse.wire.RequestBuffer;
-import dev.cairn.proto.AdminReply;
-import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.GetSnapshots;
-import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Operation.Hold;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.Tx;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
-/// Every request about `.snapshots` and what is below it. It runs on a thread of its own, which waits for the server and the devices.
-final class SnapshotCall extends Call {
-    private static final Logger log = LoggerFactory.getLogger(SnapshotCall.class);
+/// Every request about `.snapshots` and what is below it. Each one waits for the server.
+final class SnapshotCall implements Call {
     private static final byte[] DIRECTORY = ".snapshots".getBytes(StandardCharsets.UTF_8);
     /// The cookies of `.` and `..` come before those of the snapshots.
     private static final int DOTS = 2;
 
-    private final Call plain;
-    private final LookCall look;
-    private long node;
-    /// Null unless the request reads a file.
-    private SnapshotRead read;
-    /// The last step was an operation on the live volume.
-    private boolean recalling;
+    private final Request request;
+    private final Calls calls;
+    private final RequestBuffer buffer;
+    private final long node;
 
-    SnapshotCall(Runner runner, Call plain, LookCall look) {
-        super(runner);
-        this.plain = plain;
-        this.look = look;
+    SnapshotCall(Request request) {
+        this.request = request;
+        calls = request.calls;
+        buffer = request.buffer;
+        node = buffer.node();
     }
 
     /// Whether a request names a file of a snapshot in any place.
@@ -108,7 +95,7 @@ final class SnapshotCall extends Call {
             case RENAME, RENAME2 -> either(request, RENAME_NEW_DIR);
             case LINK -> either(request, LINK_OLD_NODE);
             case COPY_FILE_RANGE, COPY_FILE_RANGE_64 -> either(request, COPY_TO_NODE);
-            case IOCTL -> SnapshotNodes.isInSnapshot(request.node()) || ioctl(request) == AdminIoctl.SNAPSHOTS;
+            case IOCTL -> SnapshotNodes.isInSnapshot(request.node()) && Ioctls.command(request) != AdminIoctl.SNAPSHOTS;
             default -> SnapshotNodes.isInSnapshot(request.node());
         };
     }
@@ -118,77 +105,27 @@ final class SnapshotCall extends Call {
                 || (request.has(otherAt + Long.BYTES) && SnapshotNodes.isInSnapshot(request.argU64(otherAt)));
     }
 
-    private static int ioctl(RequestBuffer request) {
-        return request.opcode() == IOCTL && request.has(IOCTL_BYTES) ? request.argU32(IOCTL_COMMAND) : 0;
-    }
-
     static boolean namesDirectory(RequestBuffer lookup) {
         return lookup.node() == FileSystem.ROOT_INO && Arrays.equals(lookup.name(0), DIRECTORY);
     }
 
     @Override
-    Next begin() {
-        node = buffer.node();
-        read = null;
-        recalling = false;
-        return switch (buffer.opcode()) {
-            case OPEN -> calls.settings.negotiated().zeroMessageOpen() ? runner.answer(Errno.ENOSYS) : elsewhere(this::serve);
-            case LOOKUP, GETATTR, STATX, READLINK, STATFS, GETXATTR, LISTXATTR, READDIR, READDIRPLUS, READ, LSEEK, IOCTL ->
-                    elsewhere(this::serve);
-            // After EXDEV the kernel copies by reading and writing.
-            case LINK, COPY_FILE_RANGE, COPY_FILE_RANGE_64 -> runner.answer(Errno.EXDEV);
-            case SETATTR, SYMLINK, MKNOD, MKDIR, UNLINK, RMDIR, RENAME, RENAME2, CREATE, TMPFILE, WRITE, FALLOCATE, SETXATTR,
-                    REMOVEXATTR -> runner.answer(Errno.EROFS);
-            default -> runner.answer(Errno.ENOSYS);
-        };
-    }
-
-    private Next elsewhere(Runnable work) {
-        return runner.awaiting(then -> calls.snapshotThreads.execute(() -> {
-            runner.error = Errno.EIO;
-            try {
-                work.run();
-                runner.error = null;
-            } catch (Errno.Failure e) {
-                runner.error = e.errno();
-            } catch (CommittedItems.Unreadable e) {
-                log.error("{} in a snapshot gets EIO: {}", runner.name(), e.getMessage());
-            } catch (RuntimeException e) {
-                runner.unexpected(e);
-            } finally {
-                then.run();
+    public void serve() {
+        switch (buffer.opcode()) {
+            case OPEN -> {
+                if (calls.settings.negotiated().zeroMessageOpen()) throw Errno.ENOSYS.failure();
             }
-        }));
-    }
-
-    private void serve() {
-        if (ioctl(buffer) == AdminIoctl.SNAPSHOTS) AdminService.answer(buffer, administer(AdminService.request(buffer)));
-        else if (!SnapshotNodes.isInSnapshot(node)) buffer.replyEntry(directory(true));
+            case LOOKUP, GETATTR, STATX, READLINK, STATFS, GETXATTR, LISTXATTR, READDIR, READDIRPLUS, READ, LSEEK, IOCTL -> {}
+            // After EXDEV the kernel copies by reading and writing.
+            case LINK, COPY_FILE_RANGE, COPY_FILE_RANGE_64 -> throw Errno.EXDEV.failure();
+            case SETATTR, SYMLINK, MKNOD, MKDIR, UNLINK, RMDIR, RENAME, RENAME2, CREATE, TMPFILE, WRITE, FALLOCATE, SETXATTR,
+                    REMOVEXATTR -> throw Errno.EROFS.failure();
+            default -> throw Errno.ENOSYS.failure();
+        }
+        request.mayWait();
+        if (!SnapshotNodes.isInSnapshot(node)) buffer.replyEntry(directory(true));
         else if (SnapshotNodes.nr(node) == 0) serveDirectory();
         else serveFile(SnapshotNodes.nr(node));
-    }
-
-    private AdminReply administer(AdminRequest request) {
-        if (request.getProtocol() != AdminIoctl.PROTOCOL) return AdminService.otherProtocol(request);
-        var reply = AdminReply.newBuilder();
-        if (request.hasGetSnapshots())
-            return reply.setSnapshots(calls.snapshots.list(request.getGetSnapshots().toBuilder().clearManifest())).build();
-        if (!AdminService.isOperator(buffer)) return AdminService.refused(Errno.EPERM, "only root and the node's user may do this");
-        if (request.hasChangeSnapshots()) return reply.setSnapshotsChanged(calls.snapshots.change(request.getChangeSnapshots())).build();
-        byte[] name = request.getSearchSnapshots().toByteArray();
-        for (var snapshot : calls.snapshots.all()) {
-            try {
-                calls.fileSystem.searchXattrs(calls.snapshots.open(snapshot.getNr()), name, 0, _ -> {
-                    reply.getSnapshotsBuilder().addSnapshots(snapshot);
-                    return false;
-                });
-            } catch (Errno.Failure e) {
-                // ESTALE: the snapshot has just been deleted.
-                if (e.errno() != Errno.ESTALE) throw e;
-            }
-            if (reply.hasSnapshots()) break;
-        }
-        return reply.build();
     }
 
     // ---- the directory of snapshots. No lock says when it changes, so the kernel may cache neither its names nor its attributes.
@@ -248,11 +185,9 @@ final class SnapshotCall extends Call {
     private void serveFile(int nr) {
         var view = calls.snapshots.open(nr);
         buffer.inSnapshot(nr, true);
+        request.lookAt(view);
         switch (buffer.opcode()) {
-            case READ -> {
-                read = new SnapshotRead(runner, nr, view);
-                read.proceed();
-            }
+            case READ -> request.replyPayload(new SnapshotRead(request, nr, view).read());
             case LOOKUP -> buffer.replyEntry(calls.fileSystem.lookup(view, buffer.node(), buffer.name(0)));
             case LSEEK -> {
                 buffer.need(LSEEK_BYTES);
@@ -261,45 +196,9 @@ final class SnapshotCall extends Call {
             case OPEN -> {
                 buffer.need(OPEN_BYTES);
                 if ((buffer.argU32(OPEN_FLAGS) & O_ACCMODE) != O_RDONLY) throw Errno.EROFS.failure();
-                asLive(view);
+                new PlainCall(request).serve();
             }
-            case IOCTL -> {
-                if (ioctl(buffer) == AdminIoctl.LOOK) look.answerFrom(view);
-                else if (ioctl(buffer) != AdminIoctl.ARCHIVE) asLive(view);
-                else AdminService.answer(buffer, AdminService.refused(Errno.EROFS, "a snapshot cannot be changed"));
-            }
-            default -> asLive(view);
+            default -> (AdminIoctl.isOwn(Ioctls.command(buffer)) ? new AdminCall(request) : new PlainCall(request)).serve();
         }
-    }
-
-    private void asLive(Tx view) {
-        plain.begin();
-        plain.forgetAttempt();
-        plain.attempt(view);
-    }
-
-    @Override
-    OperationKind kind() {
-        return OperationKind.READ;
-    }
-
-    @Override
-    void attempt(Tx tx) {
-        read.planRecalled(tx);
-    }
-
-    @Override
-    Next after(On thread) {
-        if (recalling) {
-            recalling = false;
-            var error = runner.error;
-            return elsewhere(() -> read.recalled(error));
-        }
-        if (runner.error != null || read == null) return runner.answer(runner.error);
-        recalling = !read.isComplete();
-        if (recalling) return Next.SUBMIT;
-        calls.metrics.read(read.bytes());
-        buffer.finishPayload(read.bytes());
-        return runner.sent(runner.line.sendPayload(buffer, read.bytes()));
     }
 }

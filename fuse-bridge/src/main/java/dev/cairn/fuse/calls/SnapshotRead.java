@@ -11,6 +11,7 @@ import dev.cairn.filesystem.DataPlan;
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Offline;
+import dev.cairn.filesystem.OperationKind;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.Tx;
@@ -26,6 +27,7 @@ final class SnapshotRead {
     /// The live file may change or go while the read waits.
     private static final int SOURCES_MAX = 4;
 
+    private final Request request;
     private final Calls calls;
     private final DataPlan plan;
     private final MemorySegment into;
@@ -35,17 +37,16 @@ final class SnapshotRead {
     private final long offset;
     private final long end;
     private long position;
-    private long offlineEnd;
-    private RecallFiles.Source source;
     private int sourcesLost;
 
-    SnapshotRead(Runner runner, int nr, Tx view) {
-        var buffer = runner.buffer;
+    SnapshotRead(Request request, int nr, Tx view) {
+        var buffer = request.buffer;
         buffer.need(IO_BYTES);
+        this.request = request;
         this.nr = nr;
         this.view = view;
-        calls = runner.calls;
-        plan = runner.plan;
+        calls = request.calls;
+        plan = request.plan;
         into = buffer.payload();
         inode = calls.fileSystem.getattr(view, buffer.node());
         offset = buffer.argU64(IO_OFFSET);
@@ -53,49 +54,44 @@ final class SnapshotRead {
         end = offset + Math.clamp(inode.size - offset, 0, Math.min(Integer.toUnsignedLong(buffer.argU32(IO_SIZE)), into.byteSize()));
     }
 
-    boolean isComplete() {
-        return position == end;
-    }
-
-    long bytes() {
-        return end - offset;
-    }
-
-    /// Reads to the end, or to the next offline block. Then [#planRecalled] and [#recalled] follow.
-    void proceed() {
+    /// Fills the payload, and returns its bytes.
+    long read() {
         while (position < end) {
             try {
                 calls.fileSystem.planRead(view, inode.ino, position, end - position, plan);
             } catch (Offline offline) {
                 if (offline.block * BLOCK <= position) {
-                    offlineEnd = Math.min(end, (offline.block + offline.count) * BLOCK);
-                    source = calls.recallFiles.open(view, inode, offline.version);
-                    return;
+                    recall(offline.version, Math.min(end, (offline.block + offline.count) * BLOCK));
+                    continue;
                 }
                 calls.fileSystem.planRead(view, inode.ino, position, offline.block * BLOCK - position, plan);
             }
             transfer();
         }
         calls.snapshots.require(nr, false);
+        return end - offset;
     }
 
-    void planRecalled(Tx live) {
-        if (calls.fileSystem.getattr(live, source.ino()).dataVersion != source.dataVersion()) throw Errno.ESTALE.failure();
-        calls.fileSystem.planRead(live, source.ino(), position, offlineEnd - position, plan);
-    }
-
-    /// `error` says how the operation of [#planRecalled] has ended.
-    void recalled(Errno error) {
-        calls.recallFiles.close(source, error == Errno.ESTALE);
-        if (error == null) {
-            // The file may have grown into the last block of its copy.
-            if (plan.bytes() == 0) {
-                zero(position, offlineEnd);
-                position = offlineEnd;
-            } else transfer();
-            zero(Math.max(offset, inode.zeroFrom), Math.min(position, Math.ceilDiv(inode.zeroFrom, BLOCK) * BLOCK));
-        } else if (error != Errno.ESTALE || ++sourcesLost == SOURCES_MAX) throw error.failure();
-        proceed();
+    private void recall(long version, long offlineEnd) {
+        var source = calls.recallFiles.open(view, inode, version);
+        try {
+            request.runLive(OperationKind.READ, null, live -> {
+                if (calls.fileSystem.getattr(live, source.ino()).dataVersion != source.dataVersion()) throw Errno.ESTALE.failure();
+                calls.fileSystem.planRead(live, source.ino(), position, offlineEnd - position, plan);
+                return plan;
+            }, _ -> {});
+        } catch (Errno.Failure e) {
+            calls.recallFiles.close(source, e.errno() == Errno.ESTALE);
+            if (e.errno() != Errno.ESTALE || ++sourcesLost == SOURCES_MAX) throw e;
+            return;
+        }
+        calls.recallFiles.close(source, false);
+        // The file may have grown into the last block of its copy.
+        if (plan.bytes() == 0) {
+            zero(position, offlineEnd);
+            position = offlineEnd;
+        } else transfer();
+        zero(Math.max(offset, inode.zeroFrom), Math.min(position, Math.ceilDiv(inode.zeroFrom, BLOCK) * BLOCK));
     }
 
     private void zero(long from, long to) {
@@ -113,7 +109,7 @@ final class SnapshotRead {
             var name = calls.snapshots.require(nr, false).getSnapshots(0).getName();
             log.error("snapshot {}, inode {}: cannot read at {}: {}", name, inode.ino, position, e.getMessage());
             if (e instanceof ChecksumException damage)
-                calls.ioFailed(ofSnapshot ? damage.inFile(SnapshotNodes.prefix(nr) | inode.ino) : damage);
+                calls.damaged(ofSnapshot ? damage.inFile(SnapshotNodes.prefix(nr) | inode.ino) : damage);
             throw Errno.EIO.failure();
         } finally {
             plan.release();

@@ -15,9 +15,7 @@ import dev.cairn.transaction.run.RunSet;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
-import java.util.concurrent.CompletableFuture;
 import java.util.function.Function;
-import java.util.function.Supplier;
 
 /// A mount's access to the volume's snapshots. Every method waits for the server, and may throw [Errno.Failure].
 public final class Snapshots {
@@ -76,37 +74,6 @@ public final class Snapshots {
 
     /// Runs an operation on the live volume.
     <T> T operate(Operation.Hold hold, Function<Tx, T> body) {
-        var outcome = new CompletableFuture<Supplier<T>>();
-        submitter.submit(new Operation() {
-            private T result;
-
-            @Override
-            public String name() {
-                return "snapshot";
-            }
-
-            @Override
-            public Hold hold() {
-                return hold;
-            }
-
-            @Override
-            public void run(Tx tx) {
-                result = body.apply(tx);
-            }
-
-            @Override
-            public void done() {
-                outcome.complete(() -> result);
-            }
-
-            @Override
-            public void failed(Errno errno) {
-                outcome.complete(() -> {
-                    throw errno.failure();
-                });
-            }
-        });
-        return outcome.join().get();
+        return submitter.run("snapshot", hold, body);
     }
 }

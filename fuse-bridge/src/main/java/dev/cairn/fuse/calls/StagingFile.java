@@ -116,7 +116,8 @@ public final class StagingFile implements AutoCloseable {
     /// As [#stage], of what has been written.
     public AdminReply handOver(long from, long bytes, long file, long dataVersion, long offset) throws IOException {
         // The node would take version 0 for a plain move, which fills holes.
-        if (dataVersion == 0) return AdminService.refused(Errno.ESTALE, "no contents have data_version 0");
+        if (dataVersion == 0)
+            return AdminReply.newBuilder().setErrno(Errno.ESTALE.number()).setWhy("no contents have data_version 0").build();
         return call(AdminRequest.newBuilder().setIno(file).setMoveBlocks(MoveBlocks.newBuilder().setFromIno(ino).setFromOffset(from)
                 .setOffset(offset).setLength(bytes).setDataVersion(dataVersion)).build());
     }

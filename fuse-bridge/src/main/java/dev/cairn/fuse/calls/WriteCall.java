@@ -3,122 +3,68 @@ package dev.cairn.fuse.calls;
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
 import dev.cairn.filesystem.FileSystem;
-import dev.cairn.filesystem.OperationKind;
-import dev.cairn.fuse.calls.Runner.Next;
-import dev.cairn.fuse.calls.Runner.On;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Tx;
 
-/// WRITE: the bytes -> the kernel drops stale pages, after direct ones -> a commit, where it has to be durable -> answer.
-final class WriteCall extends Call {
-    private enum Step { WRITE, DROP, COMMIT }
-
+/// WRITE.
+final class WriteCall implements Call {
+    private final Request request;
+    private final Calls calls;
+    private final long ino, offset, size;
+    private final boolean direct, durable, appends;
     private final Writing writing;
-    private Step step;
-    private long offset;
-    /// Past the kernel's cache; durable before it is answered.
-    private boolean direct, durable;
 
-    WriteCall(Runner runner) {
-        super(runner);
-        writing = new Writing(runner);
-    }
-
-    @Override
-    Next begin() {
-        long size = buffer.has(IO_BYTES) ? Integer.toUnsignedLong(buffer.argU32(IO_SIZE)) : -1;
-        if (size < 0 || size > InitNegotiation.IO_BYTES_MAX || !buffer.has(IO_BYTES + (int) size)) return runner.malformed();
-        long ino = buffer.node();
+    WriteCall(Request request) {
+        this.request = request;
+        calls = request.calls;
+        var buffer = request.buffer;
+        buffer.need(IO_BYTES);
+        size = Integer.toUnsignedLong(buffer.argU32(IO_SIZE));
+        buffer.need(size > InitNegotiation.IO_BYTES_MAX ? Integer.MAX_VALUE : IO_BYTES + (int) size);
+        ino = buffer.node();
         offset = buffer.argU64(IO_OFFSET);
-        direct = (buffer.argU32(IO_FLAGS) & IO_LOCK_OWNER) != 0;
-        // The kernel asks for an fsync itself after what goes through its cache. After a direct write it does not, when nobody
-        // waits for that one or when several may be under way.
-        durable = direct && (calls.durability.all() || (buffer.argU32(IO_OPEN_FLAGS) & O_DSYNC) != 0);
-        if (size == 0) return answerWritten(0, null);
-        if (calls.coherence.takeLost(ino)) return runner.answer(Errno.EIO);
-        notePages();
-        step = Step.WRITE;
-        boolean killPriv = (buffer.argU32(IO_FLAGS) & WRITE_KILL_SUIDGID) != 0;
-        if (appends()) {
-            writing.beginAtEnd(ino, size, killPriv);
-            return runner.enterGateAlone(ino) ? Next.SUBMIT : Next.AWAY;
+        int flags = buffer.argU32(IO_FLAGS), openFlags = buffer.argU32(IO_OPEN_FLAGS);
+        direct = !request.locksPages();
+        // The kernel asks for an fsync itself after a write through its cache, but not after every direct one.
+        durable = direct && (calls.durability.all() || (openFlags & O_DSYNC) != 0);
+        // The kernel appends at the end that it knows of, which another machine may have moved.
+        appends = calls.settings.cache().shared() && (openFlags & O_APPEND) != 0 && (flags & IO_CACHE) == 0;
+        if (size > 0 && calls.coherence.takeLost(ino)) throw Errno.EIO.failure();
+        writing = new Writing(request, ino, offset, size, appends ? Writing.Mode.AT_END : Writing.Mode.AT_OFFSET,
+                (flags & WRITE_KILL_SUIDGID) != 0 ? request : null);
+    }
+
+    @Override
+    public void serve() {
+        if (appends) request.enterGateAlone(ino);
+        else request.enterGate(ino, offset, size);
+        try {
+            writing.write();
+        } catch (Errno.Failure e) {
+            // A short write: the next one meets the error.
+            if (writing.written == 0) throw e;
         }
-        writing.begin(ino, offset, size, killPriv);
-        return runner.enterGate(ino, offset, size) ? Next.SUBMIT : Next.AWAY;
-    }
-
-    /// The kernel puts what is appended at the end that it knows of, which another machine may have moved.
-    private boolean appends() {
-        return calls.settings.cache().shared() && (buffer.argU32(IO_OPEN_FLAGS) & O_APPEND) != 0 && (buffer.argU32(IO_FLAGS) & IO_CACHE) == 0;
-    }
-
-    @Override
-    OperationKind kind() {
-        return writing.kind();
-    }
-
-    @Override
-    void attempt(Tx tx) {
-        writing.attempt(tx);
-    }
-
-    @Override
-    void done() {
-        notePages();
-        long size = writing.grewTo();
-        if (size == 0) return;
-        // A log that is read elsewhere costs a message for each page, not for each line: page faults check whole pages.
-        boolean samePage = Math.ceilDiv(size, FileSystem.BLOCK_BYTES) == Math.ceilDiv(runner.plan.fileBytes(), FileSystem.BLOCK_BYTES);
-        if (samePage && appends()) calls.known.grew(buffer.node(), size);
-        else runner.grew(buffer.node(), size);
-    }
-
-    /// As for [ReadCall].
-    private void notePages() {
-        if (!direct) calls.known.pagesGiven(buffer.node());
-    }
-
-    @Override
-    long changes() {
-        return buffer.node();
-    }
-
-    @Override
-    Next after(On thread) {
-        return switch (step) {
-            case WRITE -> {
-                var next = writing.after(thread);
-                yield next != null ? next : written();
-            }
-            case DROP -> dropped();
-            case COMMIT -> runner.answer(runner.error);
-        };
-    }
-
-    // The kernel drops what it has cached when a direct write begins, and again when it ends, but not when nobody waits for
-    // that: then somebody may have read the old contents, or attributes, in between.
-    private Next written() {
-        if (writing.written() == 0) return dropped();
-        // What was appended elsewhere than the kernel believes: its pages are wrong in both places.
-        boolean moved = writing.offset() != offset;
-        long from = Math.min(writing.offset(), offset);
-        if (moved) calls.stalePages.dropLater(buffer.node(), from, FileSystem.FILE_BYTES_MAX - from);
-        else if (direct) {
-            step = Step.DROP;
-            if (calls.known.mayHavePages(buffer.node())) return dropPages(buffer.node(), offset, writing.written());
-            calls.kernelCache.attributesChanged(buffer.node());
+        if (writing.written > 0) {
+            dropStalePages();
+            if (durable) request.commit();
         }
-        return dropped();
+        request.replyWritten(writing.written);
+    }
+
+    private void dropStalePages() {
+        if (writing.offset != offset) {
+            // The bytes are not where the kernel believes, so its pages are wrong in both places.
+            long from = Math.min(writing.offset, offset);
+            calls.stalePages.dropLater(ino, from, FileSystem.FILE_BYTES_MAX - from);
+        } else if (direct) {
+            // After an asynchronous direct write the kernel keeps the old pages and attributes that somebody has read meanwhile.
+            if (calls.known.mayHavePages(ino)) request.dropPages(ino, offset, writing.written);
+            else calls.kernelCache.attributesChanged(ino);
+        }
     }
 
     @Override
-    Next dropped() {
-        if (!durable || writing.written() == 0) return answerWritten(writing.written(), writing.failure());
-        // Other writes of the file need not wait for the disk.
-        runner.leaveGate();
-        replyWritten(writing.written());
-        step = Step.COMMIT;
-        return Next.COMMIT;
+    public long changes() {
+        return ino;
     }
 }

@@ -1,6 +1,9 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.filesystem.FileSystem;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import org.agrona.collections.Long2ObjectHashMap;
 
 /// Writes of an inode go side by side, each from its plan to its finish, where they touch different blocks; others wait for
@@ -10,147 +13,61 @@ import org.agrona.collections.Long2ObjectHashMap;
 /// History that goes wrong without it: two writes to halves of one block that was allocated beforehand fill the rest of it
 /// with zeros, each over what the other has written.
 final class WriteGate {
-    private static final int STRIPES = 16;
+    /// One writer's turn at the blocks `[first, end)` of an inode.
+    static final class Turn {
+        final CompletableFuture<Void> admitted = new CompletableFuture<>();
+        private final long ino, first, end;
 
-    /// Who comes to the gate.
-    interface Writer {
-        /// It has to wait. Called before it may be resumed, by the thread that entered.
-        void handOver();
-
-        /// It is its turn.
-        void resumeWrite();
-    }
-
-    /// One writer's place at the gate: for the blocks `[first, end)` of an inode.
-    static final class Place {
-        final Writer writer;
-        private long ino, first, end;
-        private boolean inside;
-        /// Of the same inode, in the order in which they came.
-        private Place next;
-        private Place nextTurn;
-
-        Place(Writer writer) {
-            this.writer = writer;
+        private Turn(long ino, long first, long end) {
+            this.ino = ino;
+            this.first = first;
+            this.end = end;
         }
 
-        private boolean overlaps(Place other) {
-            return first < other.end && other.first < end;
-        }
-
-        /// Whether nobody else is inside while this is.
-        boolean alone() {
+        boolean isAlone() {
             return first == 0 && end == Long.MAX_VALUE;
         }
-
     }
 
-    private static final class Stripe {
-        /// The first of those who are inside or wait, by inode.
-        final Long2ObjectHashMap<Place> places = new Long2ObjectHashMap<>();
-    }
-
-    private final Stripe[] stripes = new Stripe[STRIPES];
-
-    WriteGate() {
-        for (int i = 0; i < STRIPES; i++) stripes[i] = new Stripe();
-    }
-
-    private Stripe stripe(long ino) {
-        return stripes[(int) (ino ^ ino >>> 10) & STRIPES - 1];
-    }
+    /// By inode, in the order in which they came.
+    private final Long2ObjectHashMap<List<Turn>> queues = new Long2ObjectHashMap<>();
 
     /// For the blocks that `bytes` bytes at `offset` touch.
-    ///
-    /// @return false when others are in the way: then the writer is resumed when its turn comes, and no longer the caller's
-    boolean enter(Place place, long ino, long offset, long bytes) {
+    Turn enter(long ino, long offset, long bytes) {
         long end = offset + bytes;
-        // What makes no sense is refused by the plan.
-        if (offset < 0 || bytes < 0 || end < 0 || end > Long.MAX_VALUE - FileSystem.BLOCK_BYTES) return enterAlone(place, ino);
-        return enterBlocks(place, ino, offset / FileSystem.BLOCK_BYTES, Math.ceilDiv(end, FileSystem.BLOCK_BYTES));
+        // The plan refuses a range that makes no sense.
+        if (offset < 0 || bytes < 0 || end < 0 || end > Long.MAX_VALUE - FileSystem.BLOCK_BYTES) return enterAlone(ino);
+        return add(new Turn(ino, offset / FileSystem.BLOCK_BYTES, Math.ceilDiv(end, FileSystem.BLOCK_BYTES)));
     }
 
-    /// As [#enter], for all blocks.
-    boolean enterAlone(Place place, long ino) {
-        return enterBlocks(place, ino, 0, Long.MAX_VALUE);
+    Turn enterAlone(long ino) {
+        return add(new Turn(ino, 0, Long.MAX_VALUE));
     }
 
-    /// Takes the place again that was left for a while, behind all who have come since. As [#enter].
-    boolean enterAgain(Place place) {
-        return enterBlocks(place, place.ino, place.first, place.end);
+    /// For the same blocks as a turn that was left, behind all that have come since.
+    Turn enterAgain(Turn left) {
+        return add(new Turn(left.ino, left.first, left.end));
     }
 
-    private boolean enterBlocks(Place place, long ino, long first, long end) {
-        place.ino = ino;
-        place.first = first;
-        place.end = end;
-        place.next = null;
-        var stripe = stripe(ino);
-        synchronized (stripe) {
-            var head = stripe.places.get(ino);
-            place.inside = true;
-            if (head == null) {
-                stripe.places.put(ino, place);
-                return true;
-            }
-            var last = head;
-            for (var before = head; before != null; before = before.next) {
-                if (before.overlaps(place)) place.inside = false;
-                last = before;
-            }
-            // Before anybody can give it its turn.
-            if (!place.inside) place.writer.handOver();
-            last.next = place;
-            return place.inside;
+    private synchronized Turn add(Turn turn) {
+        var queue = queues.computeIfAbsent(turn.ino, (long _) -> new ArrayList<>(2));
+        queue.add(turn);
+        admitIfFree(queue, turn);
+        return turn;
+    }
+
+    synchronized void leave(Turn turn) {
+        var queue = queues.get(turn.ino);
+        queue.remove(turn);
+        if (queue.isEmpty()) queues.remove(turn.ino);
+        for (var waiting : queue) if (!waiting.admitted.isDone()) admitIfFree(queue, waiting);
+    }
+
+    private static void admitIfFree(List<Turn> queue, Turn turn) {
+        for (var before : queue) {
+            if (before == turn) break;
+            if (before.first < turn.end && turn.first < before.end) return;
         }
-    }
-
-    /// Resumes those whose turn it is now.
-    void leave(Place place) {
-        for (var turn = take(place); turn != null; ) {
-            // Taken before it goes on: then it is another's.
-            var next = turn.nextTurn;
-            turn.nextTurn = null;
-            turn.writer.resumeWrite();
-            turn = next;
-        }
-    }
-
-    /// @return the first of those whose turn it is now; or null
-    private Place take(Place place) {
-        var stripe = stripe(place.ino);
-        synchronized (stripe) {
-            var head = stripe.places.get(place.ino);
-            if (head == place) {
-                head = place.next;
-                if (head == null) {
-                    stripe.places.remove(place.ino);
-                    return null;
-                }
-                stripe.places.put(place.ino, head);
-            } else {
-                var before = head;
-                while (before.next != place) before = before.next;
-                before.next = place.next;
-            }
-            return turns(head);
-        }
-    }
-
-    private static Place turns(Place head) {
-        Place first = null, last = null;
-        for (var place = head; place != null; place = place.next) {
-            if (place.inside || !free(head, place)) continue;
-            place.inside = true;
-            if (first == null) first = place;
-            else last.nextTurn = place;
-            last = place;
-        }
-        return first;
-    }
-
-    private static boolean free(Place head, Place place) {
-        for (var before = head; before != place; before = before.next) if (before.overlaps(place)) return false;
-        return true;
+        turn.admitted.complete(null);
     }
 }

@@ -2,180 +2,115 @@ package dev.cairn.fuse.calls;
 
 import dev.cairn.block.DeviceException;
 import dev.cairn.filesystem.DataIo;
+import dev.cairn.filesystem.DataPlan;
+import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.KillPriv;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.Outcome;
-import dev.cairn.fuse.calls.Runner.Next;
-import dev.cairn.fuse.calls.Runner.On;
-import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/// Writes the payload to a range of an inode: the part that a write, a copy and fallocate have in common.
-///
-///     (PLAN -> bytes to the device -> FINISH)…      a write that fails gives its blocks back: ABANDON, and so does one whose plan
-///                                                   reaches beyond its own blocks. That one is planned again when it has the file alone
+/// Writes the request's payload, or zeros, to a range of a file: plan, write, finish. WRITE, a copy and fallocate use it, at the file's gate.
 final class Writing {
     private static final Logger log = LoggerFactory.getLogger(Writing.class);
 
-    private enum Step {
-        PLAN(OperationKind.PLAN_WRITE), FINISH(OperationKind.FINISH_WRITE), ABANDON(OperationKind.ABANDON_WRITE);
+    /// The last two write zeros into the blocks at the ends of the range that hold other bytes too.
+    enum Mode { AT_OFFSET, AT_END, ENDS_OF_HOLE, ENDS_OF_ZEROS }
 
-        final OperationKind kind;
-
-        Step(OperationKind kind) {
-            this.kind = kind;
-        }
-    }
-
-    private enum Mode { AT_OFFSET, AT_END, ENDS_OF_HOLE, ENDS_OF_ZEROS }
-
-    private final Runner runner;
+    private final Request request;
     private final Calls calls;
-    private Step step;
-    private long ino, offset, bytes, written;
-    private boolean killPriv;
-    private Mode mode;
-    private Outcome outcome;
-    private Errno failure;
+    private final long ino, bytes;
+    private final Mode mode;
+    private final KillPriv killPriv;
+    private final boolean zeros;
+    /// Where the first byte has gone, and how many are part of the file. A call that begins again goes on from there.
+    long offset, written;
 
-    Writing(Runner runner) {
-        this.runner = runner;
-        calls = runner.calls;
-    }
-
-    /// The caller has entered the inode's gate for this range, and submits next.
-    ///
-    /// @param killPriv whether it takes set-user-id and set-group-id away
-    void begin(long ino, long offset, long bytes, boolean killPriv) {
+    /// @param killPriv null: the file keeps suid and sgid
+    Writing(Request request, long ino, long offset, long bytes, Mode mode, KillPriv killPriv) {
+        this.request = request;
         this.ino = ino;
         this.offset = offset;
         this.bytes = bytes;
+        this.mode = mode;
         this.killPriv = killPriv;
-        written = 0;
-        failure = null;
-        mode = Mode.AT_OFFSET;
-        step = Step.PLAN;
+        calls = request.calls;
+        zeros = mode == Mode.ENDS_OF_HOLE || mode == Mode.ENDS_OF_ZEROS;
+        notePages();
     }
 
-    /// As [#begin], at the end of the file. The caller has entered the gate alone.
-    void beginAtEnd(long ino, long bytes, boolean killPriv) {
-        begin(ino, 0, bytes, killPriv);
-        mode = Mode.AT_END;
-    }
-
-    /// As [#begin], for zeros in the blocks at the ends of a range that hold other bytes too. The caller has entered the gate alone.
-    void beginZeroingEnds(long ino, long offset, long bytes, boolean punch) {
-        begin(ino, offset, bytes, !runner.byRoot());
-        mode = punch ? Mode.ENDS_OF_HOLE : Mode.ENDS_OF_ZEROS;
-    }
-
-    private boolean zeroes() {
-        return mode == Mode.ENDS_OF_HOLE || mode == Mode.ENDS_OF_ZEROS;
-    }
-
-    /// Where the first byte has gone.
-    long offset() {
-        return offset;
-    }
-
-    /// Bytes that are there, also when the rest has failed.
-    long written() {
-        return written;
-    }
-
-    /// Why it ended early, if it did with an error.
-    Errno failure() {
-        return failure;
-    }
-
-    /// The file's new size if the operation that has just run made it longer; otherwise 0.
-    long grewTo() {
-        long end = runner.plan.offset() + runner.plan.bytes();
-        return step == Step.FINISH && outcome == Outcome.DONE && runner.plan.bytes() > 0 && end > runner.plan.fileBytes() ? end : 0;
-    }
-
-    OperationKind kind() {
-        return step == Step.PLAN && zeroes() ? OperationKind.PLAN_ZERO : step.kind;
-    }
-
-    void attempt(Tx tx) {
-        switch (step) {
-            case PLAN -> outcome = switch (mode) {
-                case AT_OFFSET -> calls.fileSystem.planWrite(tx, ino, offset + written, bytes - written, runner.plan);
-                case AT_END -> calls.fileSystem.planAppend(tx, ino, bytes - written, runner.plan);
-                case ENDS_OF_HOLE, ENDS_OF_ZEROS -> {
-                    calls.fileSystem.planZero(tx, ino, offset, bytes, mode == Mode.ENDS_OF_HOLE, runner.plan);
-                    yield Outcome.DONE;
-                }
-            };
-            case FINISH -> outcome = calls.fileSystem.finishWrite(tx, runner.plan, Calls.now(), killPriv ? runner : null);
-            case ABANDON -> calls.fileSystem.abandonWrite(tx, runner.plan);
-        }
-    }
-
-    /// @return null when it has ended
-    Next after(On thread) {
-        return switch (step) {
-            case PLAN -> afterPlan(thread);
-            case FINISH -> afterFinish();
-            case ABANDON -> afterAbandon();
-        };
-    }
-
-    private Next afterPlan(On thread) {
-        var plan = runner.plan;
-        if (runner.error != null) {
-            failure = runner.error;
-            return null;
-        }
-        if (outcome == Outcome.AGAIN) {
-            plan.release();
-            return Next.SUBMIT;
-        }
-        if (plan.bytes() == 0) return null;
-        if (plan.needsFileAlone() && !runner.isAloneAtGate()) return abandon(null);
+    void write() {
         // A reader must not wait for the network: a killed program cannot end until its FLUSH has been read.
-        if (thread == On.COORDINATOR || thread == On.READER && plan.pin().device().isRemote()) return Next.ELSEWHERE;
+        if (calls.dataIsRemote) request.mayWait();
+        while (written < bytes) {
+            var plan = new DataPlan();
+            var planned = request.run(zeros ? OperationKind.PLAN_ZERO : OperationKind.PLAN_WRITE, tx -> plan(tx, plan), _ -> notePages());
+            if (planned == Outcome.AGAIN) continue;
+            if (plan.bytes() == 0) return;
+            if (plan.needsFileAlone() && !request.isAloneAtGate()) {
+                abandon(plan);
+                request.enterGateAlone(ino);
+                continue;
+            }
+            try {
+                store(plan);
+                request.runLive(OperationKind.FINISH_WRITE, plan.pin(), tx -> calls.fileSystem.finishWrite(tx, plan, Calls.now(), killPriv),
+                        outcome -> finished(plan, outcome));
+            } catch (RuntimeException | Error e) {
+                abandon(plan);
+                throw e;
+            }
+            plan.release();
+        }
+    }
+
+    private Outcome plan(Tx tx, DataPlan plan) {
+        var files = calls.fileSystem;
+        if (mode == Mode.AT_OFFSET) return files.planWrite(tx, ino, offset + written, bytes - written, plan);
+        if (mode == Mode.AT_END) return files.planAppend(tx, ino, bytes - written, plan);
+        files.planZero(tx, ino, offset, bytes, mode == Mode.ENDS_OF_HOLE, plan);
+        return Outcome.DONE;
+    }
+
+    private void store(DataPlan plan) {
+        if (plan.pin().device().isRemote()) {
+            calls.dataIsRemote = true;
+            request.mayWait();
+        }
         try {
-            DataIo.write(plan, zeroes() ? null : runner.buffer.payload().asSlice(written, plan.bytes()));
+            DataIo.write(plan, zeros ? null : request.buffer.payload().asSlice(written, plan.bytes()));
         } catch (DeviceException e) {
-            calls.ioFailed(e);
-            log.error("inode {}: {} bytes at {} cannot be written: {}", ino, plan.bytes(), plan.offset(), e.getMessage());
-            return abandon(Errno.EIO);
+            throw calls.ioFailed(plan, "written", e);
         }
-        step = Step.FINISH;
-        return Next.SUBMIT;
     }
 
-    private Next afterFinish() {
-        if (runner.error != null) return abandon(runner.error);
-        long done = runner.plan.bytes();
-        if (written == 0) offset = runner.plan.offset();
-        runner.plan.release();
-        if (outcome == Outcome.DONE) {
-            written += done;
-            if (written == bytes) return null;
-        }
-        step = Step.PLAN;
-        return Next.SUBMIT;
+    private void finished(DataPlan plan, Outcome outcome) {
+        notePages();
+        if (outcome == Outcome.AGAIN) return;
+        if (written == 0) offset = plan.offset();
+        written += plan.bytes();
+        long end = plan.offset() + plan.bytes();
+        if (zeros || end <= plan.fileBytes()) return;
+        // A log that is read elsewhere costs a message for each page, not for each line: page faults check whole pages.
+        boolean samePage = Math.ceilDiv(end, FileSystem.BLOCK_BYTES) == Math.ceilDiv(plan.fileBytes(), FileSystem.BLOCK_BYTES);
+        if (samePage && mode == Mode.AT_END) calls.known.grew(ino, end);
+        else request.grew(ino, end);
     }
 
-    /// @param because null: to be planned once more, alone at the gate
-    private Next abandon(Errno because) {
-        failure = because;
-        step = Step.ABANDON;
-        return Next.SUBMIT;
+    /// The kernel has these pages, and a revoke must drop them. The lock may go and come back between two operations.
+    private void notePages() {
+        if (request.locksPages()) calls.known.pagesGiven(ino);
     }
 
-    private Next afterAbandon() {
-        if (runner.error != null) log.error("inode {}: blocks of a failed write cannot be returned ({}); they are when the "
-                + "mount ends", ino, runner.error);
-        runner.plan.release();
-        if (failure != null) return null;
-        // Behind all that are at the gate now.
-        step = Step.PLAN;
-        runner.leaveGate();
-        return runner.enterGateAlone(ino) ? Next.SUBMIT : Next.AWAY;
+    /// Gives the plan's blocks back. The request does not wait for that, and its later operations come after it.
+    private void abandon(DataPlan plan) {
+        calls.submitter.start(request.name(), OperationKind.ABANDON_WRITE.hold(), plan.pin(), tx -> {
+            calls.fileSystem.abandonWrite(tx, plan);
+            return null;
+        }).whenComplete((_, failure) -> {
+            plan.release();
+            if (failure != null) log.error("inode {}: the blocks of a failed write stay in use until the mount ends: {}", ino, failure.getMessage());
+        });
     }
 }

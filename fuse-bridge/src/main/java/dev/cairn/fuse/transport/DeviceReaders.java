@@ -27,7 +27,7 @@ public final class DeviceReaders implements ReplyLine {
     private final boolean besideRings;
     private final IntConsumer onEnd;
     /// Guarded by itself; touched only when a request leaves its reader.
-    private final ArrayDeque<Server.Request> idle = new ArrayDeque<>();
+    private final ArrayDeque<Server.Exchange> idle = new ArrayDeque<>();
 
     /// @param mount       for the log
     /// @param fd          the connection; closed by its owner, after [#close]
@@ -84,7 +84,7 @@ public final class DeviceReaders implements ReplyLine {
         }
     }
 
-    private Server.Request take() {
+    private Server.Exchange take() {
         synchronized (idle) {
             var request = idle.pollLast();       // the one whose memory was touched last
             if (request != null) return request;
@@ -93,7 +93,7 @@ public final class DeviceReaders implements ReplyLine {
     }
 
     @Override
-    public void ended(Server.Request request) {
+    public void ended(Server.Exchange request) {
         synchronized (idle) {
             if (idle.size() < IDLE_MAX) {
                 idle.addLast(request);

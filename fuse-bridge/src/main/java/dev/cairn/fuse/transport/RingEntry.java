@@ -14,7 +14,7 @@ import java.lang.foreign.MemorySegment;
 ///     registered -> with the kernel -> taken (a request has come) -> answered -> with the kernel …
 ///                        +-> dead: the connection has ended
 final class RingEntry implements ReplyLine {
-    private final Server.Request request;
+    private final Server.Exchange request;
     private final RingThread thread;
     final int queue;
     /// Among the thread's entries: what completions name it by.
@@ -85,7 +85,7 @@ final class RingEntry implements ReplyLine {
     }
 
     @Override
-    public void ended(Server.Request request) {
+    public void ended(Server.Exchange request) {
         if (!answered) fail();
         thread.answered(this);
     }

@@ -6,9 +6,9 @@ import dev.cairn.fuse.wire.RequestBuffer;
 @FunctionalInterface
 public interface Server {
     /// A place for one request at a time, used again and again for those that come by this line.
-    Request request(ReplyLine line);
+    Exchange request(ReplyLine line);
 
-    interface Request {
+    interface Exchange {
         /// Where the transport puts a request before it calls [#begin].
         RequestBuffer buffer();
 

@@ -15,73 +15,50 @@ class WriteGateTest {
 
     private final WriteGate gate = new WriteGate();
 
-    private static final class Writer implements WriteGate.Writer {
-        final WriteGate.Place place = new WriteGate.Place(this);
-        final int came;
-        long offset, bytes;
-        boolean waits, inside;
-
-        Writer(int came, long offset, long bytes) {
-            this.came = came;
-            this.offset = offset;
-            this.bytes = bytes;
-        }
-
+    private record Writer(int came, long offset, long bytes, WriteGate.Turn turn) {
         boolean touchesBlocksOf(Writer other) {
             return offset / BLOCK * BLOCK < Math.ceilDiv(other.offset + other.bytes, BLOCK) * BLOCK
                     && other.offset / BLOCK * BLOCK < Math.ceilDiv(offset + bytes, BLOCK) * BLOCK;
         }
 
-        @Override
-        public void handOver() {
-            waits = true;
-        }
-
-        @Override
-        public void resumeWrite() {
-            assertThat(waits).isTrue();
-            waits = false;
-            inside = true;
+        boolean inside() {
+            return turn.admitted.isDone();
         }
     }
 
     private Writer enter(int came, long ino, long offset, long bytes) {
-        var writer = new Writer(came, offset, bytes);
-        writer.inside = gate.enter(writer.place, ino, offset, bytes);
-        assertThat(writer.waits).isNotEqualTo(writer.inside);
-        return writer;
+        return new Writer(came, offset, bytes, gate.enter(ino, offset, bytes));
     }
 
     private void leave(Writer writer) {
-        writer.inside = false;
-        gate.leave(writer.place);
+        gate.leave(writer.turn);
     }
 
     @Test
     void writes_of_one_block_are_one_after_the_other_and_others_side_by_side() {
         Writer first = enter(1, 5, 0, 512), second = enter(2, 5, 512, 512), aside = enter(3, 5, BLOCK, 1), elsewhere = enter(4, 6, 0, 512);
-        assertThat(List.of(first.inside, second.inside, aside.inside, elsewhere.inside)).containsExactly(true, false, true, true);
+        assertThat(List.of(first.inside(), second.inside(), aside.inside(), elsewhere.inside())).containsExactly(true, false, true, true);
         leave(aside);
-        assertThat(second.inside).isFalse();
+        assertThat(second.inside()).isFalse();
         leave(first);
-        assertThat(second.inside).isTrue();
+        assertThat(second.inside()).isTrue();
     }
 
     @Test
     void who_needs_the_file_alone_waits_for_all_and_all_wait_for_it() {
-        Writer before = enter(1, 5, 0, 1), alone = new Writer(2, 0, Long.MAX_VALUE - 2L * BLOCK);
-        assertThat(gate.enterAlone(alone.place, 5)).isFalse();
-        assertThat(alone.place.alone()).isTrue();
+        Writer before = enter(1, 5, 0, 1), alone = new Writer(2, 0, 0, gate.enterAlone(5));
+        assertThat(alone.inside()).isFalse();
+        assertThat(alone.turn.isAlone()).isTrue();
         Writer far = enter(3, 5, 1L << 40, 1), nonsense = enter(4, 5, -1, Long.MAX_VALUE);
-        assertThat(far.inside).isFalse();
+        assertThat(far.inside()).isFalse();
         leave(before);
-        assertThat(alone.inside).isTrue();
-        assertThat(far.inside).isFalse();
+        assertThat(alone.inside()).isTrue();
+        assertThat(far.inside()).isFalse();
         leave(alone);
-        assertThat(far.inside).isTrue();
-        assertThat(nonsense.inside).isFalse();
+        assertThat(far.inside()).isTrue();
+        assertThat(nonsense.inside()).isFalse();
         leave(far);
-        assertThat(nonsense.inside).isTrue();
+        assertThat(nonsense.inside()).isTrue();
     }
 
     @Property
@@ -89,7 +66,7 @@ class WriteGateTest {
         var random = new Random(seed);
         var here = new ArrayList<Writer>();
         for (int step = 0; step < steps; step++) {
-            var inside = here.stream().filter(writer -> writer.inside).toList();
+            var inside = here.stream().filter(writer -> writer.inside()).toList();
             if (!inside.isEmpty() && random.nextInt(3) == 0) {
                 var leaving = inside.get(random.nextInt(inside.size()));
                 here.remove(leaving);
@@ -99,16 +76,16 @@ class WriteGateTest {
             }
             for (var writer : here) {
                 boolean inTheWay = here.stream().anyMatch(other -> other.came < writer.came && other.touchesBlocksOf(writer));
-                assertThat(writer.inside).isNotEqualTo(inTheWay);
+                assertThat(writer.inside()).isNotEqualTo(inTheWay);
             }
         }
         while (!here.isEmpty()) {
-            var next = here.stream().filter(writer -> writer.inside).findFirst().orElseThrow();
+            var next = here.stream().filter(writer -> writer.inside()).findFirst().orElseThrow();
             here.remove(next);
             leave(next);
         }
         var last = enter(steps, 5, 0, 1);
-        assertThat(last.inside).isTrue();
+        assertThat(last.inside()).isTrue();
         leave(last);
     }
 }

@@ -171,7 +171,8 @@ public final class MemoryVolume implements Submitter, Tx, AutoCloseable {
             operation.run(this);
         } catch (NotReady e) {
             undo();
-            fetcher.schedule(() -> submit(operation), 50, TimeUnit.MICROSECONDS);
+            if (operation.isNonBlocking()) operation.failed(Errno.EAGAIN);
+            else fetcher.schedule(() -> submit(operation), 50, TimeUnit.MICROSECONDS);
             return;
         } catch (Errno.Failure e) {
             undo();

@@ -107,7 +107,7 @@ final class RingMountTest extends FuseMountTest {
             }
 
             @Override
-            public void ended(Server.Request it) {
+            public void ended(Server.Exchange it) {
                 ended.release();
             }
         });

@@ -1,0 +1,73 @@
+package dev.cairn.fuse.calls;
+
+import dev.cairn.fuse.wire.FuseProtocol;
+import dev.cairn.fuse.wire.RequestBuffer;
+import dev.cairn.transaction.Errno;
+
+/// The table from opcode to [Call], with the calls that take a few lines.
+final class Dispatch {
+    private static final Call NOTHING = () -> {};
+
+    private Dispatch() {}
+
+    static Call callOf(Request request) {
+        var buffer = request.buffer;
+        var calls = request.calls;
+        if (SnapshotCall.takes(buffer)) return new SnapshotCall(request);
+        return switch (buffer.opcode()) {
+            case FuseProtocol.READ -> new ReadCall(request);
+            case FuseProtocol.WRITE -> new WriteCall(request);
+            case FuseProtocol.COPY_FILE_RANGE, FuseProtocol.COPY_FILE_RANGE_64 -> new CopyCall(request);
+            case FuseProtocol.FALLOCATE -> new AllocateCall(request);
+            case FuseProtocol.LSEEK -> new SeekCall(request);
+            case FuseProtocol.FSYNC, FuseProtocol.FSYNCDIR, FuseProtocol.SYNCFS -> sync(request);
+            case FuseProtocol.GETLK, FuseProtocol.SETLK, FuseProtocol.SETLKW -> LockCall.lock(request);
+            case FuseProtocol.FLUSH -> LockCall.flush(request);
+            case FuseProtocol.RELEASE -> calls.has(FuseProtocol.POSIX_LOCKS) ? LockCall.release(request) : NOTHING;
+            case FuseProtocol.IOCTL -> AdminIoctl.isOwn(Ioctls.command(buffer)) ? new AdminCall(request) : new PlainCall(request);
+            case FuseProtocol.OPEN -> {
+                // The first ENOSYS decides for the life of the mount, and spares a round trip on each open and close.
+                if (calls.settings.negotiated().zeroMessageOpen()) throw Errno.ENOSYS.failure();
+                yield new PlainCall(request);
+            }
+            case FuseProtocol.OPENDIR -> {
+                if (calls.settings.negotiated().zeroMessageOpendir()) throw Errno.ENOSYS.failure();
+                yield () -> buffer.replyOpened(FuseProtocol.FOPEN_KEEP_CACHE);
+            }
+            case FuseProtocol.FORGET -> () -> {
+                buffer.need(FuseProtocol.FORGET_BYTES);
+                forget(calls, buffer.node(), buffer.argU64(FuseProtocol.FORGET_COUNT));
+            };
+            case FuseProtocol.BATCH_FORGET -> () -> forgetBatch(calls, buffer);
+            case FuseProtocol.INTERRUPT -> () -> {
+                buffer.need(FuseProtocol.INTERRUPT_BYTES);
+                calls.stopWaiting(buffer.argU64(0));
+            };
+            case FuseProtocol.NOTIFY_REPLY, FuseProtocol.RELEASEDIR, FuseProtocol.DESTROY -> NOTHING;
+            default -> new PlainCall(request);
+        };
+    }
+
+    /// Makes all changes durable, of whatever file. The reader starts the commit, so that it runs while another thread wakes up.
+    private static Call sync(Request request) {
+        if (request.calls.coherence.takeLost(request.buffer.node())) throw Errno.EIO.failure();
+        var committed = request.calls.commit();
+        return () -> {
+            var failure = request.await(committed);
+            if (failure != null) throw failure.failure();
+        };
+    }
+
+    private static void forgetBatch(Calls calls, RequestBuffer buffer) {
+        buffer.need(FuseProtocol.BATCH_FORGET_BYTES);
+        long count = Integer.toUnsignedLong(buffer.argU32(FuseProtocol.BATCH_FORGET_COUNT));
+        long end = FuseProtocol.BATCH_FORGET_BYTES + count * FuseProtocol.FORGET_ONE_BYTES;
+        buffer.need((int) Math.min(end, Integer.MAX_VALUE));
+        for (long at = FuseProtocol.BATCH_FORGET_BYTES; at < end; at += FuseProtocol.FORGET_ONE_BYTES)
+            forget(calls, buffer.argU64(at + FuseProtocol.FORGET_ONE_NODE), buffer.argU64(at + FuseProtocol.FORGET_ONE_COUNT));
+    }
+
+    private static void forget(Calls calls, long ino, long times) {
+        if (calls.known.forget(ino, times)) calls.reclaimer.deleteSoon(ino);
+    }
+}

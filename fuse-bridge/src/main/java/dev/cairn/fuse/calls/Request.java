@@ -1,0 +1,341 @@
+package dev.cairn.fuse.calls;
+
+import static dev.cairn.fuse.wire.FuseProtocol.*;
+
+import dev.cairn.filesystem.DataPlan;
+import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.KillPriv;
+import dev.cairn.filesystem.Offline;
+import dev.cairn.filesystem.OperationKind;
+import dev.cairn.fuse.transport.ReplyLine;
+import dev.cairn.fuse.transport.Server;
+import dev.cairn.fuse.wire.FuseProtocol;
+import dev.cairn.fuse.wire.RequestBuffer;
+import dev.cairn.linux.Libc;
+import dev.cairn.transaction.CommittedItems;
+import dev.cairn.transaction.DataPin;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.Operation.Hold;
+import dev.cairn.transaction.Tx;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// One request of the kernel, from its bytes to its reply, and all that its [Call] can wait for. It belongs to one thread at a time, and
+/// is used again for the next request.
+///
+///     reader:   read -> serve -+-> reply -> next read into the same buffer
+///                              '-> WouldBlock -> next read into another buffer
+///     waiter:                      serve again -> reply
+final class Request implements Server.Exchange, KillPriv {
+    private static final Logger log = LoggerFactory.getLogger(Request.class);
+
+    final Calls calls;
+    final RequestBuffer buffer;
+    /// Of a read. It keeps the file's lock until the reply is sent.
+    final DataPlan plan = new DataPlan();
+    final PageReads.Slot pageRead;
+    private final ReplyLine line;
+    private final KillWatch.Watched watched;
+    private final RequestOperation operation;
+
+    private long beganAt;
+    private boolean onReader;
+    private Call call;
+    /// Not null: operations look at this snapshot instead of the live volume.
+    private Tx snapshot;
+    private WriteGate.Turn turn;
+    // What the call has left for the reply.
+    private boolean served, privilegesTaken;
+    private Errno error;
+    /// -1: the reply has a body instead.
+    private long payloadBytes;
+    private Growth.Notice growth;
+
+    Request(Calls calls, ReplyLine line) {
+        this.calls = calls;
+        this.line = line;
+        buffer = new RequestBuffer(calls.settings.cache(), calls.known::mayHaveHolePages);
+        pageRead = calls.coherence.reads.newSlot();
+        watched = calls.kills.watch(line);
+        operation = new RequestOperation(this, watched);
+    }
+
+    @Override
+    public RequestBuffer buffer() {
+        return buffer;
+    }
+
+    @Override
+    public boolean begin(long bytes) {
+        beganAt = System.nanoTime();
+        if (bytes < IN_HEADER_BYTES) {
+            calls.metrics.malformed();
+            log.warn("the kernel sent a request of {} bytes, which is less than its header", bytes);
+            return true;
+        }
+        boolean whole = buffer.readHeader(bytes);
+        calls.requestCame(!isOneWay(buffer.opcode()));
+        // Dirty pages belong to the file, whichever process has them written back.
+        boolean writeBack = buffer.opcode() == WRITE && buffer.has(IO_BYTES) && (buffer.argU32(IO_FLAGS) & IO_CACHE) != 0;
+        watched.open(buffer.unique(), writeBack || isOneWay(buffer.opcode()) ? 0 : buffer.pid());
+        onReader = true;
+        privilegesTaken = false;
+        payloadBytes = -1;
+        served = !whole;
+        error = whole ? null : malformed(Errno.EIO);
+        try {
+            serveAndAnswer();
+            return true;
+        } catch (WouldBlock _) {
+            return !handOver();
+        }
+    }
+
+    private boolean handOver() {
+        plan.release();
+        onReader = false;
+        try {
+            calls.away(() -> {
+                serveAndAnswer();
+                line.ended(this);
+            });
+            return true;
+        } catch (OutOfMemoryError noThread) {
+            log.error("{} gets ENOMEM: {}; raise the limit of the node's threads", name(), noThread.getMessage());
+            if (!served) error = Errno.ENOMEM;
+            answer();
+            return false;
+        }
+    }
+
+    private void serveAndAnswer() {
+        if (!served) error = serve();
+        served = true;
+        if (growth != null) {
+            leaveGate();
+            waitFor(growth::send);
+        }
+        answer();
+    }
+
+    private Errno serve() {
+        try {
+            if (call == null) call = Dispatch.callOf(this);
+            call.serve();
+            return null;
+        } catch (WouldBlock e) {
+            throw e;
+        } catch (Errno.Failure e) {
+            return e.errno();
+        } catch (RequestBuffer.Malformed _) {
+            return malformed(Errno.EIO);
+        } catch (CommittedItems.Unreadable e) {
+            log.error("{} of inode {} gets EIO: {}", name(), buffer.node(), e.getMessage());
+            return Errno.EIO;
+        } catch (RuntimeException | Error e) {
+            return unexpected(e);
+        }
+    }
+
+    private void answer() {
+        long changed = call == null ? 0 : call.changes();
+        if (privilegesTaken && changed != 0) calls.kernelCache.attributesChanged(changed);
+        if (!isOneWay(buffer.opcode())) send();
+        pageRead.end();
+        plan.release();
+        leaveGate();
+        // The kernel takes a killed write for failed, but some of its bytes may have arrived.
+        if (watched.end() && changed != 0) calls.stalePages.dropLater(changed, 0, FileSystem.FILE_BYTES_MAX);
+        calls.metrics.ended(buffer.opcode(), System.nanoTime() - beganAt);
+        call = null;
+        snapshot = null;
+        growth = null;
+    }
+
+    private void send() {
+        boolean payload = error == null && payloadBytes >= 0;
+        if (payload) buffer.finishPayload(payloadBytes);
+        long result = payload ? line.sendPayload(buffer, payloadBytes) : line.send(buffer, buffer.finish(error));
+        if (result >= 0) return;
+        if (!ReplyLine.isGone(-result))
+            log.error("the kernel refused the reply to {} of inode {}: {}", name(), buffer.node(), Libc.reason((int) -result));
+        if (call != null) call.takeBack();
+    }
+
+    // ---- operations
+
+    /// Runs an operation and returns what its last attempt has returned. It waits for offline blocks that the operation needs.
+    <T> T run(OperationKind kind, Function<Tx, T> attempt) {
+        return run(kind, attempt, _ -> {});
+    }
+
+    /// @param done runs on the mount's thread while the operation still has its locks: it notes what the kernel will cache under them
+    <T> T run(OperationKind kind, Function<Tx, T> attempt, Consumer<T> done) {
+        return snapshot != null ? attempt.apply(snapshot) : runLive(kind, null, attempt, done);
+    }
+
+    /// As [#run], never in a snapshot.
+    ///
+    /// @param pin see [Operation#pin]
+    <T> T runLive(OperationKind kind, DataPin pin, Function<Tx, T> attempt, Consumer<T> done) {
+        while (true) {
+            try {
+                return operation.perform(kind, pin, onReader, attempt, done);
+            } catch (Offline blocks) {
+                awaitContents(blocks, kind);
+            }
+        }
+    }
+
+    private void awaitContents(Offline blocks, OperationKind kind) {
+        // `cairn stage` asks by ioctl, and that is no accident.
+        if (calls.settings.options().contains("norecall") && buffer.opcode() != IOCTL) throw Errno.ENODATA.failure();
+        mayWait();
+        var left = turn;
+        leaveGate();
+        ArchiveWait.await(this, blocks, kind.hold() != Hold.READ, Duration.ofNanos(System.nanoTime() - beganAt));
+        if (left != null) enter(calls.gate.enterAgain(left));
+    }
+
+    /// From now on [#run] looks at this snapshot.
+    void lookAt(Tx view) {
+        snapshot = view;
+    }
+
+    boolean isInSnapshot() {
+        return snapshot != null;
+    }
+
+    /// Returns when all changes of the mount are durable. Other writes of the file go on meanwhile.
+    void commit() {
+        mayWait();
+        leaveGate();
+        var failure = calls.commit().join();
+        if (failure != null) throw failure.failure();
+    }
+
+    // ---- waiting
+
+    /// Returns only on a thread that may wait. Inside an attempt it undoes the attempt.
+    void mayWait() {
+        if (onReader) throw new WouldBlock();
+    }
+
+    boolean isOnReader() {
+        return onReader;
+    }
+
+    <T> T await(CompletableFuture<T> future) {
+        if (!future.isDone()) mayWait();
+        return future.join();
+    }
+
+    /// Starts something, and returns when that has run its argument.
+    void waitFor(Consumer<Runnable> start) {
+        mayWait();
+        var ended = new CompletableFuture<Void>();
+        start.accept(() -> ended.complete(null));
+        ended.join();
+    }
+
+    /// Returns when the kernel has dropped its pages of the range, or is about to.
+    void dropPages(long ino, long from, long bytes) {
+        mayWait();
+        calls.kernelCache.attributesChanged(ino);
+        if (calls.stalePages.mayWait()) {
+            // The kernel may be waiting for a write of this file.
+            leaveGate();
+            waitFor(then -> calls.stalePages.dropAndThen(ino, from, bytes, then));
+        } else calls.stalePages.dropLater(ino, from, bytes);
+    }
+
+    /// Waits for earlier writes of these bytes' blocks. The request keeps its turn when its call begins again, and until it is answered.
+    void enterGate(long ino, long offset, long bytes) {
+        enter(turn != null ? turn : calls.gate.enter(ino, offset, bytes));
+    }
+
+    /// As [#enterGate], for the whole file.
+    void enterGateAlone(long ino) {
+        if (turn != null && !turn.isAlone()) leaveGate();
+        enter(turn != null ? turn : calls.gate.enterAlone(ino));
+    }
+
+    private void enter(WriteGate.Turn taken) {
+        turn = taken;
+        await(taken.admitted);
+    }
+
+    boolean isAloneAtGate() {
+        return turn.isAlone();
+    }
+
+    private void leaveGate() {
+        if (turn != null) calls.gate.leave(turn);
+        turn = null;
+    }
+
+    // ---- the reply
+
+    void replyPayload(long bytes) {
+        payloadBytes = bytes;
+        calls.metrics.read(bytes);
+    }
+
+    void replyWritten(long bytes) {
+        buffer.replyNumber(bytes);
+        calls.metrics.written(bytes);
+    }
+
+    /// From an operation's `done`: the file has at least this size now, and may have been shorter.
+    void grew(long ino, long size) {
+        if (calls.settings.cache().shared() && calls.known.grew(ino, size)) growth = calls.coherence.growth.notice(ino, size);
+    }
+
+    Errno malformed(Errno answer) {
+        calls.metrics.malformed();
+        log.warn("malformed {} request for inode {}: {} bytes of arguments", name(), buffer.node(), buffer.argumentBytes());
+        return answer;
+    }
+
+    Errno unexpected(Throwable e) {
+        calls.metrics.unexpectedFailure();
+        log.error("{} of inode {} failed unexpectedly, it is answered with EIO", name(), buffer.node(), e);
+        return Errno.EIO;
+    }
+
+    // ---- whose request it is
+
+    String name() {
+        return FuseProtocol.name(buffer.opcode());
+    }
+
+    /// Whether it goes through the kernel's cache.
+    boolean locksPages() {
+        return (buffer.opcode() == READ || buffer.opcode() == WRITE) && (buffer.argU32(IO_FLAGS) & IO_LOCK_OWNER) == 0;
+    }
+
+    /// Null for root. The kernel does not say of every request whether the caller may keep suid and sgid.
+    KillPriv killPriv() {
+        return buffer.uid() == 0 ? null : this;
+    }
+
+    /// The kernel does not say all groups of a caller. Its process knows; when it has gone nobody waits for the answer.
+    @Override
+    public boolean isMember(int group) {
+        return buffer.uid() == 0 || buffer.gid() == group || Groups.ofProcess(buffer.pid()).contains(Integer.toUnsignedLong(group));
+    }
+
+    @Override
+    public boolean mayChangeMode(int owner) {
+        return buffer.uid() == 0 || buffer.uid() == owner;
+    }
+
+    @Override
+    public void tookAway() {
+        privilegesTaken = true;
+    }
+}
