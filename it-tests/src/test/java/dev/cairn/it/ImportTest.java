@@ -21,6 +21,7 @@ class ImportTest {
     Path directory;
 
     @Test
+    @SuppressWarnings("try") // S3Server.close declares Exception
     void writers_wait_for_the_agent_even_when_one_file_or_one_write_is_larger_than_the_device() throws Exception {
         assumeTrue(Libc.effectiveUid() == 0, "an agent is root");
         try (var server = new S3Server(directory.resolve("s3")); var volume = TestVolume.create("256M", "64M")) {
