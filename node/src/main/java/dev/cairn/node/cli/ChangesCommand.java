@@ -4,6 +4,7 @@ import dev.cairn.node.Json;
 import dev.cairn.proto.Change;
 import dev.cairn.proto.ForgetNames;
 import dev.cairn.proto.ListChanges;
+import dev.cairn.proto.ListChangesReply;
 import dev.cairn.proto.ListChangesReply.Row;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -38,13 +39,13 @@ final class ChangesCommand extends VolumeCommand.AtPath {
     Path dir;
 
     /// Where a reader is: it knows everything up to `since`, and of what came later the part before `from`.
-    record Place(long from, long since) {
-        static Place parse(String text) {
+    record Cursor(long from, long since) {
+        static Cursor parse(String text) {
             int dot = text.indexOf('.');
             long last = Long.parseLong(text.substring(dot + 1));
-            var place = new Place(dot < 0 ? last + 1 : Long.parseLong(text.substring(0, dot)), last);
-            if (place.since < 0 || place.from <= place.since) throw new NumberFormatException();
-            return place;
+            var cursor = new Cursor(dot < 0 ? last + 1 : Long.parseLong(text.substring(0, dot)), last);
+            if (cursor.since < 0 || cursor.from <= cursor.since) throw new NumberFormatException();
+            return cursor;
         }
 
         @Override
@@ -53,57 +54,50 @@ final class ChangesCommand extends VolumeCommand.AtPath {
         }
     }
 
-    private Place place;
+    private Cursor cursor;
+    /// The version with which the latest pass began.
+    private long manifest;
     /// Is printed when it is known where the next one is.
     private Row held;
 
     @Override
     public Integer call() throws InterruptedException {
         try {
-            place = Place.parse(since);
+            cursor = Cursor.parse(since);
         } catch (NumberFormatException e) {
             throw usage("'" + since + "' is not the 'seq' of a line");
         }
         var mount = mount(dir);
         if (forget) {
-            forget(mount);
+            eachPage(mount, request -> request.setForgetNames(ForgetNames.getDefaultInstance()), _ -> {});
             return Cairn.OK;
         }
-        for (long manifest = 0; ; Thread.sleep(LOOK_EVERY)) {
-            manifest = pass(mount, manifest);
-            if (environment().out().checkError()) return Cairn.FAILED;
-            if (!follow) return Cairn.OK;
+        for (; ; Thread.sleep(LOOK_EVERY)) {
+            var question = ListChanges.newBuilder().setSince(cursor.since).setFrom(cursor.from).setBelow(dir != null).setManifest(manifest);
+            manifest = 0;
+            int code = printPages(mount, request -> request.setListChanges(question), page -> print(page.getListChanges()));
+            if (code != Cairn.OK || !follow) return code;
         }
     }
 
-    /// @param manifest of the pass before
-    /// @return of this one
-    private long pass(Path mount, long manifest) {
-        var question = ListChanges.newBuilder().setSince(place.since).setFrom(place.from).setBelow(dir != null).setManifest(manifest);
-        for (long began = 0; ; ) {
-            var reply = ask(mount, request -> request.setListChanges(question)).getListChanges();
-            if (began == 0) began = reply.getManifest();
-            for (var row : reply.getRowsList()) {
-                print(new Place(row.getSeq(), place.since));
-                held = row;
-            }
-            if (reply.getGap() != 0) {
-                print(place);
-                environment().out().flush();
-                throw new CommandFailure("of the names that were removed after " + place + " the first, up to " + reply.getGap()
-                        + ", are forgotten: 'cairn changes' without --since lists what there is, and goes on from there", null, FORGOTTEN);
-            }
-            if (!reply.hasMore()) {
-                place = new Place(reply.getNextFrom(), reply.getNextSince());
-                print(place);
-                return began;
-            }
-            question.clearManifest().setAt(reply.getMore());
-            if (environment().out().checkError()) return began;
+    private void print(ListChangesReply page) {
+        if (manifest == 0) manifest = page.getManifest();
+        for (var row : page.getRowsList()) {
+            print(new Cursor(row.getSeq(), cursor.since));
+            held = row;
         }
+        if (page.getGap() != 0) {
+            print(cursor);
+            environment().out().flush();
+            throw new CommandFailure("the volume has forgotten the deletions between " + cursor + " and " + page.getGap()
+                    + ": start again without --since, which lists every file", null, FORGOTTEN);
+        }
+        if (page.hasMore()) return;
+        cursor = new Cursor(page.getNextFrom(), page.getNextSince());
+        print(cursor);
     }
 
-    private void print(Place next) {
+    private void print(Cursor next) {
         if (held == null) return;
         var line = Change.newBuilder().setSeq(next.toString()).setWhat(held.getWhat().name().toLowerCase(Locale.ROOT)).setIno(held.getIno());
         if (held.getDir() != 0 || held.getOldDir() == 0) line.setDir(held.getDir()).setPath(held.getPath().toStringUtf8());
@@ -112,14 +106,5 @@ final class ChangesCommand extends VolumeCommand.AtPath {
         if (!held.getOldPath().isValidUtf8()) line.setOldPathBase64(held.getOldPath());
         environment().out().println(Json.line(line));
         held = null;
-    }
-
-    private void forget(Path mount) {
-        var question = ForgetNames.newBuilder();
-        while (true) {
-            var reply = ask(mount, request -> request.setForgetNames(question)).getForgetNames();
-            if (!reply.getMore()) return;
-            question.setThrough(reply.getThrough());
-        }
     }
 }

@@ -6,7 +6,6 @@ import dev.cairn.proto.ListWaits;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Comparator;
-import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -33,27 +32,18 @@ final class DataWaitingCommand extends VolumeCommand.AtPath {
     public Integer call() {
         var mount = mount(dir);
         var all = new ArrayList<ContentsWait>();
-        long after = 0;
-        for (boolean more = true; more; ) {
-            var part = list(mount, after, false);
-            more = !part.isEmpty();
-            if (more) after = part.getLast().getNr();
-            all.addAll(part);
-        }
+        eachPage(mount, request -> request.setListWaits(ListWaits.getDefaultInstance()), page -> all.addAll(page.getWaitsListed().getWaitsList()));
+        long after = all.isEmpty() ? 0 : all.getLast().getNr();
         all.sort(Comparator.comparingInt(ContentsWait::getNice));
         all.forEach(this::row);
         while (follow && !environment().out().checkError()) {
-            var part = list(mount, after, true);
+            var asked = ListWaits.newBuilder().setAfter(after).setFollow(true);
+            var part = ask(mount, request -> request.setListWaits(asked)).getWaitsListed().getWaitsList();
             if (!part.isEmpty()) after = part.getLast().getNr();
             part.forEach(this::row);
             environment().out().flush();
         }
         return Cairn.OK;
-    }
-
-    private List<ContentsWait> list(Path mount, long after, boolean wait) {
-        var asked = ListWaits.newBuilder().setAfter(after).setFollow(wait);
-        return ask(mount, request -> request.setListWaits(asked)).getWaitsListed().getWaitsList();
     }
 
     private void row(ContentsWait wait) {

@@ -86,17 +86,14 @@ final class DeletedTree {
     void list(ListDeleted.Builder question, BiConsumer<Path, Row> sink) {
         var way = above.relativize(top);
         question.setBelow(ByteString.copyFrom(FileNames.bytes(way.subpath(0, Math.min(way.getNameCount(), BELOW_NAMES_MAX)))));
-        while (true) {
-            var reply = command.ask(above, request -> request.setListDeleted(question)).getListDeleted();
-            for (var row : reply.getRowsList()) {
+        command.eachPage(above, request -> request.setListDeleted(question), page -> {
+            for (var row : page.getListDeleted().getRowsList()) {
                 // Without a size there is nothing to come back.
                 if (!row.hasPath() || !(row.hasSize() || question.getNames())) continue;
                 var file = path(row).normalize();
                 if (file.startsWith(top) || (question.getWithParents() && isDirectory(row) && top.startsWith(file))) sink.accept(file, row);
             }
-            if (!reply.getMore()) return;
-            question.setSeq(reply.getSeq()).setIno(reply.getIno()).setPos(reply.getPos());
-        }
+        });
     }
 
     private Path path(Row row) {

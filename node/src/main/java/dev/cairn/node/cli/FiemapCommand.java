@@ -24,24 +24,19 @@ final class FiemapCommand extends VolumeCommand.Printing {
     public Integer call() {
         var path = environment().absolute(file);
         if (!json) print(ROW, "#", "logical", "physical", "count", "flags");
-        for (long block = 0; ; ) {
-            long from = block;
-            var reply = ask(path, request -> request.setMapExtents(MapExtents.newBuilder().setFirstBlock(from))).getMapExtents();
-            for (int i = 0; i < reply.getRowsCount(); i++) {
-                var row = reply.getRows(i);
-                boolean last = !reply.getMore() && i == reply.getRowsCount() - 1;
-                // JSON is one object in each line: a file may have very many.
-                if (json) environment().out().println(Json.line(row, more -> {
-                    more.addProperty("index", rows++);
-                    more.addProperty("flags", flags(row, last).replace("-", ""));
-                }));
-                else print(ROW, rows++, row.getLogical(), row.getPhysical(), row.getCount(), flags(row, last));
-                block = row.getLogical() + row.getCount();
-            }
-            // Whoever reads may have seen enough.
-            if (environment().out().checkError()) return Cairn.FAILED;
-            if (!reply.getMore() || block <= from) return Cairn.OK;
-        }
+        return printPages(path, request -> request.setMapExtents(MapExtents.getDefaultInstance()), page -> {
+            var reply = page.getMapExtents();
+            for (int i = 0; i < reply.getRowsCount(); i++) row(reply.getRows(i), !reply.getMore() && i == reply.getRowsCount() - 1);
+        });
+    }
+
+    // JSON is one object in each line: a file may have very many.
+    private void row(MapExtentsReply.Row row, boolean last) {
+        if (json) environment().out().println(Json.line(row, more -> {
+            more.addProperty("index", rows++);
+            more.addProperty("flags", flags(row, last).replace("-", ""));
+        }));
+        else print(ROW, rows++, row.getLogical(), row.getPhysical(), row.getCount(), flags(row, last));
     }
 
     private static String flags(MapExtentsReply.Row row, boolean last) {

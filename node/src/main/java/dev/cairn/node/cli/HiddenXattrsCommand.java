@@ -13,12 +13,7 @@ final class HiddenXattrsCommand extends VolumeCommand {
 
     @Override
     public Integer call() {
-        for (int skip = 0; ; ) {
-            var question = HiddenXattrs.newBuilder().setSkip(skip);
-            var found = ask(environment().absolute(file), request -> request.setHiddenXattrs(question)).getHiddenXattrs();
-            for (var name : found.getNamesList()) print("%s", FileNames.text(name.toByteArray()));
-            if (!found.getMore()) return Cairn.OK;
-            skip += found.getNamesCount();
-        }
+        return printPages(environment().absolute(file), request -> request.setHiddenXattrs(HiddenXattrs.getDefaultInstance()),
+                page -> page.getHiddenXattrs().getNamesList().forEach(name -> print("%s", FileNames.text(name.toByteArray()))));
     }
 }

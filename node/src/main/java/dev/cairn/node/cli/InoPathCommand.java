@@ -1,5 +1,6 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.linux.FileNames;
 import dev.cairn.node.Numbers;
 import dev.cairn.proto.InoPath;
 import dev.cairn.proto.InodePaths;
@@ -17,6 +18,8 @@ final class InoPathCommand extends VolumeCommand.AtPath {
     @Parameters(index = "1", arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
     Path dir;
 
+    private int found;
+
     @Override
     public Integer call() {
         long number;
@@ -25,25 +28,15 @@ final class InoPathCommand extends VolumeCommand.AtPath {
         } catch (NumberFormatException e) {
             throw usage("'" + ino + "' is not an inode number");
         }
-        var mount = mount(dir);
         var inJson = InodePaths.newBuilder();
-        int found = 0;
-        long afterDir = 0, afterPos = 0;
-        while (true) {
-            var question = InoPath.newBuilder().setIno(number).setAfterDir(afterDir).setAfterPos(afterPos);
-            var reply = ask(mount, request -> request.setInoPath(question)).getInoPath();
-            if (!reply.getFound()) break;
-            // Names are bytes: what is not UTF-8 is printed as it is, except in JSON, which has no way to say it.
+        eachPage(mount(dir), request -> request.setInoPath(InoPath.newBuilder().setIno(number)), page -> {
+            if (!page.getInoPath().getFound()) return;
             found++;
-            if (json) inJson.addPaths(reply.getPath().toStringUtf8());
-            else {
-                var bytes = reply.getPath().toByteArray();
-                environment().out().write(bytes, 0, bytes.length);
-                environment().out().write('\n');
-            }
-            afterDir = reply.getDir();
-            afterPos = reply.getPos();
-        }
+            // Names are bytes: what is not UTF-8 is printed as it is, except in JSON, which has no way to say it.
+            var path = page.getInoPath().getPath();
+            if (json) inJson.addPaths(path.toStringUtf8());
+            else print("%s", FileNames.text(path.toByteArray()));
+        });
         if (found == 0) throw new CommandFailure("inode " + ino + " has no path: it does not exist, or was deleted");
         if (json) json(inJson);
         return Cairn.OK;

@@ -26,13 +26,9 @@ final class ReferringEntriesCommand extends VolumeCommand.AtPath {
         if (ino == 0) throw usage("0 is not an inode number");
         var mount = mount(dir);
         int mode = ask(mount, request -> request.setIno(ino).setStatMore(StatMore.getDefaultInstance())).getStatMore().getMode();
-        var question = InoPath.newBuilder().setIno(ino).setOnlyName(true);
-        while (true) {
-            var entry = ask(mount, request -> request.setInoPath(question)).getInoPath();
-            if (!entry.getFound() || ino == FileSystem.ROOT_INO) return Cairn.OK;
-            show(entry, mode >>> MODE_TO_TYPE_BITS);
-            question.setAfterDir(entry.getDir()).setAfterPos(entry.getPos());
-        }
+        return printPages(mount, request -> request.setInoPath(InoPath.newBuilder().setIno(ino).setOnlyName(true)), page -> {
+            if (page.getInoPath().getFound() && ino != FileSystem.ROOT_INO) show(page.getInoPath(), mode >>> MODE_TO_TYPE_BITS);
+        });
     }
 
     private void show(InoPathReply entry, int type) {

@@ -15,13 +15,8 @@ final class SearchXattrsCommand extends VolumeCommand.AtPath {
 
     @Override
     public Integer call() {
-        var mount = mount(null);
-        for (long from = 0; ; ) {
-            var question = SearchXattrs.newBuilder().setName(ByteString.copyFrom(FileNames.bytes(name))).setFirstIno(from);
-            var found = ask(mount, request -> request.setSearchXattrs(question)).getSearchXattrs();
-            for (long ino : found.getInosList()) print(json ? "\"%s\"" : "%s", Long.toUnsignedString(ino));
-            if (!found.getMore()) return Cairn.OK;
-            from = found.getInosList().getLast() + 1;
-        }
+        var question = SearchXattrs.newBuilder().setName(ByteString.copyFrom(FileNames.bytes(name)));
+        return printPages(mount(null), request -> request.setSearchXattrs(question),
+                page -> page.getSearchXattrs().getInosList().forEach(ino -> print(json ? "\"%s\"" : "%s", Long.toUnsignedString(ino))));
     }
 }

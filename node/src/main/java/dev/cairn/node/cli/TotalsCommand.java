@@ -36,14 +36,12 @@ abstract class TotalsCommand extends VolumeCommand.AtPath {
 
     static List<TotalCounts> totals(VolumeCommand command, Path mount, Total first, Total last, boolean limited) {
         var found = new ArrayList<TotalCounts>();
-        for (var from = first; ; ) {
-            var question = GetTotals.newBuilder().setFirst(from.message()).setLast(last.message()).setLimited(limited);
-            var page = command.ask(mount, request -> request.setGetTotals(question)).getTotalsRead().getTotalsList();
-            for (var total : page)
+        var question = GetTotals.newBuilder().setFirst(first.message()).setLast(last.message()).setLimited(limited);
+        command.eachPage(mount, request -> request.setGetTotals(question), page -> {
+            for (var total : page.getTotalsRead().getTotalsList())
                 // A page begins with the last one of the page before it.
                 if (total.getCountsCount() > 0 && (found.isEmpty() || !Total.of(found.getLast()).equals(Total.of(total)))) found.add(total);
-            if (page.isEmpty() || Total.of(page.getLast()).equals(from)) return found;
-            from = Total.of(page.getLast());
-        }
+        });
+        return found;
     }
 }

@@ -3,11 +3,13 @@ package dev.cairn.node.cli;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
+import dev.cairn.node.Pages;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.transaction.Errno;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import picocli.CommandLine.Option;
 
@@ -16,12 +18,40 @@ abstract class VolumeCommand extends Cairn.Subcommand {
     private static final int PROTOCOL = 1, ENOTCONN = 107;
 
     AdminReply ask(Path path, Consumer<AdminRequest.Builder> body) {
+        return ask(path, request(body));
+    }
+
+    /// Asks for all pages of a list.
+    final void eachPage(Path path, Consumer<AdminRequest.Builder> first, Consumer<AdminReply> page) {
+        pages(path, first, page, () -> false);
+    }
+
+    /// As [#eachPage], but it stops when nobody reads the output any more (`cairn find | head`). Returns the exit code.
+    final int printPages(Path path, Consumer<AdminRequest.Builder> first, Consumer<AdminReply> page) {
+        return pages(path, first, page, environment().out()::checkError);
+    }
+
+    private int pages(Path path, Consumer<AdminRequest.Builder> first, Consumer<AdminReply> page, BooleanSupplier failed) {
+        for (var request = request(first); request != null; ) {
+            var reply = ask(path, request);
+            page.accept(reply);
+            if (failed.getAsBoolean()) return Cairn.FAILED;
+            request = Pages.next(request, reply);
+        }
+        return Cairn.OK;
+    }
+
+    private static AdminRequest request(Consumer<AdminRequest.Builder> body) {
         var request = AdminRequest.newBuilder().setProtocol(PROTOCOL);
         body.accept(request);
+        return request.build();
+    }
+
+    private AdminReply ask(Path path, AdminRequest request) {
         stat(path);
         AdminReply reply;
         try {
-            reply = environment().volume().call(path, request.build());
+            reply = environment().volume().call(path, request);
         } catch (IOException e) {
             throw new CommandFailure(path + " is not on a mounted Cairn volume (" + e.getMessage() + "); 'cairn status' shows what is mounted", e);
         }

@@ -33,6 +33,8 @@ final class WalkInodesCommand extends VolumeCommand.AtPath {
     @Parameters(index = "3", arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
     Path dir;
 
+    private long rows;
+
     /// A place in an index. Numbers are unsigned 64-bit; the minor one is always 0 in these two indexes.
     record Position(long major, int minor, long ino) {
         static Position parse(String text, boolean isLast) {
@@ -74,23 +76,9 @@ final class WalkInodesCommand extends VolumeCommand.AtPath {
             from = new Position(from.major() + 1, 0, 0);
         }
         if (to.minor() != 0) to = new Position(to.major(), 0, -1);
-        var mount = mount(dir);
-        long major = from.major(), ino = from.ino(), rows = 0;
-        while (true) {
-            var walk = WalkInodes.newBuilder()
-                    .setIndex(index == Index.meta_seq ? InodeIndex.META_SEQ : InodeIndex.DATA_SEQ)
-                    .setFirstMajor(major).setFirstIno(ino).setLastMajor(to.major()).setLastIno(to.ino());
-            var reply = ask(mount, request -> request.setWalkInodes(walk)).getWalkInodes();
-            for (var row : reply.getRowsList()) {
-                row(rows++, row);
-                major = row.getMajor();
-                ino = row.getIno();
-            }
-            // Whoever reads may have seen enough (walk-inodes | head): the rest of the walk is spared.
-            if (environment().out().checkError()) return Cairn.FAILED;
-            if (!reply.getMore() || reply.getRowsCount() == 0) return Cairn.OK;
-            if (++ino == 0 && ++major == 0) return Cairn.OK;
-        }
+        var walk = WalkInodes.newBuilder().setIndex(index == Index.meta_seq ? InodeIndex.META_SEQ : InodeIndex.DATA_SEQ)
+                .setFirstMajor(from.major()).setFirstIno(from.ino()).setLastMajor(to.major()).setLastIno(to.ino());
+        return printPages(mount(dir), request -> request.setWalkInodes(walk), page -> page.getWalkInodes().getRowsList().forEach(row -> row(rows++, row)));
     }
 
     // JSON is one object in each line here: a walk may have a billion of them.

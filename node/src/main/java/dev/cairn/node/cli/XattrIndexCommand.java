@@ -36,17 +36,10 @@ final class XattrIndexCommand extends VolumeCommand.AtPath {
         XattrPosition from = position(first, 0), to = position(last, -1);
         if (Arrays.compareUnsigned(new long[] {from.getMajor(), from.getMinor(), from.getIno()}, new long[] {to.getMajor(), to.getMinor(), to.getIno()}) > 0)
             throw new CommandFailure("the first position, " + first + ", comes after the last, " + last + ": swap them");
-        while (true) {
-            var question = WalkXattrIndex.newBuilder().setFirst(from).setLast(to);
-            var found = ask(mount, request -> request.setWalkXattrIndex(question)).getWalkXattrIndex();
-            for (var row : found.getRowsList()) {
+        return printPages(mount, request -> request.setWalkXattrIndex(WalkXattrIndex.newBuilder().setFirst(from).setLast(to)), page -> {
+            for (var row : page.getWalkXattrIndex().getRowsList())
                 if (json) environment().out().println(Json.line(row));
                 else print("%s.%s = %s", Long.toUnsignedString(row.getMajor()), Long.toUnsignedString(row.getMinor()), Long.toUnsignedString(row.getIno()));
-            }
-            if (!found.getMore()) return Cairn.OK;
-            // No inode has the greatest number.
-            var end = found.getRowsList().getLast();
-            from = end.toBuilder().setIno(end.getIno() + 1).build();
-        }
+        });
     }
 }
