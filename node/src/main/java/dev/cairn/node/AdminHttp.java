@@ -4,13 +4,9 @@ import com.google.protobuf.MessageOrBuilder;
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
 import dev.cairn.node.scrub.Scrubber;
-import dev.cairn.proto.CheckReport;
-import dev.cairn.proto.FormatRaised;
-import dev.cairn.proto.HistoryReport;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.OrderReply;
-import dev.cairn.proto.Resized;
-import dev.cairn.proto.SlotsChanged;
+import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotChange;
 import java.io.IOException;
 import java.net.BindException;
@@ -47,96 +43,59 @@ final class AdminHttp implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(AdminHttp.class);
     private static final String TEXT = "text/plain; version=0.0.4; charset=utf-8";
 
-    /// What the node can do for a request. Refusals are IllegalStateExceptions whose message is for the caller.
-    interface Control {
-        NodeStatus status();
-
-        /// Returns when the node has started, or the time is over.
-        void awaitStart(Duration within);
-
-        /// The same, and what slots and server say of the whole volume, which may take a second.
-        NodeReport report();
-
-        String metrics();
-
-        HistoryReport history(long sinceMillis);
-
-        void mount(Path dir);
-
-        /// What has become of changes that could not be committed, if there were any.
-        Optional<String> unmount(Path dir, boolean lazy);
-
-        void sync();
-
-        /// Commits, and walks the volume as of then: see [CheckedVolume].
-        CheckReport check(boolean recount);
-
-        Scrubber scrubber();
-
-        /// See [Volume#resize].
-        Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes);
-
-        /// See [Volume#fence].
-        void fence(long rid);
-
-        /// See [Volume#upgrade].
-        FormatRaised upgrade();
-
-        /// See [Volume#change].
-        SlotsChanged change(SlotChange change);
-
-        /// Unmounts and commits everything, then returns; the process ends afterwards.
-        Optional<String> stop(boolean lazy);
+    /// Returns the answer when it is done.
+    private interface Order {
+        MessageOrBuilder run(Map<String, String> query) throws IOException;
     }
 
-    private final HttpServer server;
-    private final Control control;
+    private final HttpServer listener;
+    private final Node node;
     private final byte[] authorization;
 
-    private AdminHttp(HttpServer server, Control control, String token) {
-        this.server = server;
-        this.control = control;
+    private AdminHttp(HttpServer listener, Node node, String token) {
+        this.listener = listener;
+        this.node = node;
         authorization = ("Bearer " + token).getBytes(StandardCharsets.UTF_8);
     }
 
     /// With port 0, the port of last time when it is still free, otherwise any.
-    static AdminHttp start(NodeConfig.Http config, StateDirectory state, Control control) throws IOException {
+    static AdminHttp start(NodeConfig.Http config, StateDirectory state, Node node) throws IOException {
         var address = InetAddress.getByName(config.address());
-        HttpServer server = null;
+        HttpServer listener = null;
         var remembered = config.port() == 0 ? state.rememberedPort() : java.util.Optional.<Integer>empty();
         if (remembered.isPresent()) {
             try {
-                server = HttpServer.create(new InetSocketAddress(address, remembered.get()), 0);
+                listener = HttpServer.create(new InetSocketAddress(address, remembered.get()), 0);
             } catch (BindException takenMeanwhile) {
                 LOG.info("port {} is taken, choosing another one for HTTP", remembered.get());
             }
         }
-        if (server == null) {
+        if (listener == null) {
             try {
-                server = HttpServer.create(new InetSocketAddress(address, config.port()), 0);
+                listener = HttpServer.create(new InetSocketAddress(address, config.port()), 0);
             } catch (BindException e) {
                 throw new IOException("cannot listen on " + config.address() + ":" + config.port() + " for HTTP (" + e.getMessage()
                         + "): choose another http.port, or 0 for any free one", e);
             }
         }
-        if (config.port() == 0) state.rememberPort(server.getAddress().getPort());
-        var http = new AdminHttp(server, control, state.token());
-        server.setExecutor(Executors.newVirtualThreadPerTaskExecutor());
-        server.createContext("/", http::handle);
-        server.start();
+        if (config.port() == 0) state.rememberPort(listener.getAddress().getPort());
+        var http = new AdminHttp(listener, node, state.token());
+        listener.setExecutor(Executors.newVirtualThreadPerTaskExecutor());
+        listener.createContext("/", http::handle);
+        listener.start();
         return http;
     }
 
     /// host:port, with the address that a client on this machine uses.
     String address() {
-        var bound = server.getAddress();
+        var bound = listener.getAddress();
         var host = bound.getAddress().isAnyLocalAddress() ? "127.0.0.1" : bound.getAddress().getHostAddress();
         return (host.contains(":") ? "[" + host + "]" : host) + ":" + bound.getPort();
     }
 
     @Override
     public void close() {
-        server.stop(0);
+        listener.stop(0);
     }
 
     private void handle(HttpExchange exchange) throws IOException {
@@ -144,7 +103,7 @@ final class AdminHttp implements AutoCloseable {
             Answer answer;
             try {
                 answer = answer(exchange);
-            } catch (IllegalStateException | IllegalArgumentException refused) {
+            } catch (IOException | QuorumException | IllegalStateException | IllegalArgumentException refused) {
                 answer = refusal(409, refused.getMessage());
             } catch (RuntimeException | Error e) {
                 LOG.error("HTTP {} {} failed", exchange.getRequestMethod(), exchange.getRequestURI(), e);
@@ -164,63 +123,73 @@ final class AdminHttp implements AutoCloseable {
 
     private record Answer(int code, String type, String body) {}
 
-    private Answer answer(HttpExchange exchange) {
+    private Answer answer(HttpExchange exchange) throws IOException {
         var path = exchange.getRequestURI().getPath();
+        var order = order(path);
         return switch (exchange.getRequestMethod()) {
             case "GET", "HEAD" -> switch (path) {
-                case "/metrics" -> new Answer(200, TEXT, control.metrics());
-                case "/status" -> json(200, control.report());
+                case "/metrics" -> new Answer(200, TEXT, node.metrics());
+                case "/status" -> json(200, node.report());
                 case "/health" -> status(NodeStatus::healthy);
                 case "/ready" -> {
-                    control.awaitStart(Duration.ofMillis(millis(query(exchange), "within")));
+                    node.awaitStart(Duration.ofMillis(millis(query(exchange), "within")));
                     yield status(NodeStatus::ready);
                 }
-                case "/mount", "/unmount", "/sync", "/check", "/scrub", "/stop", "/resize", "/fence", "/slots", "/upgrade" -> refusal(405, "want POST");
-                case "/history" -> json(200, control.history(millis(query(exchange), "since")));
+                case "/history" -> json(200, node.history(millis(query(exchange), "since")));
                 case "/" -> page(exchange);
-                default -> refusal(404, "there is no " + path);
+                default -> order == null ? refusal(404, "there is no " + path) : refusal(405, "want POST");
             };
-            case "POST" -> switch (path) {
-                case "/mount", "/unmount", "/sync", "/check", "/scrub", "/stop", "/resize", "/fence", "/slots", "/upgrade" -> authorized(exchange) ? order(path, query(exchange))
-                        : refusal(403, "this request needs the token from the state directory");
-                default -> refusal(404, "there is no " + path);
-            };
+            case "POST" -> order == null ? refusal(404, "there is no " + path)
+                    : authorized(exchange) ? json(200, order.run(query(exchange))) : refusal(403, "this request needs the token from the state directory");
             default -> refusal(405, "want GET, HEAD or POST");
         };
     }
 
-    private Answer order(String path, Map<String, String> query) {
-        boolean lazy = Boolean.parseBoolean(query.get("lazy"));
+    /// Null when there is none at this path.
+    private Order order(String path) {
         return switch (path) {
-            case "/mount" -> {
-                control.mount(dir(query));
-                yield done(Optional.empty());
-            }
-            case "/sync" -> {
-                control.sync();
-                yield done(Optional.empty());
-            }
-            case "/unmount" -> done(control.unmount(dir(query), lazy));
-            case "/check" -> json(200, control.check(Boolean.parseBoolean(query.get("recount"))));
-            case "/scrub" -> json(200, switch (query.getOrDefault("do", "")) {
-                case "start" -> control.scrubber().start(bytes(query, "rate").orElse(0), Boolean.parseBoolean(query.get("restart")));
-                case "status" -> control.scrubber().status();
-                case "stop" -> control.scrubber().stop();
+            case "/mount" -> query -> {
+                node.mount(dir(query));
+                return done(Optional.empty());
+            };
+            case "/unmount" -> query -> done(node.unmount(dir(query), flag(query, "lazy")));
+            case "/stop" -> query -> done(node.stop(flag(query, "lazy")));
+            case "/sync" -> _ -> {
+                node.volume().sync();
+                return done(Optional.empty());
+            };
+            case "/check" -> query -> orders().check(flag(query, "recount"));
+            case "/resize" -> query -> orders().resize(bytes(query, "meta"), bytes(query, "data"));
+            case "/fence" -> query -> {
+                orders().fence(rid(query));
+                return done(Optional.empty());
+            };
+            case "/upgrade" -> _ -> orders().upgrade();
+            case "/slots" -> query -> orders().change(SlotChange.parse(query.getOrDefault("do", ""), query.getOrDefault("slot", "")));
+            case "/scrub" -> query -> switch (query.getOrDefault("do", "")) {
+                case "start" -> scrubber().start(bytes(query, "rate").orElse(0), flag(query, "restart"));
+                case "status" -> scrubber().status();
+                case "stop" -> scrubber().stop();
                 default -> throw new IllegalArgumentException("want do=start, status or stop");
-            });
-            case "/resize" -> json(200, control.resize(bytes(query, "meta"), bytes(query, "data")));
-            case "/fence" -> {
-                control.fence(rid(query));
-                yield done(Optional.empty());
-            }
-            case "/upgrade" -> json(200, control.upgrade());
-            case "/slots" -> json(200, control.change(SlotChange.parse(query.getOrDefault("do", ""), query.getOrDefault("slot", ""))));
-            default -> done(control.stop(lazy));
+            };
+            default -> null;
         };
     }
 
-    private static Answer done(Optional<String> lost) {
-        return json(200, OrderReply.newBuilder().setLost(lost.orElse("")));
+    private VolumeOrders orders() {
+        return new VolumeOrders(node.volume());
+    }
+
+    private Scrubber scrubber() {
+        return node.volume().mounted().orElseThrow(() -> new IllegalStateException("a scrub needs a mount, and this node has none")).scrubber;
+    }
+
+    private static OrderReply.Builder done(Optional<String> lost) {
+        return OrderReply.newBuilder().setLost(lost.orElse(""));
+    }
+
+    private static boolean flag(Map<String, String> query, String name) {
+        return Boolean.parseBoolean(query.get(name));
     }
 
     private static Answer refusal(int code, String why) {
@@ -228,7 +197,7 @@ final class AdminHttp implements AutoCloseable {
     }
 
     private Answer status(Predicate<NodeStatus> well) {
-        var status = control.status();
+        var status = node.status();
         return json(well.test(status) ? 200 : 503, status.report());
     }
 

@@ -2,9 +2,8 @@ package dev.cairn.node;
 
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigException;
-import com.typesafe.config.ConfigObject;
-import com.typesafe.config.ConfigUtil;
-import com.typesafe.config.ConfigValue;
+import com.typesafe.config.ConfigRenderOptions;
+import com.typesafe.config.ConfigValueFactory;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.filesystem.Preallocation;
 import dev.cairn.fuse.mount.MountFlag;
@@ -14,22 +13,17 @@ import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayList;
-import java.util.Arrays;
-import java.util.EnumSet;
-import java.util.HashSet;
 import java.util.List;
-import java.util.Locale;
-import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.Set;
+import java.util.function.Function;
 import java.util.function.UnaryOperator;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/// What one node is to do; docs/configuration.md describes each setting. It checks itself: whoever holds one may use it.
+/// What one node is to do; [Setting] lists the keys and docs/configuration.md describes them. The constructors check every value.
 ///
 /// @param state             a directory of this node alone: journal, log, what other processes need to find it
 /// @param slot              the quorum slot that this node takes, as numbered by mkfs; empty: none
@@ -120,7 +114,7 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         }
 
         /// Another mount with the same options.
-        public Mount at(Path other) {
+        private Mount at(Path other) {
             return new Mount(other, readOnly, allowOther, acl, parallelDirectWrites, localLocks, transport, cpuLatency, preallocation, flags);
         }
 
@@ -143,7 +137,7 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
     public enum LogLevel { ERROR, WARN, INFO, DEBUG, TRACE }
 
     /// The message names the file, the setting, what was found and what is wanted.
-    public static final class Invalid extends RuntimeException {
+    public static final class Invalid extends IllegalArgumentException {
         private static final long serialVersionUID = 1;
 
         public Invalid(String message) {
@@ -162,11 +156,20 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
             throw new Invalid("slot is " + slot.getAsInt() + ": want 0 to " + SLOT_MAX);
         if (slot.isPresent() && volume instanceof Served) throw new Invalid("slot is " + slot.getAsInt() + ": a node with a quorum slot needs the volume's devices");
         if (cacheBytes < 0) throw new Invalid("cache.items is negative");
-        var dirs = new HashSet<Path>();
-        for (var mount : mounts)
-            if (!dirs.add(mount.dir)) throw new Invalid("mounts names " + mount.dir + " twice");
-        // The kernel caches for as long as locks allow, and one mount for each node is what that has been built for.
-        if (mounts.size() > 1) throw new Invalid("mounts names " + mounts.size() + " directories: a node serves one mount");
+    }
+
+    /// A node with a quorum slot on its own devices, and defaults for the rest.
+    public NodeConfig(Path state, int slot, Devices devices, List<Mount> mounts, LogLevel logLevel) {
+        this(state, OptionalInt.of(slot), devices, mounts, Http.DEFAULT, false, 0, logLevel, Optional.empty());
+    }
+
+    /// The configured mount at another directory; a default one when there is none.
+    public Mount mountAt(Path dir) {
+        return mounts.isEmpty() ? new Mount(dir, false, ROOT) : mounts.getFirst().at(dir);
+    }
+
+    public NodeConfig withState(Path other) {
+        return new NodeConfig(other, slot, volume, mounts, http, stopWhenUnmounted, cacheBytes, logLevel, fence);
     }
 
     public NodeConfig withMounts(List<Mount> others) {
@@ -187,8 +190,6 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
     }
 
     // ---- reading
-
-    private static final Set<String> TOP = Set.of("state", "slot", "volume", "mounts", "http", "stop-when-unmounted", "cache", "log", "fence");
 
     /// The `node.conf` of a state directory means the directory that it is in, also after a move or a copy.
     public static NodeConfig load(Path file) {
@@ -218,103 +219,97 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
     }
 
     static NodeConfig from(Config file) {
-        only(file.root(), "", Set.of("cairn"));
+        only(file, "", List.of("cairn"));
         if (!file.hasPath("cairn")) throw new Invalid("there is no section cairn { … }");
         var cairn = file.getConfig("cairn");
-        only(cairn.root(), "cairn.", TOP);
-        only(cairn, "volume", Set.of("meta", "data", "hosts", "secret"));
-        only(cairn, "http", Set.of("address", "port"));
-        only(cairn, "cache", Set.of("items"));
-        only(cairn, "log", Set.of("level"));
-        boolean served = cairn.hasPath("volume.hosts");
-        for (var required : served ? List.of("state", "volume.secret") : List.of("state", "volume.meta", "volume.data"))
-            if (!cairn.hasPath(required)) throw new Invalid("cairn." + required + " is missing");
-        var mounts = new ArrayList<Mount>();
-        if (cairn.hasPath("mounts")) {
-            for (var mount : cairn.getConfigList("mounts")) {
-                only(mount.root(), "cairn.mounts.", Set.of("dir", "read-only", "allow-other", "acl", "transport", "cpu-latency", "flags",
-                        "data-prealloc-blocks", "data-prealloc-contig-only", "parallel-direct-writes", "local-locks"));
-                mounts.add(new Mount(path(mount, "dir"), flag(mount, "read-only", false), flag(mount, "allow-other", ROOT),
-                        flag(mount, "acl", true), flag(mount, "parallel-direct-writes", false), flag(mount, "local-locks", false), transport(mount), cpuLatency(mount), preallocation(mount), mountFlags(mount)));
+        var mounts = cairn.hasPath(Setting.MOUNTS) ? cairn.getConfigList(Setting.MOUNTS) : List.<Config>of();
+        // The kernel caches for as long as locks allow, and one mount for each node is what that has been built for.
+        if (mounts.size() > 1) throw new Invalid("mounts names " + mounts.size() + " directories: a node serves one mount");
+        var values = mounts.isEmpty() ? cairn.withoutPath(Setting.MOUNTS) : cairn.withValue(Setting.MOUNTS, mounts.getFirst().root());
+        only(values, "cairn.", Stream.of(Setting.values()).map(setting -> setting.key).toList());
+        return of(values, setting -> "cairn." + setting.key);
+    }
+
+    /// Refuses everything in `section` but the paths that are `known`.
+    private static void only(Config section, String prefix, List<String> known) {
+        var names = known.stream().map(path -> path.split("\\.")[0]).distinct().sorted().toList();
+        for (var name : section.root().keySet()) {
+            if (!names.contains(name)) throw new Invalid("unknown setting " + prefix + name + " (known here: " + String.join(", ", names) + ")");
+            var below = known.stream().filter(path -> path.startsWith(name + ".")).map(path -> path.substring(name.length() + 1)).toList();
+            if (!below.isEmpty() && section.hasPath(name)) only(section.getConfig(name), prefix + name + ".", below);
+        }
+    }
+
+    /// @param values by [Setting#key]
+    /// @param names  what errors call a setting
+    public static NodeConfig of(Config values, Function<Setting, String> names) {
+        var given = new Given(values, names);
+        return new NodeConfig(
+                given.path(Setting.STATE),
+                given.read(Setting.SLOT, NodeConfig::number).map(OptionalInt::of).orElse(OptionalInt.empty()),
+                values.hasPath(Setting.HOSTS.key) ? new Served(values.getStringList(Setting.HOSTS.key), given.path(Setting.SECRET))
+                        : new Devices(given.path(Setting.META), given.path(Setting.DATA)),
+                values.hasPath(Setting.MOUNTS) ? List.of(mount(given)) : List.of(),
+                new Http(given.read(Setting.HTTP_ADDRESS, text -> text).orElse(Http.DEFAULT.address),
+                        given.read(Setting.HTTP_PORT, NodeConfig::number).orElse(Http.DEFAULT.port)),
+                given.flag(Setting.STOP_WHEN_UNMOUNTED, false),
+                given.read(Setting.CACHE, Bytes::parse).orElse(0L),
+                given.read(Setting.LOG, NodeConfig::level).orElse(LogLevel.INFO),
+                given.read(Setting.FENCE, text -> text));
+    }
+
+    private static Mount mount(Given given) {
+        var usual = new Mount(given.path(Setting.DIR), false, ROOT);
+        boolean contigOnly = given.flag(Setting.PREALLOC_CONTIG_ONLY, usual.preallocation.contigOnly());
+        var flags = given.values.hasPath(Setting.FLAGS.key) ? given.values.getStringList(Setting.FLAGS.key) : List.<String>of();
+        return new Mount(usual.dir,
+                given.flag(Setting.READ_ONLY, usual.readOnly),
+                given.flag(Setting.ALLOW_OTHER, usual.allowOther),
+                given.flag(Setting.ACL, usual.acl),
+                given.flag(Setting.PARALLEL_DIRECT_WRITES, usual.parallelDirectWrites),
+                given.flag(Setting.LOCAL_LOCKS, usual.localLocks),
+                given.read(Setting.TRANSPORT, Transport::of).orElse(usual.transport),
+                given.read(Setting.CPU_LATENCY, CpuLatency::of).orElse(usual.cpuLatency),
+                given.read(Setting.PREALLOC_BLOCKS, text -> new Preallocation(number(text), contigOnly))
+                        .orElse(new Preallocation(usual.preallocation.blocks(), contigOnly)),
+                flags.stream().map(NodeConfig::mountFlag).collect(Collectors.toSet()));
+    }
+
+    private record Given(Config values, Function<Setting, String> names) {
+        <T> Optional<T> read(Setting setting, Function<String, T> parser) {
+            try {
+                return values.hasPath(setting.key) ? Optional.of(parser.apply(values.getString(setting.key))) : Optional.empty();
+            } catch (IllegalArgumentException e) {
+                throw new Invalid(names.apply(setting) + ": " + e.getMessage(), e);
             }
         }
-        return new NodeConfig(
-                path(cairn, "state"),
-                cairn.hasPath("slot") ? OptionalInt.of(cairn.getInt("slot")) : OptionalInt.empty(),
-                served ? new Served(cairn.getStringList("volume.hosts"), path(cairn, "volume.secret"))
-                        : new Devices(path(cairn, "volume.meta"), path(cairn, "volume.data")),
-                mounts,
-                new Http(cairn.hasPath("http.address") ? cairn.getString("http.address") : Http.DEFAULT.address(),
-                        cairn.hasPath("http.port") ? cairn.getInt("http.port") : Http.DEFAULT.port()),
-                flag(cairn, "stop-when-unmounted", false),
-                cairn.hasPath("cache.items") ? size(cairn, "cache.items") : 0,
-                cairn.hasPath("log.level") ? level(cairn.getString("log.level")) : LogLevel.INFO,
-                cairn.hasPath("fence") ? Optional.of(cairn.getString("fence")) : Optional.empty());
-    }
 
-    private static void only(Config config, String section, Set<String> known) {
-        if (config.hasPath(section)) only(config.getObject(section), "cairn." + section + ".", known);
-    }
+        Path path(Setting setting) {
+            return read(setting, Path::of).orElseThrow(() -> new Invalid(names.apply(setting) + " is missing"));
+        }
 
-    private static void only(ConfigObject section, String prefix, Set<String> known) {
-        for (Map.Entry<String, ConfigValue> setting : section.entrySet())
-            if (!known.contains(setting.getKey())) throw new Invalid("unknown setting " + prefix + setting.getKey()
-                    + " (known here: " + String.join(", ", known.stream().sorted().toList()) + ")");
-    }
-
-    private static Path path(Config config, String name) {
-        return Path.of(config.getString(name));
-    }
-
-    private static boolean flag(Config config, String name, boolean otherwise) {
-        return config.hasPath(name) ? config.getBoolean(name) : otherwise;
-    }
-
-    private static Transport transport(Config mount) {
-        try {
-            return mount.hasPath("transport") ? Transport.of(mount.getString("transport")) : Transport.DEFAULT;
-        } catch (IllegalArgumentException e) {
-            throw new Invalid("cairn.mounts." + e.getMessage());
+        boolean flag(Setting setting, boolean otherwise) {
+            return values.hasPath(setting.key) ? values.getBoolean(setting.key) : otherwise;
         }
     }
 
-    private static CpuLatency cpuLatency(Config mount) {
+    private static int number(String text) {
         try {
-            return mount.hasPath("cpu-latency") ? CpuLatency.of(mount.getString("cpu-latency")) : CpuLatency.AUTO;
-        } catch (IllegalArgumentException e) {
-            throw new Invalid("cairn.mounts." + e.getMessage());
+            return Integer.parseInt(text);
+        } catch (NumberFormatException e) {
+            throw new Invalid("'" + text + "' is not a whole number, or is too large", e);
         }
     }
 
-    private static Preallocation preallocation(Config mount) {
-        try {
-            return new Preallocation(mount.hasPath("data-prealloc-blocks") ? mount.getLong("data-prealloc-blocks") : Preallocation.DEFAULT.blocks(),
-                    flag(mount, "data-prealloc-contig-only", Preallocation.DEFAULT.contigOnly()));
-        } catch (IllegalArgumentException e) {
-            throw new Invalid("cairn.mounts.data-prealloc-blocks: " + e.getMessage());
-        }
-    }
-
-    private static long size(Config config, String name) {
-        try {
-            return Bytes.parse(config.getString(name));
-        } catch (IllegalArgumentException e) {
-            throw new Invalid("cairn." + name + ": " + e.getMessage());
-        }
-    }
-
-    private static Set<MountFlag> mountFlags(Config mount) {
-        var flags = EnumSet.noneOf(MountFlag.class);
-        if (mount.hasPath("flags")) for (var text : mount.getStringList("flags"))
-            flags.add(MountFlag.of(text).orElseThrow(() -> new Invalid("cairn.mounts.flags has '" + text + "': want any of "
-                    + Arrays.stream(MountFlag.values()).map(MountFlag::text).collect(Collectors.joining(", ")))));
-        return flags;
+    private static MountFlag mountFlag(String text) {
+        return MountFlag.of(text).orElseThrow(() -> new Invalid("cairn.mounts.flags has '" + text + "': want any of "
+                + Stream.of(MountFlag.values()).map(MountFlag::text).collect(Collectors.joining(", "))));
     }
 
     private static LogLevel level(String text) {
         for (var level : LogLevel.values())
             if (level.name().equalsIgnoreCase(text)) return level;
-        throw new Invalid("cairn.log.level is '" + text + "': want error, warn, info, debug or trace");
+        throw new Invalid("'" + text + "' is not a level: want error, warn, info, debug or trace");
     }
 
     private static void absolute(Path path, String name) {
@@ -327,37 +322,17 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
 
     // ---- writing
 
-    private static String quoted(Path path) {
-        return ConfigUtil.quoteString(path.toString());
-    }
-
     /// The text of a configuration file that reads back as this.
-    public String toHocon() {
-        var text = new StringBuilder();
-        text.append("cairn {\n");
-        text.append("  state = ").append(quoted(state)).append('\n');
-        slot.ifPresent(nr -> text.append("  slot = ").append(nr).append('\n'));
-        text.append("  volume {\n").append(switch (volume) {
-            case Devices(var meta, var data) -> "    meta = " + quoted(meta) + "\n    data = " + quoted(data);
-            case Served(var hosts, var secret) -> "    hosts = " + hosts.stream().map(ConfigUtil::quoteString).toList() + "\n    secret = " + quoted(secret);
-        }).append("\n  }\n");
-        text.append("  mounts = [");
-        for (var mount : mounts)
-            text.append("\n    { dir = ").append(quoted(mount.dir)).append(", read-only = ").append(mount.readOnly)
-                    .append(", allow-other = ").append(mount.allowOther).append(", acl = ").append(mount.acl)
-                    .append(", parallel-direct-writes = ").append(mount.parallelDirectWrites)
-                    .append(", local-locks = ").append(mount.localLocks)
-                    .append(", transport = ").append(mount.transport.label())
-                    .append(", cpu-latency = ").append(mount.cpuLatency.label())
-                    .append(", data-prealloc-blocks = ").append(mount.preallocation.blocks())
-                    .append(", data-prealloc-contig-only = ").append(mount.preallocation.contigOnly())
-                    .append(", flags = ").append(mount.flags.stream().map(MountFlag::text).sorted().toList()).append(" }\n  ");
-        text.append("]\n");
-        text.append("  http { address = ").append(ConfigUtil.quoteString(http.address)).append(", port = ").append(http.port).append(" }\n");
-        text.append("  stop-when-unmounted = ").append(stopWhenUnmounted).append('\n');
-        if (cacheBytes > 0) text.append("  cache.items = ").append(Bytes.exact(cacheBytes)).append('\n');
-        fence.ifPresent(command -> text.append("  fence = ").append(ConfigUtil.quoteString(command)).append('\n'));
-        text.append("  log.level = ").append(logLevel.name().toLowerCase(Locale.ROOT)).append('\n');
-        return text.append("}\n").toString();
+    String toHocon() {
+        var node = new StringBuilder();
+        var mount = new StringBuilder();
+        for (var setting : Setting.values()) {
+            var value = setting.value.apply(this);
+            if (value == null) continue;
+            var text = ConfigValueFactory.fromAnyRef(value instanceof Path ? value.toString() : value).render(ConfigRenderOptions.concise());
+            if (setting.key.startsWith(Setting.MOUNTS)) mount.append("    " + setting.key.substring(Setting.MOUNTS.length() + 1) + " = " + text + "\n");
+            else node.append("  " + setting.key + " = " + text + "\n");
+        }
+        return "cairn {\n" + node + (mounts.isEmpty() ? "" : "  mounts = [{\n" + mount + "  }]\n") + "}\n";
     }
 }

@@ -1,8 +1,11 @@
 package dev.cairn.node;
 
 import com.sun.management.ThreadMXBean;
+import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
+import dev.cairn.quorum.QuorumStatus;
+import dev.cairn.quorum.ServerStatus;
 import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -15,6 +18,8 @@ import io.micrometer.core.instrument.binder.system.ProcessorMetrics;
 import io.micrometer.core.instrument.binder.system.UptimeMetrics;
 import java.lang.management.ManagementFactory;
 import java.time.Duration;
+import java.util.Map;
+import java.util.function.ToDoubleFunction;
 import java.util.function.ToLongFunction;
 
 /// What the node as a whole measures; each part below registers its own. The numbers of one scrape come from one look at
@@ -46,6 +51,7 @@ final class NodeMetrics {
             Gauge.builder("cairn.space.low", metrics, self -> self.look().conditions().stream().anyMatch(condition -> condition.name() == kind) ? 1 : 0)
                     .description("1 while allocating fails with ENOSPC").tag("kind", kind == Condition.Name.DATA_LOW ? "data" : "metadata")
                     .strongReference(true).register(meters);
+        bindServer(node.volume(), meters);
         new JvmMemoryMetrics().bindTo(meters);
         new JvmThreadMetrics().bindTo(meters);
         new ClassLoaderMetrics().bindTo(meters);
@@ -54,6 +60,35 @@ final class NodeMetrics {
         new FileDescriptorMetrics().bindTo(meters);
         bindGc(meters);
         allocated(meters);
+    }
+
+    /// All 0 on a node without the server.
+    private static void bindServer(LocalVolume volume, MeterRegistry meters) {
+        server(volume, "cairn.merge.debt", "Metadata blocks of commit logs that wait for a merge", ServerStatus::mergeDebt).register(meters);
+        server(volume, "cairn.merge.jobs", "Merge jobs that mounts are working on", ServerStatus::mergeJobs).register(meters);
+        server(volume, "cairn.server.requests", "Requests that this server has taken in its term", ServerStatus::requests).register(meters);
+        server(volume, "cairn.server.batches", "Batches of requests that this server has journalled in its term", ServerStatus::batches).register(meters);
+        server(volume, "cairn.server.mounts", "Mounts that the server knows", ServerStatus::mounts).register(meters);
+        server(volume, "cairn.runs", "Live runs of the volume", status -> status.runsByLevel().stream().mapToInt(Integer::intValue).sum()).register(meters);
+        server(volume, "cairn.limits.exceeded", "Soft limits that are exceeded", status -> status.exceeded().size()).register(meters);
+        server(volume, "cairn.contents.waits", "Calls that wait for contents from an archive, on all mounts of the volume", status -> status.archive().waits()).register(meters);
+        server(volume, "cairn.contents.waits.longest.seconds", "Age of the oldest call that waits for contents from an archive",
+                status -> status.archive().longestWait().toMillis() / 1e3).register(meters);
+        server(volume, "cairn.tier.agents", "Agents of tiers that work for the volume", status -> status.archive().agents().size()).register(meters);
+        server(volume, "cairn.tier.agents.trouble", "Tier agents that report a problem", status -> status.archive().agentsInTrouble()).register(meters);
+        var blocks = "Blocks of 4 KiB of all files: online ones are on the data device, offline ones in an archive";
+        server(volume, "cairn.files.blocks", blocks, status -> status.archive().onlineBlocks()).tag("where", "online").register(meters);
+        server(volume, "cairn.files.blocks", blocks, status -> status.archive().offlineBlocks()).tag("where", "offline").register(meters);
+        Map.<String, ToLongFunction<AgentReport>>of("copied", AgentReport::getCopiedBytes, "released", AgentReport::getReleasedBytes, "staged", AgentReport::getStagedBytes)
+                .forEach((what, bytes) -> FunctionCounter.builder("cairn.tier.bytes", volume, open -> bytes.applyAsLong(open.server().status().archive().done()))
+                        .description("Copied to a tier, released on the volume, and brought back, by all agents").tag("what", what).register(meters));
+        Gauge.builder("cairn.slots.behind", volume, open -> open.server().slots().stream().flatMap(quorum -> quorum.slots().stream())
+                        .mapToLong(QuorumStatus.Slot::behind).max().orElse(0))
+                .description("Journal entries that the slowest quorum slot lacks").register(meters);
+    }
+
+    private static Gauge.Builder<LocalVolume> server(LocalVolume volume, String name, String description, ToDoubleFunction<ServerStatus> value) {
+        return Gauge.builder(name, volume, open -> value.applyAsDouble(open.server().status())).description(description);
     }
 
     // What it-tests/bench/allocation.sh divides by the number of operations.

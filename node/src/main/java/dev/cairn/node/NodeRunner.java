@@ -2,8 +2,6 @@ package dev.cairn.node;
 
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.ServiceCalls;
-import io.micrometer.prometheusmetrics.PrometheusConfig;
-import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import java.io.IOException;
 import java.nio.channels.FileLock;
 import java.time.Duration;
@@ -14,6 +12,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import sun.misc.Signal;
@@ -32,10 +31,11 @@ public final class NodeRunner {
 
     /// Returns the exit code when the node has ended.
     public static int run(NodeConfig config, Map<String, String> environment) {
-        return run(config, environment, LocalVolume::open);
+        return run(config, environment, _ -> {});
     }
 
-    static int run(NodeConfig config, Map<String, String> environment, Node.Opener opener) {
+    /// @param opened gets the node when its volume is open
+    static int run(NodeConfig config, Map<String, String> environment, Consumer<Node> opened) {
         LogSetup.level(config.logLevel());
         // Before the node's threads start: they inherit it. Ordinary users and most containers may not.
         int flusher = ServiceCalls.becomeIoFlusher();
@@ -56,7 +56,7 @@ public final class NodeRunner {
             }
             var started = new CompletableFuture<Node>();
             onSignals(started);
-            try (var node = Node.start(config, state, new PrometheusMeterRegistry(PrometheusConfig.DEFAULT), opener, started::complete)) {
+            try (var node = Node.start(config, state, opened.andThen(started::complete))) {
                 service.ready(config.state());
                 logStart();
                 int code = node.end().join();
@@ -105,8 +105,8 @@ public final class NodeRunner {
                         return;
                     }
                     try {
-                        node.stopWhateverUsesIt();
-                    } catch (RuntimeException e) {
+                        node.stop(true);    // nobody is there to be told that the mount is in use
+                    } catch (IOException | RuntimeException e) {
                         LOG.error("could not unmount and commit cleanly: {}", e.getMessage());
                         node.end().complete(1);
                     }

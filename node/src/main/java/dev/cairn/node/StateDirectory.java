@@ -19,17 +19,7 @@ import java.util.Optional;
 import java.util.concurrent.locks.LockSupport;
 
 /// What one node keeps between its starts, and how other processes find it while it runs.
-///
-///     node.conf      how `cairn up` starts the node again
-///     meta.img, data.img   the devices of a volume that `cairn up` made
-///     journal/       the journal of the quorum slot
-///     node.lock      locked for as long as the node's process lives: the one proof that it does
-///     running.json   its pid and HTTP address, once that answers
-///     http.port      the port it chose, so that it is the same next time
-///     secret         of the volume, for `cairn secret`
-///     token          who can read it may give the node orders over HTTP
-///     node.log       its output, when it runs in the background
-///     failure        why it ended, in one line, when it could not start or go on
+/// docs/configuration.md lists the files.
 public final class StateDirectory {
     private static final SecureRandom RANDOM = new SecureRandom();
     private static final HexFormat HEX = HexFormat.of();
@@ -72,6 +62,11 @@ public final class StateDirectory {
         if (Files.isDirectory(dir)) return;
         if (dir.getParent() != null) Files.createDirectories(dir.getParent());
         Files.createDirectories(dir, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+    }
+
+    /// Replaces `node.conf`, whole or not at all.
+    public void configure(NodeConfig config) throws IOException {
+        Files.move(Files.writeString(dir.resolve("node.conf.new"), config.toHocon()), config(), StandardCopyOption.ATOMIC_MOVE);
     }
 
     // ---- the node's side

@@ -18,8 +18,6 @@ import java.net.Socket;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
-import java.util.OptionalInt;
 
 /// Changes to a volume that no node runs.
 public final class StoppedVolume {
@@ -57,8 +55,7 @@ public final class StoppedVolume {
 
     /// A client converts the items when it starts.
     private static void convertItems(NodeConfig.Devices devices, StateDirectory state, int slot) throws IOException {
-        var config = new NodeConfig(state.dir(), OptionalInt.of(slot), devices, List.of(), NodeConfig.Http.DEFAULT, false, 0,
-                NodeConfig.LogLevel.ERROR, Optional.empty());
+        var config = new NodeConfig(state.dir(), slot, devices, List.of(), NodeConfig.LogLevel.ERROR);
         try {
             var volume = LocalVolume.open(config, state, new SimpleMeterRegistry(), _ -> {});
             try {

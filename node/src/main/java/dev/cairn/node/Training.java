@@ -20,8 +20,6 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.List;
-import java.util.Optional;
-import java.util.OptionalInt;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.LockSupport;
@@ -118,13 +116,8 @@ final class Training {
     /// Returns when the node has mounted, if it has to, and takes orders, or has ended.
     private CompletableFuture<Integer> start(List<NodeConfig.Mount> mounts) throws IOException {
         var config = config(state, 0, mounts);
-        Files.writeString(state.config(), config.toHocon());
-        Node.Opener opener = (_, _, meters, unmounted) -> {
-            var volume = LocalVolume.open(config, state, meters, unmounted);
-            opened.complete(volume);
-            return volume;
-        };
-        var node = background(() -> NodeRunner.run(config, System.getenv(), opener));
+        state.configure(config);
+        var node = background(() -> NodeRunner.run(config, System.getenv(), running -> opened.complete(running.volume())));
         node.whenComplete((_, failure) -> opened.completeExceptionally(failure != null ? failure : new IOException("the node has ended")));
         while (!node.isDone() && (state.running().isEmpty() || !mounts.isEmpty() && !MountTable.read().cairnAt(mount))) {
             if (other.isCompletedExceptionally()) other.join();    // nobody serves a volume with one of two slots
@@ -134,8 +127,7 @@ final class Training {
     }
 
     private NodeConfig config(StateDirectory of, int slot, List<NodeConfig.Mount> mounts) {
-        return new NodeConfig(of.dir(), OptionalInt.of(slot), new NodeConfig.Devices(state.metaImage(), state.dataImage()),
-                mounts, NodeConfig.Http.DEFAULT, false, 0, NodeConfig.LogLevel.WARN, Optional.empty());
+        return new NodeConfig(of.dir(), slot, new NodeConfig.Devices(state.metaImage(), state.dataImage()), mounts, NodeConfig.LogLevel.WARN);
     }
 
     private static <T> CompletableFuture<T> background(Callable<T> work) {

@@ -3,7 +3,9 @@
 ///
 /// Start at [Node], which opens devices, quorum slot, mounts and HTTP in that order and closes them in the reverse one.
 /// [LocalVolume] puts a volume together from what this node has of it: [LocalDevices], the quorum slot, a [LocalMount].
-/// [NodeConfig] is the configuration file, checked; [StateDirectory] is what a node keeps between its starts and how
+/// [VolumeHealth] looks at these parts, [VolumeOrders] carries out resize, check and the like.
+/// [NodeConfig] is the configuration, checked, and [Setting] the table of its keys and mount options.
+/// [StateDirectory] is what a node keeps between its starts and how
 /// other processes find it; [NodeStatus] is what it says about itself, [Condition] each thing that can be wrong;
 /// [AdminHttp] shows it. Nothing in here knows about files, blocks or locks of the volume.
 package dev.cairn.node;

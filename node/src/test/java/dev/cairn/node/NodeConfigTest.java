@@ -31,6 +31,7 @@ class NodeConfigTest {
         var page = Files.readString(Path.of("../docs/configuration.md"));
         var example = page.substring(page.indexOf("```hocon\n") + 9);
         var config = read(example.substring(0, example.indexOf("```")));
+        for (var setting : Setting.values()) assertThat(example).contains(setting.key.replaceFirst(".*\\.", "") + " = ");
         assertThat(config.slot()).hasValue(0);
         assertThat(config.mounts()).hasSize(1);
     }
@@ -38,7 +39,7 @@ class NodeConfigTest {
     @Test
     void what_is_written_reads_back() {
         var config = read("cairn { state = \"/s p\", slot = 3, volume { meta = /m, data = /d }, http { address = \"::1\", port = 9 },"
-                + "mounts = [ { dir = \"/mnt/\\\"x\\\"\", read-only = true, allow-other = false, acl = false, transport = io-uring, cpu-latency = 20us } ], stop-when-unmounted = true, cache.items = 300M, log.level = warn, fence = \"/usr/bin/fence 'a b'\" }");
+                + "mounts = [ { dir = \"/mnt/\\\"x\\\"\", read-only = true, allow-other = false, acl = false, transport = io-uring, cpu-latency = 20us, local-locks = true, parallel-direct-writes = true, data-prealloc-blocks = 7, data-prealloc-contig-only = false, flags = [sync, nodev] } ], stop-when-unmounted = true, cache.items = 300M, log.level = warn, fence = \"/usr/bin/fence 'a b'\" }");
         assertThat(read(config.toHocon())).isEqualTo(config);
         var served = read("cairn { state = /s, volume { hosts = [a, \"[::1]:99\"], secret = /f } }");
         assertThat(read(served.toHocon())).isEqualTo(served);
@@ -64,7 +65,7 @@ class NodeConfigTest {
         assertThatThrownBy(() -> read("cairn { state = /s, slot = 15, volume { meta = /m, data = /d } }")).hasMessageContaining("slot is 15");
         assertThatThrownBy(() -> read("cairn { state = /s, volume { meta = /m, data = /d }, http.port = 70000 }")).hasMessageContaining("70000");
         assertThatThrownBy(() -> read("cairn { state = /s, volume { meta = /m, data = /d }, log.level = loud }")).hasMessageContaining("loud");
-        assertThatThrownBy(() -> read("cairn { state = /s, volume { meta = /m, data = /d }, mounts = [ { dir = /a }, { dir = /a } ] }")).hasMessageContaining("twice");
+        assertThatThrownBy(() -> read("cairn { state = /s, volume { meta = /m, data = /d }, mounts = [ { dir = /a }, { dir = /a } ] }")).hasMessageContaining("one mount");
     }
 
     @Test

@@ -2,117 +2,77 @@ package dev.cairn.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 import com.typesafe.config.ConfigFactory;
-import dev.cairn.proto.CheckReport;
-import dev.cairn.proto.FormatRaised;
-import dev.cairn.proto.NodeReport;
-import dev.cairn.proto.Resized;
-import dev.cairn.proto.SlotsChanged;
-import dev.cairn.quorum.SlotChange;
-import dev.cairn.proto.Space;
-import dev.cairn.proto.SpaceReport;
-import io.micrometer.prometheusmetrics.PrometheusConfig;
-import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.linux.MountTable;
+import dev.cairn.node.cli.Cairn;
 import java.io.IOException;
+import java.io.RandomAccessFile;
+import java.net.InetAddress;
+import java.net.ServerSocket;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
+import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayList;
+import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
-import java.util.function.Consumer;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
-/// The node around a volume that only remembers what it was told, asked through its HTTP as monitoring would.
+/// A node with a small volume in this process, asked through its HTTP as monitoring would.
 class NodeTest {
-    private static final Path MNT = Path.of("/mnt/test");
-
-    private static final class Remembering implements Volume {
-        @Override
-        public void describe(NodeReport.Builder report) {}
-
-        final List<Path> mounted = new ArrayList<>();
-        final List<String> told = new ArrayList<>();
-        final List<Condition> conditions = new ArrayList<>();
-        OptionalLong term = OptionalLong.of(7);
-        boolean busy;
-        Optional<String> lost = Optional.empty();
-        boolean closed;
-        Consumer<Path> unmounted;
-
-        @Override public String fsid() { return "00000000000000aa"; }
-        @Override public OptionalLong term() { return term; }
-        @Override public String server() { return "server on this node"; }
-        @Override public List<NodeStatus.Mount> mounts() {
-            return mounted.stream().map(dir -> new NodeStatus.Mount(dir, "00000000000000bb", true, "dev-fuse")).toList();
-        }
-        @Override public Optional<SpaceReport> space() {
-            return Optional.of(SpaceReport.newBuilder().setInodeCount(5)
-                    .setMetadata(Space.newBuilder().setBlockBytes(65536).setTotal(100).setUsed(10).setFree(60).setReserved(20).setHeld(10))
-                    .setData(Space.newBuilder().setBlockBytes(4096).setTotal(1000).setUsed(1).setFree(999)).build());
-        }
-        @Override public List<Condition> conditions() { return conditions; }
-        @Override public void mount(NodeConfig.Mount mount) { mounted.add(mount.dir()); }
-        @Override public Optional<String> unmount(Path dir, boolean lazy) throws IOException {
-            if (busy && !lazy) throw new IOException(dir + " is busy");
-            told.add("unmount " + lazy);
-            mounted.remove(dir);
-            return lost;
-        }
-        @Override public void sync() { told.add("sync"); }
-        @Override public CheckReport check(boolean recount) { return CheckReport.getDefaultInstance(); }
-        @Override public FormatRaised upgrade() { return FormatRaised.getDefaultInstance(); }
-        @Override public SlotsChanged change(SlotChange change) {
-            told.add("change " + change);
-            return SlotsChanged.getDefaultInstance();
-        }
-
-        @Override public Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes) throws IOException {
-            if (dataBytes.isPresent() && dataBytes.getAsLong() < 4096) throw new IOException("it can only grow");
-            told.add("resize " + metadataBytes + " " + dataBytes);
-            return Resized.newBuilder().setMetadataBlocks(200).setMetadataBlocksBefore(100).setDataBlocks(7).setDataBlocksBefore(7).build();
-        }
-        @Override public void fence(long rid) { told.add("fence %x".formatted(rid)); }
-        @Override public void close() { closed = true; }
-    }
+    private static final int DATA_BLOCKS = 4096;
 
     @TempDir
     Path dir;
     private final HttpClient client = HttpClient.newHttpClient();
-    private final Remembering volume = new Remembering();
     private StateDirectory state;
+    private Path mount;
     private Node node;
     private java.nio.channels.FileLock lock;
 
     @BeforeEach
-    void start() throws Exception {
-        start(false);
+    void makeVolume() throws Exception {
+        state = new StateDirectory(Files.createDirectory(dir.resolve("state")));
+        mount = Files.createDirectory(dir.resolve("mnt"));
+        lock = state.lock().orElseThrow();
+        try (var meta = new RandomAccessFile(state.metaImage().toFile(), "rw"); var data = new RandomAccessFile(state.dataImage().toFile(), "rw")) {
+            meta.setLength(64 << 20);
+            data.setLength(DATA_BLOCKS * 4096L);
+        }
+        int link;
+        try (var free = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
+            link = free.getLocalPort();
+        }
+        var slot = "0,127.0.0.1," + (link - QuorumSlot.linkPort(0));
+        assertThat(Cairn.run("mkfs", "-A", "--exclusive", "-Q", slot, state.metaImage().toString(), state.dataImage().toString())).isZero();
     }
 
     private void start(boolean stopWhenUnmounted) throws Exception {
-        state = new StateDirectory(dir);
-        if (lock == null) lock = state.lock().orElseThrow();
-        var config = new NodeConfig(dir, OptionalInt.of(0), new NodeConfig.Devices(Path.of("/m"), Path.of("/d")),
-                List.of(new NodeConfig.Mount(MNT, false, true)), NodeConfig.Http.DEFAULT, stopWhenUnmounted, 0, NodeConfig.LogLevel.WARN, Optional.empty());
-        node = Node.start(config, state, new PrometheusMeterRegistry(PrometheusConfig.DEFAULT), (_, _, _, unmounted) -> {
-            volume.unmounted = unmounted;
-            return volume;
-        });
+        node = Node.start(new NodeConfig(state.dir(), OptionalInt.of(0), new NodeConfig.Devices(state.metaImage(), state.dataImage()),
+                List.of(new NodeConfig.Mount(mount, false, false)), NodeConfig.Http.DEFAULT, stopWhenUnmounted, 0, NodeConfig.LogLevel.WARN,
+                Optional.empty()), state, _ -> {});
     }
 
     @AfterEach
     void stop() throws Exception {
-        node.close();
+        if (node != null) node.close();
         lock.release();
+    }
+
+    private void unmountBehindItsBack() throws Exception {
+        var command = ThisUser.isRoot() ? List.of("umount", "-i", mount.toString()) : List.of("fusermount3", "-u", mount.toString());
+        assertThat(new ProcessBuilder(command).start().waitFor()).isZero();
     }
 
     private HttpResponse<String> get(String path) throws Exception {
@@ -127,9 +87,61 @@ class NodeTest {
         return client.send(request.build(), HttpResponse.BodyHandlers.ofString());
     }
 
+    private HttpResponse<String> order(String path) throws Exception {
+        return post(path, state.token());
+    }
+
     @Test
-    void head_answers_as_get_does_without_the_body() throws Exception {
-        volume.term = OptionalLong.empty();
+    void status_and_metrics_say_everything() throws Exception {
+        start(false);
+        var status = ConfigFactory.parseString(get("/status").body());
+        assertThat(status.getString("health")).isEqualTo("ok");
+        assertThat(status.getLong("pid")).isEqualTo(ProcessHandle.current().pid());
+        assertThat(status.getInt("slot")).isZero();
+        assertThat(status.getLong("term")).isPositive();
+        assertThat(status.getConfigList("mounts").getFirst().getString("dir")).isEqualTo(mount.toString());
+        assertThat(status.getLong("space.data.total")).isPositive().isLessThanOrEqualTo(DATA_BLOCKS);
+        System.gc();    // what only the gauges know of must outlive it
+        await().untilAsserted(() -> assertThat(get("/metrics").body()).contains(
+                "cairn_blocks{kind=\"data\",state=\"total\"} " + status.getLong("space.data.total") + ".0", "cairn_term " + status.getLong("term") + ".0",
+                "cairn_inodes 1.0", "cairn_ready 1.0", "cairn_server_mounts 1.0", "cairn_tier_bytes_total{what=\"staged\"} 0.0", "jvm_memory_used_bytes"));
+    }
+
+    @Test
+    void a_full_volume_warns_and_stays_healthy_until_it_has_grown() throws Exception {
+        start(false);
+        assertThatThrownBy(() -> Files.write(mount.resolve("large"), new byte[DATA_BLOCKS * 4096])).isInstanceOf(IOException.class);
+        await().untilAsserted(() -> assertThat(get("/metrics").body()).contains("cairn_space_low{kind=\"data\"} 1.0", "cairn_space_low{kind=\"metadata\"} 0.0"));
+        assertThat(get("/health").statusCode()).isEqualTo(200);
+        assertThat(get("/health").body()).contains("warning", "data-low");
+
+        var refused = order("/resize?data=8192");
+        assertThat(refused.statusCode()).isEqualTo(409);
+        assertThat(refused.body()).contains("grow");
+        try (var data = new RandomAccessFile(state.dataImage().toFile(), "rw")) {
+            data.setLength(4 * data.length());
+        }
+        assertThat(ConfigFactory.parseString(order("/resize").body()).getLong("data_blocks")).isEqualTo(4 * DATA_BLOCKS);
+        await().untilAsserted(() -> assertThat(get("/health").body()).doesNotContain("data-low"));
+    }
+
+    @Test
+    void without_a_term_it_is_healthy_but_not_ready() {
+        var status = new NodeStatus(1, "", dir, "", OptionalInt.empty(), OptionalLong.empty(), "", "", Duration.ZERO, List.of(), Optional.empty(), List.of());
+        assertThat(status.healthy()).isTrue();
+        assertThat(status.ready()).isFalse();
+    }
+
+    @Test
+    void a_mount_that_went_by_itself_is_a_critical_condition_for_get_and_head() throws Exception {
+        start(false);
+        assertThat(get("/health").statusCode()).isEqualTo(200);
+        assertThat(get("/ready").statusCode()).isEqualTo(200);
+        unmountBehindItsBack();
+        await().untilAsserted(() -> assertThat(get("/health").body()).contains("mount-ended"));
+        assertThat(get("/health").statusCode()).isEqualTo(503);
+        assertThat(get("/ready").statusCode()).isEqualTo(503);
+        assertThat(get("/ready").body()).contains("not mounted any more");
         for (var path : List.of("/health", "/ready", "/metrics", "/", "/stop", "/none")) {
             var get = get(path);
             var head = client.send(HttpRequest.newBuilder(get.uri()).HEAD().build(), HttpResponse.BodyHandlers.ofString());
@@ -137,124 +149,65 @@ class NodeTest {
             assertThat(head.headers().firstValue("Content-Type")).isEqualTo(get.headers().firstValue("Content-Type"));
             assertThat(head.body()).isEmpty();
         }
-    }
-
-    @Test
-    void status_says_everything() throws Exception {
-        var status = ConfigFactory.parseString(get("/status").body());
-        assertThat(status.getString("health")).isEqualTo("ok");
-        assertThat(status.getLong("pid")).isEqualTo(ProcessHandle.current().pid());
-        assertThat(status.getInt("slot")).isZero();
-        assertThat(status.getLong("term")).isEqualTo(7);
-        assertThat(status.getConfigList("mounts").getFirst().getString("dir")).isEqualTo("/mnt/test");
-        assertThat(status.getLong("space.metadata.free")).isEqualTo(60);
-    }
-
-    @Test
-    void a_critical_condition_makes_it_unhealthy_and_not_ready() throws Exception {
-        assertThat(get("/health").statusCode()).isEqualTo(200);
-        assertThat(get("/ready").statusCode()).isEqualTo(200);
-        volume.conditions.add(new Condition(Condition.Name.COMMIT_FAILED, "disk on fire"));
-        assertThat(get("/health").statusCode()).isEqualTo(503);
-        assertThat(get("/health").body()).contains("commit-failed").contains("disk on fire");
-        assertThat(get("/ready").statusCode()).isEqualTo(503);
-        assertThat(get("/ready").body()).contains("disk on fire");
-    }
-
-    @Test
-    void a_warning_leaves_it_healthy() throws Exception {
-        volume.conditions.add(new Condition(Condition.Name.DATA_LOW, "none left"));
-        assertThat(get("/health").statusCode()).isEqualTo(200);
-        assertThat(get("/health").body()).contains("warning");
-        assertThat(get("/metrics").body()).contains("cairn_space_low{kind=\"data\"} 1.0").contains("cairn_space_low{kind=\"metadata\"} 0.0");
-    }
-
-    @Test
-    void without_a_term_it_is_not_ready() throws Exception {
-        volume.term = OptionalLong.empty();
-        assertThat(get("/ready").statusCode()).isEqualTo(503);
-    }
-
-    @Test
-    void a_mount_that_went_by_itself_is_a_condition() throws Exception {
-        volume.mounted.clear();
-        volume.unmounted.accept(MNT);
-        assertThat(get("/health").body()).contains("mount-ended");
         assertThat(node.end()).isNotDone();
-        assertThat(post("/mount?dir=" + MNT, state.token()).statusCode()).isEqualTo(200);
+        assertThat(order("/mount?dir=" + mount).statusCode()).isEqualTo(200);
         assertThat(get("/health").statusCode()).isEqualTo(200);
-        assertThat(post("/mount?dir=" + MNT, state.token()).statusCode()).isEqualTo(409);
+        assertThat(order("/mount?dir=" + mount).statusCode()).isEqualTo(409);
     }
 
     @Test
-    void a_mount_that_went_by_itself_ends_a_node_that_was_started_for_it() throws Exception {
-        node.close();
+    void a_mount_that_went_by_itself_ends_a_node_that_was_started_for_it_and_the_port_stays() throws Exception {
         start(true);
-        volume.mounted.clear();
-        volume.unmounted.accept(MNT);
-        assertThat(node.end().get(5, TimeUnit.SECONDS)).isZero();
+        var before = state.running().orElseThrow().http();
+        unmountBehindItsBack();
+        assertThat(node.end().get(60, TimeUnit.SECONDS)).isZero();
+        node.close();
+        start(false);
+        assertThat(state.running().orElseThrow().http()).isEqualTo(before);
     }
 
     @Test
-    void metrics_have_blocks_by_kind_and_state() throws Exception {
-        System.gc();    // what only the gauges know of must outlive it
-        var metrics = get("/metrics").body();
-        assertThat(metrics).contains("cairn_blocks{kind=\"metadata\",state=\"free\"} 60.0")
-                .contains("cairn_blocks{kind=\"data\",state=\"total\"} 1000.0")
-                .contains("cairn_term 7.0").contains("cairn_inodes 5.0").contains("cairn_ready 1.0").contains("jvm_memory_used_bytes");
-    }
-
-    @Test
-    void orders_need_the_token() throws Exception {
+    void it_stops_only_for_the_token_and_not_while_the_mount_is_in_use() throws Exception {
+        start(false);
         assertThat(post("/stop", null).statusCode()).isEqualTo(403);
         assertThat(post("/stop", "wrong").statusCode()).isEqualTo(403);
         assertThat(get("/stop").statusCode()).isEqualTo(405);
-        assertThat(node.end()).isNotDone();
         assertThat(get("/nowhere").statusCode()).isEqualTo(404);
-    }
-
-    @Test
-    void a_busy_mount_is_not_taken_away_and_the_node_goes_on() throws Exception {
-        volume.busy = true;
-        var refused = post("/stop", state.token());
-        assertThat(refused.statusCode()).isEqualTo(409);
-        assertThat(refused.body()).contains("busy");
-        assertThat(node.end()).isNotDone();
-        assertThat(post("/stop?lazy=true", state.token()).statusCode()).isEqualTo(200);
-        assertThat(node.end().get(5, TimeUnit.SECONDS)).isZero();
-        node.close();
-        assertThat(volume.told).containsExactly("unmount true");
-        assertThat(volume.closed).isTrue();
+        assertThat(order("/nowhere").statusCode()).isEqualTo(404);
+        var user = new ProcessBuilder("cat").directory(mount.toFile()).start();
+        try {
+            var refused = order("/stop");
+            assertThat(refused.statusCode()).isEqualTo(409);
+            assertThat(refused.body()).contains(mount.toString());
+            assertThat(node.end()).isNotDone();
+            assertThat(order("/stop?lazy=true").statusCode()).isEqualTo(200);
+            assertThat(node.end().get(60, TimeUnit.SECONDS)).isZero();
+            assertThat(MountTable.read().cairnAt(mount)).isFalse();
+        } finally {
+            user.destroy();
+        }
     }
 
     @Test
     void it_unmounts_and_mounts_again_by_order() throws Exception {
-        assertThat(post("/mount?dir=/mnt/other", state.token()).body()).contains("mounted at /mnt/test already");
-        assertThat(post("/sync", state.token()).statusCode()).isEqualTo(200);
-        assertThat(post("/unmount?dir=/mnt/test", state.token()).statusCode()).isEqualTo(200);
+        start(false);
+        var other = Files.createDirectory(dir.resolve("other"));
+        Files.writeString(mount.resolve("file"), "contents");
+        assertThat(order("/mount?dir=" + other).body()).contains("mounted at " + mount + " already");
+        assertThat(order("/sync").statusCode()).isEqualTo(200);
+        assertThat(order("/unmount?dir=" + mount).statusCode()).isEqualTo(200);
         assertThat(get("/health").body()).contains("not-mounted");
-        assertThat(post("/unmount?dir=/mnt/test", state.token()).statusCode()).isEqualTo(409);
-        assertThat(post("/mount?dir=relative", state.token()).statusCode()).isEqualTo(409);
-        assertThat(post("/mount?dir=/mnt/other", state.token()).statusCode()).isEqualTo(200);
+        assertThat(order("/unmount?dir=" + mount).statusCode()).isEqualTo(409);
+        assertThat(order("/mount?dir=relative").statusCode()).isEqualTo(409);
+        assertThat(order("/mount?dir=" + other).statusCode()).isEqualTo(200);
         assertThat(get("/ready").statusCode()).isEqualTo(200);
-        assertThat(volume.told).containsExactly("sync", "unmount false");
+        assertThat(other.resolve("file")).hasContent("contents");
     }
 
     @Test
     void what_fails_at_start_leaves_nothing_behind() throws Exception {
-        node.close();
-        var config = new NodeConfig(dir, OptionalInt.of(0), new NodeConfig.Devices(Path.of("/m"), Path.of("/d")), List.of(),
-                NodeConfig.Http.DEFAULT, false, 0, NodeConfig.LogLevel.WARN, Optional.empty());
-        assertThatThrownBy(() -> Node.start(config, state, new PrometheusMeterRegistry(PrometheusConfig.DEFAULT),
-                (_, _, _, _) -> { throw new IOException("/m: no such device"); })).hasMessage("/m: no such device");
+        Files.delete(state.metaImage());
+        assertThatThrownBy(() -> start(false)).hasMessageContaining("meta.img");
         assertThat(state.running()).isEmpty();
-    }
-
-    @Test
-    void the_port_stays_the_same_while_it_is_free() throws Exception {
-        var before = state.running().orElseThrow().http();
-        node.close();
-        start(false);
-        assertThat(state.running().orElseThrow().http()).isEqualTo(before);
     }
 }

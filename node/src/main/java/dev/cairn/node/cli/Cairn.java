@@ -108,8 +108,7 @@ public final class Cairn implements Callable<Integer> {
         var called = SUBCOMMANDS.stream().filter(type -> args.length > 0 && name(type).equals(args[0])).toList();
         for (var type : called.isEmpty() ? SUBCOMMANDS : called) line.addSubcommand(type);
         for (var subcommand : line.getSubcommands().values()) {
-            // Its tests begin with a dash, and their order counts.
-            if (subcommand.getCommand() instanceof FindCommand) subcommand.setUnmatchedOptionsArePositionalParams(true);
+            subcommand.<Subcommand>getCommand().configure(subcommand);
             describe(subcommand);
             subcommand.getSubcommands().values().forEach(Cairn::describe);
         }
@@ -186,6 +185,9 @@ public final class Cairn implements Callable<Integer> {
 
         @CommandLine.Option(names = "--help", usageHelp = true, description = "Show this help and exit.")
         boolean help;
+
+        /// For what annotations cannot say.
+        void configure(CommandLine line) {}
 
         Environment environment() {
             return ((Cairn) spec.root().userObject()).environment;

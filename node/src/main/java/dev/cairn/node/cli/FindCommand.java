@@ -9,6 +9,7 @@ import dev.cairn.proto.FoundFile;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
+import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
@@ -32,6 +33,12 @@ final class FindCommand extends VolumeCommand.Printing {
     List<String> words = new ArrayList<>();
 
     @Override
+    void configure(CommandLine line) {
+        // The tests begin with a dash, and their order counts.
+        line.setUnmatchedOptionsArePositionalParams(true);
+    }
+
+    @Override
     public Integer call() throws IOException {
         // As find has it: what comes before the first word of an expression is where to look.
         boolean named = !words.isEmpty() && !words.getFirst().startsWith("-") && !List.of("!", "(").contains(words.getFirst());
@@ -47,24 +54,20 @@ final class FindCommand extends VolumeCommand.Printing {
         if (!unsent.isEmpty() && words.contains("-path")) throw usage("DIR is too long for -path: start at a directory further up");
         var question = Find.newBuilder().setStart(whole.substring(unsent.size())).setTest(expression.test());
         expression.depthMax().ifPresent(question::setDepthMax);
-        while (true) {
-            var reply = ask(environment().absolute(FileNames.path(start)), request -> request.setFind(question)).getFind();
-            for (var row : reply.getRowsList()) print(row.toBuilder().setPath(unsent.concat(row.getPath())).build(), expression.endsWithZero());
-            if (environment().out().checkError()) return Cairn.FAILED;
-            if (reply.getPlaceCount() == 0) return Cairn.OK;
-            question.clearPlace().addAllPlace(reply.getPlaceList());
-        }
+        return printPages(environment().absolute(FileNames.path(start)), request -> request.setFind(question), page -> {
+            for (var row : page.getFind().getRowsList()) print(row.toBuilder().setPath(unsent.concat(row.getPath())).build(), expression.endsWithZero());
+        });
     }
 
     // Names are bytes: what is not UTF-8 is printed as it is, and in JSON as base64.
-    private void print(FindReply.Row row, boolean endsWithZero) throws IOException {
+    private void print(FindReply.Row row, boolean endsWithZero) {
         if (json) {
             var file = FoundFile.newBuilder().setPath(row.getPath().toStringUtf8()).setIno(row.getIno()).setType(row.getType()).setSize(row.getSize());
             if (!row.getPath().isValidUtf8()) file.setPathBase64(row.getPath());
             environment().out().println(Json.line(file));
             return;
         }
-        row.getPath().writeTo(environment().out());
+        environment().out().writeBytes(row.getPath().toByteArray());
         environment().out().write(endsWithZero ? 0 : '\n');
     }
 }

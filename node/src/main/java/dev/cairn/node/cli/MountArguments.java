@@ -1,39 +1,28 @@
 package dev.cairn.node.cli;
 
-import dev.cairn.filesystem.Preallocation;
+import com.typesafe.config.ConfigFactory;
 import dev.cairn.fuse.mount.MountFlag;
-import dev.cairn.fuse.transport.CpuLatency;
-import dev.cairn.fuse.transport.Transport;
-import dev.cairn.node.Bytes;
 import dev.cairn.node.NodeConfig;
+import dev.cairn.node.Setting;
 import java.nio.file.Path;
-import java.util.Arrays;
 import java.util.HashMap;
+import java.util.HashSet;
 import java.util.List;
-import java.util.Locale;
 import java.util.Map;
-import java.util.Optional;
-import java.util.OptionalInt;
 import java.util.Set;
-import java.util.TreeSet;
 import java.util.regex.Pattern;
-import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
-/// What `mount` is told: where the volume is, and the text behind `-o`: names and name=value, separated by commas.
-///
-/// @param slot  empty: none, a mount that is no member of the quorum
-/// @param state empty: a directory named by the volume's fsid
-record MountArguments(NodeConfig.Volume volume, OptionalInt slot, Optional<Path> state, NodeConfig.Http http, NodeConfig.Mount mount, long cacheBytes,
-                      NodeConfig.LogLevel logLevel, Optional<String> fence) {
+/// Translates the arguments of `mount` into a node's [Setting]s. The text behind `-o` has names and name=value, separated by commas.
+final class MountArguments {
+    /// Stands for the default state directory, which depends on the volume's fsid.
+    static final Path NO_STATE = Path.of("/nonexistent");
     private static final String HOSTS_END = ":/";
-    private static final Set<String> WITH_VALUE = Set.of("metadev_path", "secret", "quorum_slot_nr", "fence", "state", "http", "cache", "log", "transport", "cpu_latency",
-            "data_prealloc_blocks", "data_prealloc_contig_only");
-    private static final Set<String> PLAIN = Set.of("ro", "rw", "allow_other", "noallow_other", "acl", "noacl", "parallel_direct_writes", "local_locks",
-            "suid", "nosuid", "dev", "nodev", "exec", "noexec", "symfollow", "nosymfollow", "atime", "noatime", "relatime", "diratime", "nodiratime",
-            "sync", "async", "dirsync", "norecall");
-    private static final List<List<String>> OPPOSITES = List.of(List.of("ro", "rw"), List.of("allow_other", "noallow_other"),
-            List.of("acl", "noacl"), List.of("suid", "nosuid"), List.of("dev", "nodev"), List.of("exec", "noexec"),
-            List.of("symfollow", "nosymfollow"), List.of("atime", "noatime"), List.of("relatime", "noatime"), List.of("diratime", "nodiratime"), List.of("sync", "async"));
+    private static final int HELP_COLUMN = 24;
+    /// The options that say the opposite of a flag.
+    private static final Map<String, MountFlag> WITHOUT_FLAG = Map.of("suid", MountFlag.NOSUID, "dev", MountFlag.NODEV, "exec", MountFlag.NOEXEC,
+            "symfollow", MountFlag.NOSYMFOLLOW, "atime", MountFlag.NOATIME, "relatime", MountFlag.NOATIME, "diratime", MountFlag.NODIRATIME,
+            "async", MountFlag.SYNC);
     /// What mount(8) and fstab say to themselves and pass on; and what changes nothing here: times are never only in memory
     /// for longer than what they belong to (lazytime), the kernel's cache answers most reads and tells nobody (strictatime), nobody
     /// is told a version (iversion), and locks are advisory, as in every Linux since 5.15 (mand).
@@ -44,120 +33,105 @@ record MountArguments(NodeConfig.Volume volume, OptionalInt slot, Optional<Path>
     private static final Pattern OF_SCOUTFS = Pattern.compile("(quorum_heartbeat_timeout_ms|orphan_scan_delay_ms|tcp_keepalive_timeout_ms"
             + "|log_merge_wait_timeout_ms|lock_idle_count|ino_alloc_per_lock)=.*");
 
+    private final Environment environment;
+    private final Set<String> given = new HashSet<>();
+    private final Map<String, Object> values = new HashMap<>();
+
+    private MountArguments(Environment environment) {
+        this.environment = environment;
+    }
+
     /// Throws IllegalArgumentException that names the option and what is wrong with it.
     ///
     /// @param source the data device, or HOST[,HOST…]:/ for devices of other nodes
-    static MountArguments parse(String source, List<String> texts, Path dir, Environment environment) {
-        var given = new HashMap<String, String>();
+    static NodeConfig parse(String source, List<String> texts, Path dir, Environment environment) {
+        var arguments = new MountArguments(environment);
         for (var text : texts)
             for (var option : text.split(","))
                 if (OF_SCOUTFS.matcher(option).matches()) environment.err().println("cairn mount: option " + option + " is ignored: it tunes scoutfs");
-                else add(option, given);
-        for (var pair : OPPOSITES)
-            if (given.keySet().containsAll(pair)) throw new IllegalArgumentException("options " + pair.getFirst() + " and " + pair.getLast() + " contradict each other");
-        var volume = volume(source, given, environment);
-        var mount = new NodeConfig.Mount(dir,
-                given.containsKey("ro"),
-                given.containsKey("allow_other") || NodeConfig.ROOT && !given.containsKey("noallow_other"),
-                !given.containsKey("noacl"),
-                given.containsKey("parallel_direct_writes"),
-                given.containsKey("local_locks"),
-                given.containsKey("transport") ? Transport.of(given.get("transport")) : Transport.DEFAULT,
-                given.containsKey("cpu_latency") ? CpuLatency.of(given.get("cpu_latency")) : CpuLatency.AUTO,
-                preallocation(given.get("data_prealloc_blocks"), given.get("data_prealloc_contig_only")),
-                Arrays.stream(MountFlag.values()).filter(flag -> given.containsKey(flag.text())).collect(Collectors.toUnmodifiableSet()));
-        return new MountArguments(
-                volume,
-                slot(given),
-                Optional.ofNullable(given.get("state")).map(Path::of).map(environment::absolute),
-                http(given.get("http")),
-                mount,
-                cache(given.get("cache")),
-                log(given.get("log")),
-                Optional.ofNullable(given.get("fence")));
+                else if (!option.isBlank() && !FOR_MOUNT.matcher(option).matches()) arguments.add(option);
+        arguments.addSource(source);
+        var values = arguments.values;
+        values.put(Setting.FLAGS.key, arguments.given.stream().filter(name -> MountFlag.of(name).isPresent()).toList());
+        values.put(Setting.DIR.key, dir.toString());
+        values.put(Setting.STOP_WHEN_UNMOUNTED.key, true);
+        values.putIfAbsent(Setting.STATE.key, NO_STATE.toString());
+        return NodeConfig.of(ConfigFactory.parseMap(values), setting -> "option " + String.join(", ", names(setting)));
     }
 
-    private static NodeConfig.Volume volume(String source, Map<String, String> given, Environment environment) {
+    private static List<String> names(Setting setting) {
+        return setting.options.isEmpty() ? List.of() : List.of(setting.options.split("=")[0].split(", "));
+    }
+
+    private void addSource(String source) {
         boolean served = source.endsWith(HOSTS_END);
-        var needed = served ? "secret" : "metadev_path";
-        var other = served ? "metadev_path" : "secret";
-        if (given.containsKey(other)) throw new IllegalArgumentException(served ? "option metadev_path is for devices of this machine, not for " + source
-                : "option secret is for devices of other machines, HOST:/, not for " + source);
-        if (!given.containsKey(needed)) throw new IllegalArgumentException(served ? "option secret=FILE is missing: a file with what 'cairn secret' prints on a machine that has the volume"
-                : "option metadev_path=META is missing: which device holds the volume's metadata");
-        var path = environment.absolute(Path.of(given.get(needed)));
-        return served ? new NodeConfig.Served(List.of(source.substring(0, source.length() - HOSTS_END.length()).split(",", -1)), path)
-                : new NodeConfig.Devices(path, environment.absolute(Path.of(source)));
+        var needed = served ? Setting.SECRET : Setting.META;
+        if (values.containsKey((served ? Setting.META : Setting.SECRET).key))
+            throw new IllegalArgumentException(served ? "option metadev_path is for devices of this machine, not for " + source
+                    : "option secret is for devices of other machines, HOST:/, not for " + source);
+        if (!values.containsKey(needed.key)) throw new IllegalArgumentException("option " + needed.options + " is missing: " + needed.help.split(";")[0]);
+        if (served) values.put(Setting.HOSTS.key, List.of(source.substring(0, source.length() - HOSTS_END.length()).split(",", -1)));
+        else values.put(Setting.DATA.key, environment.absolute(Path.of(source)).toString());
     }
 
-    private static void add(String option, Map<String, String> given) {
-        if (option.isBlank() || FOR_MOUNT.matcher(option).matches()) return;
-        int equals = option.indexOf('=');
-        var name = equals < 0 ? option : option.substring(0, equals);
-        if (WITH_VALUE.contains(name)) {
-            if (equals < 0 || equals == option.length() - 1) throw new IllegalArgumentException("option " + name + " wants a value: " + name + "=…");
-        } else if (PLAIN.contains(name)) {
-            if (equals >= 0) throw new IllegalArgumentException("option " + name + " takes no value");
-        } else {
-            var known = new TreeSet<>(WITH_VALUE);
-            known.addAll(PLAIN);
-            throw new IllegalArgumentException("unknown option '" + name + "' (known: " + String.join(", ", known) + ")");
-        }
-        if (given.put(name, equals < 0 ? "" : option.substring(equals + 1)) != null)
-            throw new IllegalArgumentException("option " + name + " is given twice");
+    private void add(String option) {
+        var parts = option.split("=", 2);
+        var name = parts[0];
+        if (knownNames().noneMatch(name::equals))
+            throw new IllegalArgumentException("unknown option '" + name + "' (known: " + String.join(", ", knownNames().sorted().toList()) + ")");
+        var setting = Stream.of(Setting.values()).filter(one -> names(one).contains(name)).findFirst().orElse(Setting.FLAGS);
+        boolean withValue = setting.options.contains("=");
+        if (withValue && (parts.length == 1 || parts[1].isEmpty())) throw new IllegalArgumentException("option " + name + " wants a value: " + setting.options);
+        if (!withValue && parts.length == 2) throw new IllegalArgumentException("option " + name + " takes no value");
+        for (var earlier : given)
+            if (earlier.equals(name)) throw new IllegalArgumentException("option " + name + " is given twice");
+            else if (names(setting).contains(earlier) || undoes(name, earlier) || undoes(earlier, name))
+                throw new IllegalArgumentException("options " + earlier + " and " + name + " contradict each other");
+        given.add(name);
+        if (withValue) set(setting, parts[1]);
+        else if (setting != Setting.FLAGS) values.put(setting.key, name.equals(names(setting).getFirst()));
     }
 
-    private static OptionalInt slot(Map<String, String> given) {
-        var text = given.get("quorum_slot_nr");
-        if (text == null) return OptionalInt.empty();
-        try {
-            int slot = Integer.parseInt(text);
-            if (slot == -1) return OptionalInt.empty();
-            if (slot >= 0 && slot <= NodeConfig.SLOT_MAX) return OptionalInt.of(slot);
-        } catch (NumberFormatException e) {
-            // Said below.
-        }
-        throw new IllegalArgumentException("quorum_slot_nr is '" + text + "': want 0 to " + NodeConfig.SLOT_MAX + ", or -1 for none");
+    private static Stream<String> knownNames() {
+        return Stream.of(Stream.of(Setting.values()).flatMap(setting -> names(setting).stream()), Stream.of(MountFlag.values()).map(MountFlag::text),
+                WITHOUT_FLAG.keySet().stream()).flatMap(names -> names);
     }
 
-    private static NodeConfig.Http http(String text) {
-        if (text == null) return NodeConfig.Http.DEFAULT;
-        int colon = text.lastIndexOf(':');
-        try {
-            int port = Integer.parseInt(text.substring(colon + 1));
-            return new NodeConfig.Http(colon < 0 ? NodeConfig.Http.DEFAULT.address() : text.substring(0, colon), port);
-        } catch (NumberFormatException | NodeConfig.Invalid e) {
-            throw new IllegalArgumentException("http is '" + text + "': want a port or ADDRESS:PORT");
-        }
+    private static boolean undoes(String name, String flag) {
+        return WITHOUT_FLAG.containsKey(name) && WITHOUT_FLAG.get(name).text().equals(flag);
     }
 
-    private static Preallocation preallocation(String blocks, String contigOnly) {
-        long count = Preallocation.DEFAULT.blocks();
-        try {
-            if (blocks != null) count = Long.parseLong(blocks);
-            if (contigOnly != null && !contigOnly.equals("0") && !contigOnly.equals("1"))
-                throw new IllegalArgumentException("data_prealloc_contig_only is '" + contigOnly + "': want 0 or 1");
-            return new Preallocation(count, contigOnly == null ? Preallocation.DEFAULT.contigOnly() : contigOnly.equals("1"));
-        } catch (NumberFormatException e) {
-            throw new IllegalArgumentException("data_prealloc_blocks is '" + blocks + "': want a number of blocks of 4 KiB");
+    /// Most values read the same as in the configuration file.
+    private void set(Setting setting, String text) {
+        switch (setting) {
+            case META, SECRET, STATE -> values.put(setting.key, environment.absolute(Path.of(text)).toString());
+            case SLOT -> values.put(setting.key, text.equals("-1") ? null : text);
+            case HTTP_PORT -> {
+                int colon = text.lastIndexOf(':');
+                if (colon >= 0) values.put(Setting.HTTP_ADDRESS.key, text.substring(0, colon));
+                values.put(setting.key, text.substring(colon + 1));
+            }
+            case PREALLOC_CONTIG_ONLY -> {
+                if (!text.matches("[01]")) throw new IllegalArgumentException("option data_prealloc_contig_only is '" + text + "': want 0 or 1");
+                values.put(setting.key, text.equals("1"));
+            }
+            default -> values.put(setting.key, text);
         }
     }
 
-    private static long cache(String text) {
-        if (text == null) return 0;
-        try {
-            return Bytes.parse(text);
-        } catch (IllegalArgumentException e) {
-            throw new IllegalArgumentException("cache: " + e.getMessage());
-        }
+    /// Two columns, 80 wide: picocli breaks longer lines without regard to the second column.
+    static String help() {
+        var text = new StringBuilder();
+        for (var setting : Setting.values())
+            if (!setting.options.isEmpty()) text.append(row(setting.options, setting.help));
+        return text + row("norecall", "reading offline contents fails with ENODATA instead of recalling them; 'cairn stage' still recalls")
+                + row("dirsync, sync", "changes of names, or all changes, are durable before the call returns")
+                + row("nosuid, nodev, noexec, nosymfollow, noatime, nodiratime", "as in mount(8); its other options are accepted and change nothing");
     }
 
-    private static NodeConfig.LogLevel log(String text) {
-        if (text == null) return NodeConfig.LogLevel.INFO;
-        try {
-            return NodeConfig.LogLevel.valueOf(text.toUpperCase(Locale.ROOT));
-        } catch (IllegalArgumentException e) {
-            throw new IllegalArgumentException("log is '" + text + "': want error, warn, info, debug or trace");
-        }
+    private static String row(String options, String help) {
+        var lines = help.replaceAll("(.{1,55})( |$)", "$1\n").indent(HELP_COLUMN);
+        var head = "  " + options;
+        return head.length() < HELP_COLUMN ? head + lines.substring(head.length()) : head + "\n" + lines;
     }
 }

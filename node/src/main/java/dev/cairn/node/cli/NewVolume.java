@@ -17,8 +17,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.util.List;
-import java.util.Optional;
-import java.util.OptionalInt;
 import java.util.OptionalLong;
 import java.util.random.RandomGenerator;
 
@@ -49,11 +47,8 @@ final class NewVolume {
         } else {
             format(metaSize, dataSize);
         }
-        var config = new NodeConfig(state.dir(), OptionalInt.of(0), new NodeConfig.Devices(state.metaImage(), state.dataImage()),
-                List.of(new NodeConfig.Mount(mount, false, NodeConfig.ROOT)), NodeConfig.Http.DEFAULT, false, 0, NodeConfig.LogLevel.INFO, Optional.empty());
-        var fresh = state.dir().resolve("node.conf.new");
-        Files.writeString(fresh, config.toHocon());
-        Files.move(fresh, state.config(), StandardCopyOption.ATOMIC_MOVE);
+        state.configure(new NodeConfig(state.dir(), 0, new NodeConfig.Devices(state.metaImage(), state.dataImage()),
+                List.of(new NodeConfig.Mount(mount, false, NodeConfig.ROOT)), NodeConfig.LogLevel.INFO));
     }
 
     private void format(String metaSize, String dataSize) throws IOException {

@@ -8,7 +8,6 @@ import dev.cairn.node.StoppedVolume;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.util.Collections;
 import java.util.List;
 import java.util.Optional;
@@ -60,8 +59,7 @@ final class Relocation {
             if (config.slot().isEmpty()) Files.deleteIfExists(state.dir().resolve("node_id"));
             config = config.withHttp(new NodeConfig.Http(config.http().address(), 0));
         }
-        var fresh = Files.writeString(state.dir().resolve("node.conf.new"), config.toHocon());
-        Files.move(fresh, state.config(), StandardCopyOption.ATOMIC_MOVE);
+        state.configure(config);
         progress.warn("%s was %s from %s; its node.conf names the new place now"
                 .formatted(state.dir(), copy ? "copied" : "moved", written.state()));
         return config;

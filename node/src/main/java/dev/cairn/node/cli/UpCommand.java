@@ -9,7 +9,6 @@ import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicReference;
@@ -122,13 +121,8 @@ final class UpCommand extends StateCommand {
     }
 
     private static void remember(StateDirectory state, NodeConfig config, Path dir, Transport transport) throws IOException {
-        var mount = config.mounts().isEmpty() ? new NodeConfig.Mount(dir, false, NodeConfig.ROOT)
-                : config.mounts().getFirst().at(dir);
-        if (transport != null) mount = mount.over(transport);
-        if (config.mounts().equals(List.of(mount))) return;
-        var fresh = state.dir().resolve("node.conf.new");
-        Files.writeString(fresh, config.withMounts(List.of(mount)).toHocon());
-        Files.move(fresh, state.config(), StandardCopyOption.ATOMIC_MOVE);
+        var mounts = List.of(transport == null ? config.mountAt(dir) : config.mountAt(dir).over(transport));
+        if (!config.mounts().equals(mounts)) state.configure(config.withMounts(mounts));
     }
 
     private void report(StateDirectory state, Path dir) {

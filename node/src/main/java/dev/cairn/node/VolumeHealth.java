@@ -1,0 +1,140 @@
+package dev.cairn.node;
+
+import dev.cairn.block.Formats;
+import dev.cairn.node.Condition.Name;
+import dev.cairn.proto.AgentReport;
+import dev.cairn.proto.MountsSeen;
+import dev.cairn.proto.NodeReport;
+import dev.cairn.proto.SpaceReport;
+import dev.cairn.quorum.QuorumStatus;
+import dev.cairn.quorum.ServerStatus;
+import dev.cairn.transaction.MountStatus;
+import io.micrometer.core.instrument.Counter;
+import io.micrometer.core.instrument.MeterRegistry;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.OptionalInt;
+import java.util.OptionalLong;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+
+/// Looks at the slots, the server, the mount and the devices of an open volume for `status`. It changes nothing.
+record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
+    /// Longer than any wait on a sound volume.
+    private static final Duration LONG_WAIT = Duration.ofSeconds(10);
+    private static final Duration DESCRIBED_WITHIN = Duration.ofSeconds(1);
+
+    /// The server's term, once this node or its mount has heard it.
+    OptionalLong term() {
+        long term = Math.max(volume.server().status().term(), volume.mounted().map(mount -> mount.status().term()).orElse(0L));
+        return term > 0 ? OptionalLong.of(term) : OptionalLong.empty();
+    }
+
+    List<NodeStatus.Mount> mounts() {
+        return volume.mounted().stream().map(mount -> new NodeStatus.Mount(mount.dir(), "%016x".formatted(mount.status().rid()),
+                mount.status().serving(), mount.transport().label())).toList();
+    }
+
+    /// The mount's figures come first, because `df` shows them. The server counts the mount's blocks as held, the mount as free.
+    Optional<SpaceReport> space() {
+        var server = Optional.of(volume.server().status()).filter(status -> status.phase() == ServerStatus.Phase.SERVING);
+        return volume.mounted().map(LocalMount::status).filter(MountStatus::serving).map(MountStatus::space)
+                .filter(SpaceReport::hasMetadata).or(() -> server.map(ServerStatus::space).filter(SpaceReport::hasMetadata));
+    }
+
+    /// Adds the slots, mounts and agents of the whole volume. It asks the server, which may take a second.
+    void describe(NodeReport.Builder report) {
+        volume.server().slots().ifPresent(quorum -> quorum.slots().forEach(slot -> {
+            int nr = slot.slot().nr();
+            report.addSlotsBuilder().setNr(nr).setAddress(slot.slot().hostAndPort()).setUp(slot.up()).setBehind(slot.behind())
+                    .setLeadsJournal(quorum.leader().equals(OptionalInt.of(nr))).setHasServer(quorum.server().equals(OptionalInt.of(nr)))
+                    .setVotes(slot.votes() && !quorum.isOut(nr));
+        }));
+        try {
+            var seen = volume.question().mounts(DESCRIBED_WITHIN).toCompletableFuture()
+                    .get(2 * DESCRIBED_WITHIN.toMillis(), TimeUnit.MILLISECONDS);
+            report.addAllAgents(seen.getAgentsList()).addAllVolumeMounts(seen.getMountsList()).setFormat(Formats.ofField(seen.getFormat()));
+            long longestWait = seen.getMountsList().stream().mapToLong(MountsSeen.Mount::getContentsWaitsMillis).max().orElse(0);
+            for (var condition : ofArchive(seen.getAgentsList(), Duration.ofMillis(longestWait))) addOnce(report, condition);
+            for (var mount : seen.getMountsList()) {
+                if (!mount.getInTheWay().isEmpty()) addOnce(report, new Condition(Name.SERVER_TROUBLE, mount.getInTheWay()));
+            }
+        } catch (ExecutionException | TimeoutException e) {
+            // A missing server is a condition of its own.
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    /// The server's own node has the condition already.
+    private static void addOnce(NodeReport.Builder report, Condition condition) {
+        if (report.getConditionsList().stream().anyMatch(known -> known.getWhat().equals(condition.what()))) return;
+        report.addConditions(condition.report());
+        if (condition.name().severity == Condition.Severity.CRITICAL) report.setHealth("failed");
+        else if (report.getHealth().equals("ok")) report.setHealth("warning");
+    }
+
+    List<Condition> conditions() {
+        var found = new ArrayList<Condition>();
+        addOfSlots(found);
+        addOfServer(volume.server().status(), found);
+        volume.mounted().ifPresent(mount -> addOfMount(mount, found));
+        double damaged = meters.find("cairn.metadata.damaged").counters().stream().mapToDouble(Counter::count).sum();
+        if (damaged > 0) {
+            found.add(new Condition(Name.DEVICE_ERROR, "%.0f metadata blocks could not be trusted since the node started"
+                    .formatted(damaged)));
+        }
+        found.addAll(volume.devices().conditions());
+        return found;
+    }
+
+    private void addOfSlots(List<Condition> found) {
+        var slots = volume.server().slots();
+        volume.server().waitsFor().map(why -> new Condition(Name.SLOTS_MISSING, why))
+                .or(() -> slots.flatMap(QuorumStatus::missing).map(why -> new Condition(Name.SLOT_DOWN, why))).ifPresent(found::add);
+        slots.ifPresent(quorum -> quorum.troubles().forEach(trouble -> found.add(Condition.of(trouble))));
+        slots.flatMap(QuorumStatus::behind).ifPresent(why -> found.add(new Condition(Name.SLOT_BEHIND, why)));
+        volume.lostSlot().ifPresent(lost -> found.add(new Condition(Name.SLOT_REMOVED,
+                "slot %d has been removed from the volume, or replaced".formatted(lost.nr()))));
+    }
+
+    private static void addOfServer(ServerStatus server, List<Condition> found) {
+        server.problem().ifPresent(problem -> found.add(new Condition(Name.SERVER_TROUBLE, problem)));
+        if (server.metadataLow()) found.add(new Condition(Name.METADATA_LOW, "the metadata device has only its reserve left"));
+        if (!server.scheduleTrouble().isEmpty()) found.add(new Condition(Name.SNAPSHOT_MISSED, server.scheduleTrouble()));
+        if (server.dataLow()) {
+            found.add(new Condition(Name.DATA_LOW, "the data device is full"
+                    + (server.dataComes() ? "; a tier agent is freeing blocks, and writers wait for them" : "")));
+        }
+        if (!server.exceeded().isEmpty()) {
+            found.add(new Condition(Name.LIMIT_EXCEEDED, server.exceeded().getFirst()
+                    + (server.exceeded().size() == 1 ? "" : ", and %d more".formatted(server.exceeded().size() - 1))));
+        }
+        found.addAll(ofArchive(server.archive().agents(), server.archive().longestWait()));
+    }
+
+    private static void addOfMount(LocalMount mount, List<Condition> found) {
+        var status = mount.status();
+        if (status.failure() != null) found.add(new Condition(Name.MOUNT_FAILED, mount.dir() + ": " + status.failure()));
+        else if (!status.serving()) found.add(new Condition(Name.SERVER_UNREACHABLE, mount.dir() + " waits for the server"));
+        if (status.commitFailure() != null) found.add(new Condition(Name.COMMIT_FAILED, mount.dir() + ": " + status.commitFailure()));
+        status.waits().stream().filter(wait -> wait.lasts().compareTo(LONG_WAIT) > 0).max(Comparator.comparing(MountStatus.Wait::lasts))
+                .ifPresent(wait -> found.add(new Condition(Name.WAITING, mount.dir() + ": " + wait.text())));
+        if (status.slowDownPercent() > 0) {
+            found.add(new Condition(Name.MERGE_BEHIND, status.slowDownPercent() + " % of allocating operations are delayed"));
+        }
+        mount.scrubber.trouble().ifPresent(what -> found.add(new Condition(Name.DATA_DAMAGED, what)));
+    }
+
+    private static List<Condition> ofArchive(List<AgentReport> agents, Duration longestWait) {
+        if (agents.isEmpty() && longestWait.compareTo(LONG_WAIT) > 0) {
+            return List.of(new Condition(Name.NO_AGENT, "calls wait for contents from an archive, and no tier agent is running"));
+        }
+        return agents.stream().filter(agent -> !agent.getTrouble().isEmpty()).map(agent -> new Condition(Name.TIER_TROUBLE,
+                "tier %s, %s: %s".formatted(agent.getTier(), agent.getNode(), agent.getTrouble()))).toList();
+    }
+}

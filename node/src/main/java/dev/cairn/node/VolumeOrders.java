@@ -1,0 +1,92 @@
+package dev.cairn.node;
+
+import dev.cairn.block.Caller;
+import dev.cairn.block.DeviceLabel;
+import dev.cairn.proto.CheckReport;
+import dev.cairn.proto.FormatRaised;
+import dev.cairn.proto.Resize;
+import dev.cairn.proto.Resized;
+import dev.cairn.proto.SlotsChanged;
+import dev.cairn.quorum.SlotChange;
+import dev.cairn.transaction.CommittedItems;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.OptionalLong;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// An operator's orders for the whole volume. Each returns when it is done. A refusal is an IOException or the server's
+/// QuorumException, and [AdminHttp] passes its message on.
+record VolumeOrders(LocalVolume volume) {
+    private static final Logger LOG = LoggerFactory.getLogger(VolumeOrders.class);
+    private static final Duration ANSWERED_WITHIN = Duration.ofSeconds(20);
+    private static final Duration SLOTS_CHANGED_WITHIN = Duration.ofSeconds(30);
+    private static final int CHECKS_MAX = 5;
+    /// The node itself as a reader of a device; no mount has this rid.
+    private static final Caller NODE = new Caller(0, 0);
+
+    /// Grows the volume to these sizes, rounded down to blocks. Without any size, both parts grow to the size of their devices.
+    Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes) {
+        var sizes = Resize.newBuilder();
+        metadataBytes.ifPresent(bytes -> sizes.setMetadataBlocks(bytes / DeviceLabel.METADATA_BLOCK_BYTES));
+        dataBytes.ifPresent(bytes -> sizes.setDataBlocks(bytes / DeviceLabel.DATA_BLOCK_BYTES));
+        var done = volume.question().resize(sizes.build(), ANSWERED_WITHIN);
+        if (done.getMetadataBlocks() != done.getMetadataBlocksBefore() || done.getDataBlocks() != done.getDataBlocksBefore()) {
+            LOG.info("the volume has grown from {} to {} metadata blocks and from {} to {} data blocks", done.getMetadataBlocksBefore(),
+                    done.getMetadataBlocks(), done.getDataBlocksBefore(), done.getDataBlocks());
+        }
+        return done;
+    }
+
+    void fence(long rid) {
+        volume.question().fence(rid, ANSWERED_WITHIN);
+        LOG.warn("the operator confirmed that the machine of mount {} is off; its locks and space are released", "%016x".formatted(rid));
+    }
+
+    FormatRaised upgrade() throws IOException {
+        var raised = RunningUpgrade.run(volume.devices().label(), volume.question());
+        LOG.info("the volume had format {} and has format {} now", raised.getFormatBefore(), raised.getFormat());
+        return raised;
+    }
+
+    SlotsChanged change(SlotChange change) {
+        var changed = volume.server().change(change, SLOTS_CHANGED_WITHIN);
+        LOG.info("the volume has these quorum slots now: {}", String.join("  ", changed.getSlotsList()));
+        return changed;
+    }
+
+    /// Commits, and checks the volume as of then. Merges go on meanwhile. The blocks that they free rest for a while before they are
+    /// reused, so the state usually stays readable; otherwise the check starts again with a newer one. If there is no newer one, no
+    /// merge can have reused the block: a write was lost.
+    ///
+    /// @param recount correct the totals; refused when anything else is wrong
+    CheckReport check(boolean recount) throws IOException {
+        volume.sync();
+        long before = -1;
+        for (int attempt = 1; ; attempt++) {
+            try {
+                var state = volume.question().state();
+                long version = state.manifest().getVersion();
+                boolean newest = version == before;
+                before = version;
+                var found = CheckedVolume.of(state, volume.devices().metadata().open(NODE), volume.devices().label().fsid(), newest);
+                if (recount) correctTotals(found);
+                return found;
+            } catch (CommittedItems.Unreadable e) {
+                if (attempt == CHECKS_MAX) throw new IOException("the volume changes too fast to be checked: " + e.getMessage(), e);
+            }
+        }
+    }
+
+    private void correctTotals(CheckReport found) throws IOException {
+        // Unreadable items are not counted, and their totals are the last trace of them.
+        if (found.getProblemCount() > found.getMissingCount() + found.getTreesCount()) {
+            throw new IOException("the volume has other problems; 'cairn check' names them");
+        }
+        if (found.getTreesCount() > 0) {
+            volume.mounted().orElseThrow(() -> new IOException("recounting directories needs a mount, and this node has none"))
+                    .recount(found.getTreesList());
+        }
+        if (found.getMissingCount() > 0) volume.question().mendTotals(found.getEventNr(), found.getMissingList(), ANSWERED_WITHIN);
+    }
+}
