@@ -32,7 +32,7 @@ groups:
         for: 5m
         labels: {severity: ticket}
         annotations:
-          summary: "{{ $value | humanizePercentage }} of the {{ $labels.kind }} of {{ $labels.instance }} are free"
+          summary: "{{ $value | humanizePercentage }} of the {{ $labels.kind }} device of {{ $labels.instance }} is free"
           action: "Delete what is not needed or plan for a larger {{ $labels.kind }} device. `cairn df -h DIR` shows where it went."
 
       - alert: CairnSpaceLow
@@ -40,7 +40,7 @@ groups:
         for: 1m
         labels: {severity: ticket}
         annotations:
-          summary: "The {{ $labels.kind }} of {{ $labels.instance }} are full: allocating fails with ENOSPC"
+          summary: "The {{ $labels.kind }} device of {{ $labels.instance }} is full: allocating fails with ENOSPC"
           action: "Delete something; deleting always works, and the space is back within seconds. Nothing is lost meanwhile."
 
       - alert: CairnSpaceLowForLong
@@ -48,8 +48,8 @@ groups:
         for: 30m
         labels: {severity: page}
         annotations:
-          summary: "The {{ $labels.kind }} of {{ $labels.instance }} have been full for half an hour"
-          action: "Nobody has made room. Find who fills the volume (`cairn walk-inodes data_seq` lists the latest changes) and delete, or enlarge the device."
+          summary: "The {{ $labels.kind }} device of {{ $labels.instance }} has been full for half an hour"
+          action: "`cairn usage` shows which users fill the volume. Delete something, or enlarge the device and run `cairn resize`."
 
       # The second half: a counter begins with its first ENOSPC, and increase() does not see a counter begin.
       # A counter is new if a successful scrape lacked it; a gap in the scrapes does not make it new.
@@ -103,7 +103,7 @@ groups:
         labels: {severity: page}
         annotations:
           summary: "The {{ $labels.device }} device of {{ $labels.instance }} has not answered for {{ $value }} s"
-          action: "cairn status names the call. Look at the kernel's log for the disk; everything goes on when it answers."
+          action: "cairn status names the call. Look at the kernel's log for the disk; work continues when it answers."
 
       - alert: CairnMetadataDamaged
         expr: cairn_metadata_damaged_total > 0
@@ -118,4 +118,4 @@ groups:
         labels: {severity: ticket}
         annotations:
           summary: "Files of the volume of {{ $labels.instance }} are not copied to their tier, or do not come back from it"
-          action: "`cairn tier status` says which tier and why. Nothing is lost, and who reads such a file waits until it is mended."
+          action: "`cairn tier status` names the tier, the reason, and the files that cannot be read."

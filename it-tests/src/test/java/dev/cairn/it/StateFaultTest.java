@@ -34,7 +34,7 @@ class StateFaultTest {
                 var status = TestVolume.cairn("status", "--state", volume.state.toString());
                 assertThat(status.code()).isEqualTo(3);
                 assertThat(status.out()).contains(file.toString());
-                assertThat(Files.readString(volume.state.resolve("node.log"))).doesNotContain("should not have happened");
+                assertThat(Files.readString(volume.state.resolve("node.log"))).doesNotContain(": internal error: ");
                 assertThat(Scratch.checksum(volume.state.resolve("meta.img"))).isEqualTo(meta);
                 assertThat(Scratch.checksum(volume.state.resolve("data.img"))).isEqualTo(data);
                 Files.write(file, good);

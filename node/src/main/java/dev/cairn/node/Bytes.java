@@ -13,7 +13,7 @@ public final class Bytes {
     /// Throws IllegalArgumentException that says what is wrong with the text.
     public static long parse(String text) {
         var match = SIZE.matcher(text.strip());
-        if (!match.matches()) throw new IllegalArgumentException("'" + text + "' is not a size: want a number with K, M, G, T or P behind it, as in 64G");
+        if (!match.matches()) throw new IllegalArgumentException("'" + text + "' is not a size: want a number followed by K, M, G, T or P, as in 64G");
         try {
             long number = Numbers.unsigned(match.group(1));
             if (number < 0) throw new ArithmeticException();

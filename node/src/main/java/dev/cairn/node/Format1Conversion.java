@@ -134,6 +134,6 @@ public final class Format1Conversion {
     }
 
     private static String stopped() {
-        return "the conversion from format 1 has stopped; the log says why, and the next start goes on with it";
+        return "the conversion from format 1 has stopped; the log says why, and the next start resumes it";
     }
 }

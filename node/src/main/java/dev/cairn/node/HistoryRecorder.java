@@ -56,7 +56,7 @@ final class HistoryRecorder implements AutoCloseable {
                     tier("copied"), tier("released"), tier("staged"));
         } catch (RuntimeException e) {
             // A gap in the picture; an exception would end the schedule.
-            LOG.warn("no sample for the node's page", e);
+            LOG.warn("could not take a sample for the node's status page", e);
         }
     }
 

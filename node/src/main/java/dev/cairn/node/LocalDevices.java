@@ -46,7 +46,7 @@ final class LocalDevices extends NodeDevices implements DeviceSizes, SlotLabels 
             // What an earlier process of this node had begun has ended with it.
             fence.ifPresent(FencingCommand::letIn);
         } catch (QuorumException e) {
-            throw new IOException("the devices are closed to this node: " + e.getMessage(), e);
+            throw new IOException("this node is fenced off from the devices: " + e.getMessage(), e);
         }
         return new LocalDevices(VolumeDevices.open(volume.meta(), volume.data()), fence);
     }
@@ -66,7 +66,7 @@ final class LocalDevices extends NodeDevices implements DeviceSizes, SlotLabels 
                     fence.get().letIn();
                     shutOut = null;
                 } catch (QuorumException e) {
-                    if (shutOut == null) LOG.error("the devices are closed to this node: {}; trying again", e.getMessage());
+                    if (shutOut == null) LOG.error("this node is fenced off from the devices: {}; trying again", e.getMessage());
                     shutOut = e.getMessage();
                     LockSupport.parkNanos(LET_IN_AGAIN.toNanos());
                 }
@@ -78,7 +78,7 @@ final class LocalDevices extends NodeDevices implements DeviceSizes, SlotLabels 
     @Override
     List<Condition> conditions() {
         var why = shutOut;
-        return why == null ? super.conditions() : List.of(new Condition(Condition.Name.DEVICE_ERROR, "the devices are closed to this node: " + why));
+        return why == null ? super.conditions() : List.of(new Condition(Condition.Name.DEVICE_ERROR, "this node is fenced off from the devices: " + why));
     }
 
     @Override

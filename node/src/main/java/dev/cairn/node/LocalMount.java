@@ -134,7 +134,7 @@ final class LocalMount {
                 throw e;
             }
         }
-        VolumeClient.await(ended, ENDED_WITHIN, () -> mount.dir() + " is unmounted, but does not end");
+        VolumeClient.await(ended, ENDED_WITHIN, () -> mount.dir() + " is unmounted, but its last commit has not finished");
         return Optional.ofNullable(ended.join()).map(why -> mount.dir() + " is unmounted, but its last changes are lost: " + why);
     }
 
@@ -142,7 +142,7 @@ final class LocalMount {
     private void sessionEnded(Consumer<LocalMount> onEnd) {
         scrubber.close();
         client.mount().stop().whenComplete((errno, failure) -> {
-            if (failure != null) LOG.error("{}: the mount could not be ended", mount.dir(), failure);
+            if (failure != null) LOG.error("{}: the mount could not be stopped", mount.dir(), failure);
             if (errno != null) LOG.error("{}: the last changes could not be committed ({}): {}", mount.dir(), errno, why(errno));
             // A later mount of this process registers meters of its own under the same names.
             meters.getMeters().stream().filter(meter -> !metersBefore.contains(meter)).forEach(meters::remove);

@@ -161,7 +161,7 @@ final class LocalVolume {
     private static RemoteQuorum guest(DeviceLabel label, List<InetSocketAddress> hosts, ActorSystem<?> mounts) throws IOException {
         var slots = label.slots();
         if (hosts.isEmpty() && !slots.isShared())
-            throw new IOException(("volume %s has one quorum slot, whose node has the devices for itself. Take that slot (quorum_slot_nr=%d), or mount "
+            throw new IOException(("volume %s has one quorum slot, whose node opens the devices exclusively. Take that slot (quorum_slot_nr=%d), or mount "
                     + "over the network: cairn mount -o secret=FILE %s:/ DIR").formatted(label.fsidText(), slots.all().getFirst().nr(),
                     slots.all().getFirst().hostAndPort()));
         return RemoteQuorum.start(label.fsid(), VolumeSecret.of(label).key(), hosts, slots, mounts);

@@ -78,7 +78,7 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         private static InetSocketAddress linkOf(String text) {
             // An IPv6 address is in brackets.
             var parts = HOST.matcher(text);
-            if (!parts.matches()) throw new Invalid("'" + text + "' is no host: want HOST or HOST:PORT, an IPv6 address in brackets");
+            if (!parts.matches()) throw new Invalid("'" + text + "' is not a host: want HOST or HOST:PORT, an IPv6 address in brackets");
             int port = parts.group("port") == null ? PORT : Integer.parseInt(parts.group("port"));
             if (port < 1 || port > 65535) throw new Invalid("'" + text + "': want a port from 1 to 65535");
             var name = parts.group("v6") == null ? parts.group("name") : parts.group("v6");

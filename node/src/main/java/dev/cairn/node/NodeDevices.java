@@ -45,7 +45,7 @@ abstract class NodeDevices implements AutoCloseable {
                 .description("Reads, writes, flushes and discards that the device could not carry out").tag("device", kind).register(meters);
         TimeGauge.builder("cairn.device.waiting", device, TimeUnit.MILLISECONDS,
                         one -> one.health().oldest().map(call -> call.lasts().toMillis()).orElse(0L))
-                .description("How long the device's oldest unfinished call has been going on").tag("device", kind).register(meters);
+                .description("Age of the device's oldest unfinished call").tag("device", kind).register(meters);
     }
 
     DeviceGate metadata() {

@@ -74,7 +74,7 @@ final class NodeMetrics {
         server(volume, "cairn.contents.waits", "Calls that wait for contents from an archive, on all mounts of the volume", status -> status.archive().waits()).register(meters);
         server(volume, "cairn.contents.waits.longest.seconds", "Age of the oldest call that waits for contents from an archive",
                 status -> status.archive().longestWait().toMillis() / 1e3).register(meters);
-        server(volume, "cairn.tier.agents", "Agents of tiers that work for the volume", status -> status.archive().agents().size()).register(meters);
+        server(volume, "cairn.tier.agents", "Tier agents that are running for the volume", status -> status.archive().agents().size()).register(meters);
         server(volume, "cairn.tier.agents.trouble", "Tier agents that report a problem", status -> status.archive().agentsInTrouble()).register(meters);
         var blocks = "Blocks of 4 KiB of all files: online ones are on the data device, offline ones in an archive";
         server(volume, "cairn.files.blocks", blocks, status -> status.archive().onlineBlocks()).tag("where", "online").register(meters);

@@ -100,7 +100,7 @@ public final class NodeRunner {
                     try {
                         node = started.get(STARTED_WITHIN.toMillis(), TimeUnit.MILLISECONDS);
                     } catch (InterruptedException | ExecutionException | TimeoutException e) {
-                        LOG.warn("still starting: there is nothing to commit, ending at once");
+                        LOG.warn("still starting: there is nothing to commit, exiting at once");
                         Runtime.getRuntime().halt(128 + signal.getNumber());
                         return;
                     }

@@ -186,7 +186,7 @@ public final class StateDirectory {
         } catch (NoSuchFileException notYet) {
             return Optional.empty();
         } catch (IOException e) {
-            throw new IllegalStateException("cannot make sense of " + dir.resolve("running.json") + ": " + e.getMessage(), e);
+            throw new IllegalStateException("cannot parse " + dir.resolve("running.json") + ": " + e.getMessage(), e);
         }
     }
 

@@ -81,7 +81,7 @@ record VolumeClient(MountClient mount, FileSystem fileSystem, KernelListener lis
                 old.set(Format1Items.remain(tx));
                 if (!old.get()) client.fileSystem.format(tx, now, ThisUser.uid(), ThisUser.gid());
             }, REGISTERED_WITHIN,
-                    () -> "the volume's root directory cannot be read from " + devices.metadata().name() + ", the log says which block");
+                    () -> "the volume's root directory cannot be read from " + devices.metadata().name() + "; the log says which block");
             if (old.get()) Format1Conversion.items(client, () -> {
                 if (devices instanceof LocalDevices local) new ServerQuestion(server.system(), local.label().fsid())
                         .resize(Resize.newBuilder().setMetadataBlocks(local.capacity().getMetadataBlocks()).build(), REGISTERED_WITHIN);

@@ -13,7 +13,7 @@ abstract class ArchiveCommand extends VolumeCommand {
             case EFBIG -> "the range ends beyond the largest possible file size";
             case ENOSPC -> "no space left";
             case ENODATA -> "a part of it is offline";
-            case ESTALE -> "the contents have another data_version, or the file is gone: 'cairn stat' and 'cairn fiemap' show what there is";
+            case ESTALE -> "the contents have another data_version, or the file is gone: see 'cairn stat' and 'cairn fiemap'";
             default -> super.reason(errno);
         };
     }

@@ -13,7 +13,7 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "bench",
-        description = {"Measures how fast a mount is, or any directory, side by side with others.", "",
+        description = {"Measures the speed of mounts or any other directories, side by side.", "",
             "One client creates, lists, renames, writes, reads and deletes files in a directory of its own, which it deletes. Each",
             "figure is the median of the rounds; the directories take turns, so that other load affects them equally."})
 final class BenchCommand extends Cairn.Subcommand {

@@ -21,7 +21,7 @@ import picocli.CommandLine.Spec;
 @Command(name = "cairn",
         description = "Cairn, a clustered archival file system.",
         synopsisSubcommandLabel = "COMMAND",
-        footer = {"", "'cairn COMMAND --help' explains each. A command that fails says why in one line and exits with 1,",
+        footer = {"", "'cairn COMMAND --help' explains a command. A command that fails says why in one line and exits with 1,",
                   "or with 2 after a usage error; CAIRN_DEBUG=1 adds the stack trace."},
         versionProvider = Cairn.Version.class)
 public final class Cairn implements Callable<Integer> {
@@ -40,7 +40,7 @@ public final class Cairn implements Callable<Integer> {
     @CommandLine.Option(names = {"-h", "--help"}, usageHelp = true, description = "Show this help and exit.")
     boolean help;
 
-    @CommandLine.Option(names = "--version", versionHelp = true, description = "Print the version and end.")
+    @CommandLine.Option(names = "--version", versionHelp = true, description = "Print the version and exit.")
     boolean version;
 
     @Spec
@@ -142,7 +142,7 @@ public final class Cairn implements Callable<Integer> {
         try {
             return Numbers.any(text);
         } catch (NumberFormatException e) {
-            throw new CommandLine.TypeConversionException("'" + text + "' is not a number of 64 bits, decimal or 0x and hexadecimal");
+            throw new CommandLine.TypeConversionException("'" + text + "' is not a 64-bit number: want decimal digits, or 0x and hexadecimal ones");
         }
     }
 
@@ -157,7 +157,7 @@ public final class Cairn implements Callable<Integer> {
             case dev.cairn.node.NodeConfig.Invalid invalid -> invalid.getMessage();
             case java.io.IOException io when io.getMessage() != null -> Reason.of(io);
             case java.io.UncheckedIOException io -> io.getMessage() + ": " + io.getCause().getMessage();
-            default -> "this should not have happened: " + e + " (CAIRN_DEBUG=1 shows where)";
+            default -> "internal error: " + e + " (CAIRN_DEBUG=1 shows where)";
         };
     }
 

@@ -32,7 +32,7 @@ final class ChangesCommand extends VolumeCommand.AtPath {
     @Option(names = "--follow", description = "Keep running and print new changes.")
     boolean follow;
 
-    @Option(names = "--forget", description = "Print nothing, and forget which names have been removed until now.")
+    @Option(names = "--forget", description = "Discard the volume's record of past deletions, and print nothing.")
     boolean forget;
 
     @Parameters(index = "0", arity = "0..1", paramLabel = "DIR", description = "Report only changes below this directory. Default: the whole volume; see --path.")

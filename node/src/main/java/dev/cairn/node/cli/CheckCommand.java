@@ -19,8 +19,8 @@ import picocli.CommandLine.Parameters;
 @Command(name = "check",
         description = {"Checks the consistency of a whole volume.", "",
             "Every metadata and data block has exactly one owner, every count is right, every name leads to an inode and",
-            "back. Changes nothing. A mounted volume is checked by its node, as of the last commit, and stays in use; one",
-            "whose nodes do not run is checked on its devices, with a slot's journal on this machine.",
+            "back. Changes nothing. A mounted volume is checked by its node, as of the last commit, and stays in use. A",
+            "stopped volume is checked on its devices; that needs a slot's journal on this machine.",
             "Exits with 0 when all is well and with 1 when there are problems, one line each."})
 final class CheckCommand extends StateCommand {
     static final Duration WITHIN = Duration.ofHours(12);

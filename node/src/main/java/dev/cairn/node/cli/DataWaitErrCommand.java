@@ -32,7 +32,7 @@ final class DataWaitErrCommand extends VolumeCommand.AtPath {
     @Option(names = {"-O", "--op"}, split = ",", paramLabel = "OP", description = "Only calls of this kind: read, write, change_size.")
     List<Use> uses = List.of();
 
-    @Option(names = {"-E", "--err"}, required = true, paramLabel = "ERRNO", description = "The error by its number: 5 or -5 is EIO.")
+    @Option(names = {"-E", "--err"}, required = true, paramLabel = "ERRNO", description = "The error number: 5 or -5 is EIO.")
     int errno;
 
     @Parameters(arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")

@@ -12,9 +12,9 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "data-waiting",
         description = {"Lists the calls that wait for offline contents, on all mounts of the volume.", "",
-            "A line for each call that waits: the inode and its first missing block of 4 KiB, whether it reads or writes, how many blocks it",
-            "needs and the data_version that they had, for how many seconds it has waited, its priority as nice(1) has it, and which process of",
-            "which node it is. The most urgent come first. 'cairn ino-path' tells the file's name. Needs root, or the user who runs the node."})
+            "Each line shows one call: the inode and its first missing block of 4 KiB, whether it reads or writes, how many blocks it",
+            "needs, their data_version, how many seconds it has waited, its nice value, and its process and",
+            "node. The most urgent come first. 'cairn ino-path' prints the file's name. Needs root, or the user who runs the node."})
 final class DataWaitingCommand extends VolumeCommand.AtPath {
     @Option(names = "--follow", description = "Keep running and print each call that begins to wait.")
     boolean follow;

@@ -123,7 +123,7 @@ final class DeletedTree {
             if (file.equals(top) || (recursive && belongs)) attempt(this::restoreName, file, row);
         });
         if (files == 0 && failed == 0 && madeDirectories.isEmpty()) {
-            var hint = recursive ? "" : "; of a directory with -r";
+            var hint = recursive ? "" : "; for a directory, add -r";
             throw new CommandFailure(top + ": no deleted file of this name can be brought back" + hint);
         }
         // This commits. A directory that is removed again before a commit leaves no name behind, and its files no path.
@@ -210,7 +210,7 @@ final class DeletedTree {
             madeDirectories.add(path);
         }
         var named = stat(TreeCalls.stat(entry));
-        if (!named.isDirectory()) throw new IOException(path + " is no directory now; rename it first");
+        if (!named.isDirectory()) throw new IOException(path + " is no longer a directory; rename it first");
         if (named.device() != stat(Libc.stat(parent.fd)).device()) throw new IOException(path + " is a mount point now");
         var dir = Descriptor.of(Libc.open(FileNames.text(entry) + "/", Libc.O_RDONLY | Libc.O_CLOEXEC));
         var opened = Libc.stat(dir.fd);

@@ -42,7 +42,7 @@ final class DownCommand extends StateCommand {
         } catch (SocketTimeoutException e) {
             throw notInTime(state);
         }
-        if (!progress().await(within, () -> "waiting for the node to end", () -> !state.nodeAlive())) throw notInTime(state);
+        if (!progress().await(within, () -> "waiting for the node to exit", () -> !state.nodeAlive())) throw notInTime(state);
         if (lost.isPresent()) throw new CommandFailure("the node has stopped, " + lost.get());
         print("stopped; everything is committed");
         return Cairn.OK;

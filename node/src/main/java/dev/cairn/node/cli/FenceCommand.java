@@ -23,7 +23,7 @@ final class FenceCommand extends Cairn.Subcommand {
         try {
             rid = Long.parseUnsignedLong(ridArgument, 16);
         } catch (NumberFormatException e) {
-            throw usage("'" + ridArgument + "' is no mount: want its rid, as 'cairn status' shows it");
+            throw usage("'" + ridArgument + "' is not a mount: want its rid, as 'cairn status' shows it");
         }
         for (var state : RunningNodes.of(environment().variables()).list()) {
             var running = state.running();

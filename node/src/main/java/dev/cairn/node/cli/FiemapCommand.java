@@ -9,8 +9,8 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "fiemap",
         description = {"Prints where a file's blocks are: a line for each extent, in blocks of 4 KiB.", "",
-            "logical is the place in the file, physical the place on the data device. Flags: U for unwritten (allocated, reads",
-            "as zeros), O for offline (the contents are in the archive), L for the file's last extent. What no line covers is",
+            "logical is the position in the file, physical the position on the data device. Flags: U for unwritten (allocated, reads",
+            "as zeros), O for offline (the contents are in the archive), L for the file's last extent. A gap between lines is",
             "a hole."})
 final class FiemapCommand extends VolumeCommand.Printing {
     private static final String ROW = "%-6s %16s %16s %12s  %s";

@@ -21,9 +21,9 @@ import picocli.CommandLine.Parameters;
             "  -newer FILE -mmin N          -mtime N              -cmin N",
             "  -maxdepth N                  -print0               -a -o ! ( )", "",
             "and three more:", "",
-            "  -offline                     some of it is only in the archive",
-            "  -retained                    it has a retention that is not over",
-            "  -changed-since SEQ           as 'cairn changes' has it: looks only at these", "",
+            "  -offline                     a part of it is offline",
+            "  -retained                    it is under retention now",
+            "  -changed-since SEQ           it changed after a SEQ from 'cairn changes'", "",
             "The order differs from find's. It sees the volume as it was when the search began. Needs root."})
 final class FindCommand extends VolumeCommand.Printing {
     /// A request has room for this much of DIR.

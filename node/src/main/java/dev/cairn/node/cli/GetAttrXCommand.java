@@ -9,10 +9,10 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "get-attr-x", description = {"Prints the archive attributes of a file: the selected ones, or all.", "", "A single attribute is printed without its name."})
 final class GetAttrXCommand extends VolumeCommand.Printing {
-    @Option(names = {"-m", "--meta-seq", "--meta_seq"}, description = "Its place in the index of changes.")
+    @Option(names = {"-m", "--meta-seq", "--meta_seq"}, description = "Its position in the index of changes.")
     boolean metaSeq;
 
-    @Option(names = {"-d", "--data-seq", "--data_seq"}, description = "Its place in the index of changed contents.")
+    @Option(names = {"-d", "--data-seq", "--data_seq"}, description = "Its position in the index of changed contents.")
     boolean dataSeq;
 
     @Option(names = {"-v", "--data-version", "--data_version"}, description = "Counts changes of the contents.")
@@ -27,7 +27,7 @@ final class GetAttrXCommand extends VolumeCommand.Printing {
     @Option(names = {"-c", "--ctime"}, description = "When it was last changed.")
     boolean ctime;
 
-    @Option(names = {"-r", "--crtime"}, description = "When it was made.")
+    @Option(names = {"-r", "--crtime"}, description = "When it was created.")
     boolean crtime;
 
     @Option(names = {"-s", "--size"}, description = "Its size in bytes.")

@@ -6,7 +6,7 @@ import java.nio.file.Path;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
-@Command(name = "list-hidden-xattrs", description = "Prints the names of a file's extended attributes that have the tag 'hide.': listxattr(2) leaves them out.")
+@Command(name = "list-hidden-xattrs", description = "Prints the names of a file's extended attributes that have the tag 'hide.', which listxattr(2) leaves out.")
 final class HiddenXattrsCommand extends VolumeCommand {
     @Parameters(paramLabel = "FILE", description = "Any file or directory on a mounted volume.")
     Path file;

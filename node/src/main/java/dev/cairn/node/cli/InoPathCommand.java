@@ -9,7 +9,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "ino-path",
-        description = {"Prints every path of an inode, one in each line, relative to the volume's root.", "",
+        description = {"Prints every path of an inode, one per line, relative to the volume's root.", "",
             "A file with hard links has several. The volume is not searched. Needs root."})
 final class InoPathCommand extends VolumeCommand.AtPath {
     @Parameters(index = "0", paramLabel = "INO", description = "Inode number, as printed by walk-inodes or ls -i.")

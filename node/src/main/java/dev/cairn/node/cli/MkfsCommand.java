@@ -34,7 +34,7 @@ final class MkfsCommand extends Cairn.Subcommand {
     String dataSize;
 
     @Option(names = {"-z", "--data-zone", "--data-alloc-zone-blocks"}, paramLabel = "BLOCKS", defaultValue = "0",
-            description = "Divide DATA into zones of this many 4 KiB blocks; each mount fills zones of its own while there are any. Default: no zones.")
+            description = "Divide DATA into zones of this many 4 KiB blocks; each mount fills its own zones while free ones remain. Default: no zones.")
     long zoneBlocks;
 
     @Option(names = {"-A", "--allow-small", "--allow-small-size"}, description = "Accept devices too small for the reserve of a few mounts: META below 256M, DATA below 64M.")

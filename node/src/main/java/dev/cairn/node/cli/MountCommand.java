@@ -24,14 +24,14 @@ import picocli.CommandLine.Parameters;
             "The node exits when the directory is unmounted, by 'cairn umount DIR' or umount(8). Where Cairn is installed, mount(8) and",
             "fstab do the same: type fuse.cairn, DATA as the device, and these options:"})
 final class MountCommand extends Cairn.Subcommand {
-    @Option(names = "-o", required = true, paramLabel = "OPTIONS", description = "Names and name=value, separated by commas.")
+    @Option(names = "-o", required = true, paramLabel = "OPTIONS", description = "Options from the list above, separated by commas.")
     List<String> options;
 
     @Option(names = {"-f", "--foreground"}, description = "Stay in the foreground until unmounted.")
     boolean foreground;
 
     @Parameters(index = "0", paramLabel = "DATA | HOST[,HOST...]:/",
-            description = "Data device; or machines with quorum slots, which serve their devices: HOST or HOST:PORT, the slot's port, default 12345.")
+            description = "The data device; or, to mount over the network, machines with quorum slots as HOST or HOST:PORT. PORT is the slot's, by default 12345.")
     String source;
 
     @Parameters(index = "1", paramLabel = "DIR", description = "Where to mount; an existing directory.")

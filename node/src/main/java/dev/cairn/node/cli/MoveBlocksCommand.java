@@ -16,7 +16,7 @@ final class MoveBlocksCommand extends ArchiveCommand {
     @Option(names = {"-f", "--from-offset"}, required = true, paramLabel = "SIZE", description = "Where the blocks are in FROM.")
     String fromOffset;
 
-    @Option(names = {"-l", "--length"}, required = true, paramLabel = "SIZE", description = "How much is moved.")
+    @Option(names = {"-l", "--length"}, required = true, paramLabel = "SIZE", description = "How much to move.")
     String length;
 
     @Option(names = {"-t", "--to-offset"}, required = true, paramLabel = "SIZE", description = "Where they go in TO.")

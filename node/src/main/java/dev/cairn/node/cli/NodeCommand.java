@@ -8,8 +8,8 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "node",
-        description = {"Runs a node in the foreground: its quorum slot, its mounts and its HTTP, until it is told to stop.", "",
-            "SIGTERM and SIGINT unmount, commit and end with 0. CONFIG is described in docs/configuration.md."})
+        description = {"Runs a node in the foreground: its quorum slot, its mount and its HTTP port.", "",
+            "SIGTERM and SIGINT unmount, commit and exit with 0. CONFIG is described in docs/configuration.md."})
 final class NodeCommand extends Cairn.Subcommand {
     @Parameters(paramLabel = "CONFIG", description = "Configuration file (HOCON).")
     Path config;

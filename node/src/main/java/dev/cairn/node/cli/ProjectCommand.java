@@ -12,7 +12,7 @@ import picocli.CommandLine.Parameters;
 @Command(name = "project",
         description = {"Assigns a directory to a project; new files below it inherit the project.", "",
             "A project is a number; 0 is none. 'cairn usage' counts each. Files that are moved into a project's directory count for it",
-            "from then on; a directory is copied by mv(1), unless it has the same project already. 'cairn stat' and 'lsattr -p' show",
+            "from then on. Renaming a directory into another project fails with EXDEV, so mv(1) moves its files one by one. 'cairn stat' and 'lsattr -p' show",
             "the project of a file. Needs root."})
 final class ProjectCommand extends VolumeCommand {
     @Parameters(index = "0", paramLabel = "ID", description = "The project's number.")

@@ -10,7 +10,7 @@ import picocli.CommandLine.Parameters;
         description = {"Turns offline blocks of a file into holes, which read as zeros.", "",
             "Use it for files that were restored offline and are sparse in the archive. Online blocks stay as they are."})
 final class PunchOfflineCommand extends ArchiveCommand {
-    @Option(names = {"-V", "--data-version"}, required = true, paramLabel = "VERSION", description = "That of the offline contents.")
+    @Option(names = {"-V", "--data-version"}, required = true, paramLabel = "VERSION", description = "The data_version of the offline contents.")
     long version;
 
     @Option(names = {"-o", "--offset"}, required = true, paramLabel = "SIZE", description = "Where to begin; whole blocks of 4K.")

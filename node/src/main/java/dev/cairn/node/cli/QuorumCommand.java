@@ -17,13 +17,13 @@ import picocli.CommandLine.Parameters;
 @Command(name = "quorum",
         description = {"Changes the quorum slots of a mounted volume, one at a time. 'cairn status' shows them.", "",
             // Lines of 80 columns at most: picocli breaks longer ones without regard to the second column.
-            "  add NR,ADDR,PORT      one more",
-            "  replace NR,ADDR,PORT  another machine takes this one's place, or the same one",
-            "                        starts empty because its journal was lost",
+            "  add NR,ADDR,PORT      adds a slot",
+            "  replace NR,ADDR,PORT  gives the slot to another machine, or restarts it",
+            "                        with an empty journal on the same one",
             "  remove NR             removes a slot; its node's mount continues without one",
-            "  move NR,ADDR,PORT...  the same machines have new addresses: while no node",
-            "                        runs, with META DATA or --state in place of DIR", "",
-            "More than half of the others have to run. The new slot's machine mounts the volume next (quorum_slot_nr=NR);",
+            "  move NR,ADDR,PORT...  gives slots new addresses while no node runs; name",
+            "                        META DATA or --state instead of DIR", "",
+            "More than half of the other slots must be running. Then mount the volume on the new slot's machine (quorum_slot_nr=NR):",
             "it catches up by itself, and votes from then on."})
 final class QuorumCommand extends StateCommand {
     private static final Duration WITHIN = Duration.ofSeconds(60);

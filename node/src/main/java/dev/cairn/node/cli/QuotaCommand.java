@@ -26,7 +26,7 @@ import picocli.CommandLine.Parameters;
 final class QuotaCommand extends TotalsCommand {
     enum Action { set, list, remove }
 
-    @Option(names = "--tree", paramLabel = "TREE", description = "A directory and all below it.")
+    @Option(names = "--tree", paramLabel = "TREE", description = "A directory and everything below it.")
     Path tree;
 
     @Option(names = "--total", paramLabel = "A.B.C",
@@ -56,8 +56,8 @@ final class QuotaCommand extends TotalsCommand {
         if (action == Action.list) return list();
         var limits = Limits.newBuilder().setHardBlocks(blocks("--size", size)).setSoftBlocks(blocks("--soft-size", softSize)).setHardFiles(files).setSoftFiles(softFiles).build();
         boolean none = limits.equals(Limits.getDefaultInstance());
-        if (none == (action == Action.set)) throw usage(none ? "give a limit: --size, --files, --soft-size or --soft-files" : "'quota remove' takes all limits of its owner away");
-        if (files < 0 || softFiles < 0) throw usage("limits are positive");
+        if (none == (action == Action.set)) throw usage(none ? "give a limit: --size, --files, --soft-size or --soft-files" : "'quota remove' removes all limits of an owner: give no limit");
+        if (files < 0 || softFiles < 0) throw usage("limits must be positive");
         var total = owner().setLimits(limits);
         ask(tree == null ? mount(dir) : environment().absolute(tree), request -> request.setSetLimits(SetLimits.newBuilder().setTotal(total)));
         return Cairn.OK;

@@ -10,7 +10,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "get-referring-entries",
-        description = {"Prints the directory entries that name an inode, one in each line.", "",
+        description = {"Prints the directory entries that name an inode, one per line.", "",
             "Each has the directory's inode number, the position in it, the type as d_type, and the name. Needs root."})
 final class ReferringEntriesCommand extends VolumeCommand.AtPath {
     private static final int MODE_TO_TYPE_BITS = 12;

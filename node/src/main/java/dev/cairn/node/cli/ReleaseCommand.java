@@ -11,8 +11,8 @@ import picocli.CommandLine.Parameters;
 @Command(name = "release",
         description = {"Frees the blocks of a file whose contents are in an archive.", "",
             "The file keeps its size, times and names, and is offline: a reader waits until it has been staged.",
-            "If the file has changed since it had the data_version that was archived, nothing happens. Nobody but you knows whether",
-            "the archive has the contents: without them they are lost."})
+            "A file that no longer has the given data_version is refused. Cairn cannot check that",
+            "your archive has the contents: if it does not, they are lost."})
 final class ReleaseCommand extends ArchiveCommand {
     private static final long BLOCK = 4096;
 

@@ -14,7 +14,7 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "resize",
         description = {"Grows a mounted volume after its devices have been enlarged.", "",
-            "With neither -m nor -d both grow to the size that the devices have now; with one of them the other stays as it",
+            "Without options, metadata and data grow to the size of their devices. With only -m or -d, the other stays as it",
             "is. A volume never shrinks. Sizes take the suffixes K, M, G, T and P, all binary, and are rounded down to blocks."})
 final class ResizeCommand extends Cairn.Subcommand {
     private static final Duration WITHIN = Duration.ofSeconds(60);

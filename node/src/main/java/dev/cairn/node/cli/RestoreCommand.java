@@ -17,7 +17,7 @@ abstract class RestoreCommand extends ArchiveCommand {
     @Option(names = {"-o", "--offline"}, description = "Mark the whole file offline. Without this option it is a hole.")
     boolean offline;
 
-    @Option(names = {"-r", "--crtime"}, paramLabel = "TIME", description = "When it was made: SECONDS.NANOSECONDS since 1970.")
+    @Option(names = {"-r", "--crtime"}, paramLabel = "TIME", description = "When it was created: SECONDS.NANOSECONDS since 1970.")
     String crtime;
 
     @Parameters(paramLabel = "FILE", description = "A file or directory on a mounted volume.")

@@ -77,7 +77,7 @@ final class RetainCommand extends VolumeCommand.Printing {
             throw command.usage("--until: '" + date + "' is not a date like 2035-12-31, or a time like 2035-12-31T18:00");
         }
         long seconds = time.atZone(ZoneId.systemDefault()).toEpochSecond();
-        if (seconds <= Instant.now().getEpochSecond()) throw command.usage("--until: " + date + " is over; --end ends a retention");
+        if (seconds <= Instant.now().getEpochSecond()) throw command.usage("--until: " + date + " is in the past; --end ends a retention");
         return seconds;
     }
 
@@ -104,6 +104,6 @@ final class RetainCommand extends VolumeCommand.Printing {
 
     @Override
     String reason(Errno errno) {
-        return errno == Errno.EPERM ? "not permitted: this needs root, and on a volume made with --compliance nobody ends or shortens a retention" : super.reason(errno);
+        return errno == Errno.EPERM ? "not permitted: this needs root, and on a volume made with --compliance nobody can end or shorten a retention" : super.reason(errno);
     }
 }

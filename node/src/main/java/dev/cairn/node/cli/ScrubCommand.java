@@ -86,7 +86,7 @@ final class ScrubCommand extends Cairn.Subcommand {
         @Option(names = "--restart", description = "Start from the beginning instead of resuming.")
         boolean restart;
 
-        @Option(names = "--wait", description = "Wait for the end. Ends with 1 unless the scrub finishes and leaves no damage.")
+        @Option(names = "--wait", description = "Wait for the end. Exits with 1 unless the scrub finishes and leaves no damage.")
         boolean await;
 
         @Override
@@ -118,7 +118,7 @@ final class ScrubCommand extends Cairn.Subcommand {
         }
     }
 
-    @Command(name = "status", description = "Shows the progress and the damage. Ends with 1 while damage is left or the scrub has failed.")
+    @Command(name = "status", description = "Shows the progress and the damage. Exits with 1 while damage is left or the scrub has failed.")
     static final class Status extends Action {
         @Override
         public Integer call() throws IOException {

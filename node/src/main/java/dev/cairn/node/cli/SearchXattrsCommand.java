@@ -7,7 +7,7 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "search-xattrs",
-        description = {"Prints the inodes that have an extended attribute of this name, one in each line.", "",
+        description = {"Prints the inodes that have an extended attribute of this name, one per line.", "",
             "The name must have the tag 'srch.', as in cairn.srch.mine. An index answers; the volume is not searched. Needs root."})
 final class SearchXattrsCommand extends VolumeCommand.AtPath {
     @Parameters(paramLabel = "NAME", description = "The whole name of the attribute.")

@@ -25,7 +25,7 @@ final class SecretCommand extends Cairn.Subcommand {
 
     private VolumeSecret ofMount(Path dir) throws IOException {
         return NodePort.servingAround(environment(), dir).orElseThrow(
-                () -> new CommandFailure("no node of yours on this machine serves " + dir + "; only its owner is told the secret")).secret();
+                () -> new CommandFailure("no node of yours on this machine serves " + dir + "; only the mount's owner can get the secret")).secret();
     }
 
     private static VolumeSecret ofDevices(Path meta, Path data) throws IOException {

@@ -14,7 +14,7 @@ final class SetAttrXCommand extends RestoreCommand {
     @Option(names = {"-p", "--project", "--project_id"}, paramLabel = "ID", description = "The project id. New files inherit it from their directory.")
     Long project;
 
-    @Option(names = {"-t", "--retention"}, paramLabel = "0|1", description = "1 retains it until root says 0; a date can be given to 'cairn retain'.")
+    @Option(names = {"-t", "--retention"}, paramLabel = "0|1", description = "1 retains the file until root sets 0. For a date, use 'cairn retain'.")
     String retention;
 
     @Override

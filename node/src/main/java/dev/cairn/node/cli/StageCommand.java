@@ -20,10 +20,10 @@ import picocli.CommandLine.Parameters;
 @Command(name = "stage",
         customSynopsis = {"cairn stage [-r] PATH...", "       cairn stage -V VERSION [-o SIZE] [-l SIZE] ARCHIVE FILE"},
         description = {"Brings offline contents back to the volume.", "",
-            "The agents of the tiers are asked for them as if somebody read the files, but with the lowest priority. It can be interrupted: what is",
-            "there stays, and the next time goes on with the rest. Ends with 1 when a file could not be brought, and names it.", "",
-            "With -V they come from a file or a pipe, which an archive of your own has. What is not offline stays as it is, and so do the file's times and its",
-            "data_version. Ends with 1 when contents were dropped because their place is not offline. Needs root."})
+            "Tier agents fetch the files, after those that readers wait for. You can interrupt the command: the next",
+            "run fetches only the rest. Exits with 1 and names the file when one could not be fetched.", "",
+            "With -V the contents come from ARCHIVE, a file or pipe of your own archive. Online blocks stay as they are, and so do the file's times and its",
+            "data_version. Exits with 1 when contents were dropped because those blocks are not offline. Needs root."})
 final class StageCommand extends ArchiveCommand {
     private static final int PART_BYTES = 1 << 20, BLOCK = 4096;
 
@@ -40,7 +40,7 @@ final class StageCommand extends ArchiveCommand {
     @Option(names = {"-l", "--length"}, paramLabel = "SIZE", description = "Whole blocks of 4K. Default: all that follows in FILE.")
     String length;
 
-    @Parameters(arity = "1..*", paramLabel = "PATH", description = "Files and directories on a mounted volume; or a file with the contents, from its beginning on, and the file that they are for.")
+    @Parameters(arity = "1..*", paramLabel = "PATH", description = "Files and directories on a mounted volume; with -V, the ARCHIVE to read from its beginning and the FILE to fill.")
     List<Path> paths;
 
     @Override
@@ -75,7 +75,7 @@ final class StageCommand extends ArchiveCommand {
                 var into = part.asSlice(0, Math.min(PART_BYTES, bytes - done));
                 for (var buffer = into.asByteBuffer(); buffer.hasRemaining(); )
                     if (source.read(buffer) < 0)
-                        throw new CommandFailure("%s ends after %d bytes, and %d are to be staged".formatted(archive, done + buffer.position(), bytes));
+                        throw new CommandFailure("%s ends after %d bytes, but %d are to be staged".formatted(archive, done + buffer.position(), bytes));
                 boolean offline = isOffline(path, from + done, into.byteSize());
                 checked(path, staging.stage(ino, version, from + done, into));
                 if (!offline && differsAt < 0) differsAt = mismatch(path, from + done, into);

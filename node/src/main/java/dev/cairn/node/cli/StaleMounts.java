@@ -58,11 +58,11 @@ final class StaleMounts {
         if (lazy) command.add(ThisUser.isRoot() ? "-l" : "-z");
         command.add(dir.toString());
         var process = new ProcessBuilder(command).redirectErrorStream(true).start();
-        progress.await(Duration.ofDays(1), () -> "waiting for the kernel to drop what it remembers of the mount at " + dir, () -> !process.isAlive());
-        if (process.isAlive()) throw new CommandFailure(dir + " has not been taken away within a day");
+        progress.await(Duration.ofDays(1), () -> "waiting for the kernel to drop its caches of the mount at " + dir, () -> !process.isAlive());
+        if (process.isAlive()) throw new CommandFailure(dir + " has not been unmounted within a day");
         // One line, which fits into the pipe.
         var said = new String(process.getInputStream().readAllBytes()).strip();
-        if (process.exitValue() != 0) throw new CommandFailure(dir + " cannot be taken away: " + said);
+        if (process.exitValue() != 0) throw new CommandFailure(dir + " cannot be unmounted: " + said);
     }
 
     // statfs(2) always asks the file system; attributes might still come from the kernel's memory.

@@ -12,7 +12,7 @@ import picocli.CommandLine.Parameters;
 @Command(name = "stat",
         description = {"Prints what Cairn knows about a file beyond stat(1).", "",
             "meta_seq and data_seq are its positions in the two indexes, data_version counts changes of its contents,",
-            "online and offline blocks (4 KiB each) are those on this volume and those only in the archive."})
+            "online and offline blocks (4 KiB each) count the contents on the volume and those only in an archive."})
 final class StatCommand extends VolumeCommand.Printing {
     /// From this field on it is what stat(1) prints.
     private static final int KNOWN_TO_STAT = StatMoreReply.MODE_FIELD_NUMBER;

@@ -12,7 +12,7 @@ import picocli.CommandLine.Option;
 /// A command about the volume of one state directory.
 abstract class StateCommand extends Cairn.Subcommand {
     @Option(names = "--state", paramLabel = "STATE",
-            description = {"Directory with the volume and everything that its node keeps.",
+            description = {"The node's state directory; after 'cairn up' it holds the volume too.",
                 "Default: $XDG_DATA_HOME/cairn or ~/.local/share/cairn."})
     Path stateOption;
 

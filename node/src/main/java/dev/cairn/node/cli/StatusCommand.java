@@ -54,7 +54,7 @@ final class StatusCommand extends StateCommand {
         String what;
         if (!state.exists()) what = "there is no volume in " + state.dir();
         else if (state.nodeAlive()) what = "the node is starting, see " + state.log();
-        else what = "the node does not run" + state.failure().map(why -> "; it ended because: " + why).orElse("");
+        else what = "the node is not running" + state.failure().map(why -> "; it ended because: " + why).orElse("");
         return problem(state, new Condition(Condition.Name.NOT_RUNNING, what), Cairn.NOT_RUNNING);
     }
 

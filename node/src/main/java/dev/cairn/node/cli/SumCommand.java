@@ -27,7 +27,7 @@ import picocli.CommandLine.Parameters;
 @Command(name = "sum",
         description = {"Prints the SHA-256 of files, in the format of sha256sum.", "",
             "It reads a file only when the volume does not know the sum of its current contents. Scrubs, tier agents and this "
-            + "command record sums. Ends with 1 when a file cannot be read or fails the check."})
+            + "command record sums. Exits with 1 when a file cannot be read or fails the check."})
 final class SumCommand extends VolumeCommand.Printing {
     private static final String CHANGED = "changed while it was read";
     private static final AdminRequest STAT = AdminRequest.newBuilder().setStatMore(StatMore.newBuilder().setSha256(true)).build();

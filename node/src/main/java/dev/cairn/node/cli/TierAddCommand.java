@@ -18,7 +18,7 @@ import picocli.CommandLine.Parameters;
             "Credentials come from where Amazon's tools look: the environment (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY), ~/.aws, or the",
             "machine's role. See docs/stores.md."})
 final class TierAddCommand extends VolumeCommand.Mounted {
-    @Parameters(index = "0", paramLabel = "NAME", description = "Of the tier: small letters, digits and dashes.")
+    @Parameters(index = "0", paramLabel = "NAME", description = "The tier's name: lowercase letters, digits and dashes.")
     String name;
 
     @Parameters(index = "1", paramLabel = "s3://BUCKET/PREFIX", description = "Where the copies go. Each volume needs a prefix of its own.")
@@ -36,7 +36,7 @@ final class TierAddCommand extends VolumeCommand.Mounted {
     @Option(names = "--storage-class", paramLabel = "CLASS", description = "For example GLACIER_IR. Default: the bucket's.")
     String storageClass = "";
 
-    @Option(names = "--credentials", paramLabel = "FILE", description = "As ~/.aws/credentials, on each machine where an agent runs. Default: see above.")
+    @Option(names = "--credentials", paramLabel = "FILE", description = "A file like ~/.aws/credentials, on every machine that runs an agent. Default: see above.")
     Path credentials;
 
     @Override

@@ -21,7 +21,7 @@ final class TierCommand extends Cairn.Subcommand {
     }
 
     abstract static class OfOneTier extends VolumeCommand.Mounted {
-        @Parameters(index = "0", paramLabel = "NAME", description = "Of the tier.")
+        @Parameters(index = "0", paramLabel = "NAME", description = "The tier's name.")
         String name;
 
         @Parameters(index = "1", arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
@@ -29,7 +29,7 @@ final class TierCommand extends Cairn.Subcommand {
 
         TierDirectory tier() throws IOException {
             var tier = TierDirectory.of(mount(dir), name);
-            if (!tier.exists()) throw new CommandFailure("there is no tier " + name + ": 'cairn tier status' shows what there is, 'cairn tier add' makes one");
+            if (!tier.exists()) throw new CommandFailure("there is no tier " + name + ": 'cairn tier status' lists the tiers, 'cairn tier add' makes one");
             return tier;
         }
     }

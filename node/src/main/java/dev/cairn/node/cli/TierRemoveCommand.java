@@ -4,7 +4,7 @@ import java.io.IOException;
 import picocli.CommandLine.Command;
 
 @Command(name = "remove",
-        description = {"Takes a tier away: its policy, and what files know of their copies. The bucket stays as it is. Deleted", "files cannot be brought back any more.", "",
+        description = {"Removes a tier: its policy, and the files' references to their copies. The bucket stays as it is. Deleted", "files cannot be brought back any more.", "",
             "Refuses while contents are offline. 'cairn stage -r DIR' brings them back. Stop the tier's agents first."})
 final class TierRemoveCommand extends TierCommand.OfOneTier {
     @Override
@@ -12,7 +12,7 @@ final class TierRemoveCommand extends TierCommand.OfOneTier {
         var tier = tier();
         var report = TierStatusCommand.report(this, mount(dir), false);
         var own = report.getTiersList().stream().filter(one -> one.getName().equals(name)).findFirst().orElseThrow();
-        if (own.getAgentsCount() > 0) throw new CommandFailure("an agent works for it: process " + own.getAgents(0).getPid() + " on " + own.getAgents(0).getNode());
+        if (own.getAgentsCount() > 0) throw new CommandFailure("stop its agent first: process " + own.getAgents(0).getPid() + " on " + own.getAgents(0).getNode());
         if (own.getUnreadableFiles() > 0)
             throw new CommandFailure(own.getUnreadableFiles() + " files cannot be read from this tier: repair or delete them first; 'cairn tier status' names them");
         for (var snapshot : SnapshotCommand.all(this, mount(dir)).getSnapshotsList())

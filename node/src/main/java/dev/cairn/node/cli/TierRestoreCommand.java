@@ -23,8 +23,8 @@ import picocli.CommandLine.Option;
             "  cairn tier add NAME s3://BUCKET/PREFIX DIR",
             "  cairn tier restore NAME DIR",
             "  cairn tier run NAME DIR", "",
-            "Everything is there at once with its names and attributes. Contents stay in the bucket until somebody reads them. Begin it again when",
-            "it was interrupted: it goes on."})
+            "Names and attributes come back at once. Contents stay in the bucket until somebody reads them. If the command",
+            "is interrupted, run it again: it resumes."})
 final class TierRestoreCommand extends TierCommand.OfOneTier {
     @Option(names = "--volume", paramLabel = "FSID", description = "The volume to restore, if the bucket holds several.")
     String volume;
@@ -77,8 +77,8 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
         if (volume != null && volumes.containsKey(volume)) return volume;
         volumes.remove(own);
         if (volume == null && volumes.size() == 1) return volumes.firstKey();
-        if (volumes.isEmpty()) throw new CommandFailure(store + " has no catalogue of another volume: nothing says what was there");
+        if (volumes.isEmpty()) throw new CommandFailure(store + " has no catalogue of another volume, so there is nothing to restore");
         var known = volumes.entrySet().stream().map(one -> one.getKey() + " (last change " + one.getValue() + ")").collect(Collectors.joining(", "));
-        throw new CommandFailure("say with --volume which one you want: " + known);
+        throw new CommandFailure("choose a volume with --volume: " + known);
     }
 }

@@ -18,7 +18,7 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "status",
-        description = {"Says whether all is copied, which files cannot be read, who waits, and which agents run.", "",
+        description = {"Shows whether all is copied, which files cannot be read, how many calls wait, and which agents run.", "",
             "Exits with 1 when a tier or an agent has a problem, or when calls wait and no agent runs."})
 final class TierStatusCommand extends VolumeCommand.AtPath {
     @Parameters(arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")

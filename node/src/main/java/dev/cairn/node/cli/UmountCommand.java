@@ -54,7 +54,7 @@ final class UmountCommand extends Cairn.Subcommand {
                     + ": stop these first, or detach the mount with --lazy", refused);
         }
         boolean ends = NodeConfig.load(node.get().config()).stopWhenUnmounted();
-        if (ends && !progress().await(within, () -> "waiting for the node to end", () -> !node.get().nodeAlive()))
+        if (ends && !progress().await(within, () -> "waiting for the node to exit", () -> !node.get().nodeAlive()))
             throw new CommandFailure(lost.orElse(dir + " is unmounted and committed") + "; its node is still stopping, see " + node.get().log());
         if (lost.isPresent()) throw new CommandFailure(lost.get());
         return Cairn.OK;
@@ -68,7 +68,7 @@ final class UmountCommand extends Cairn.Subcommand {
             var config = NodeConfig.load(node.config());
             if (!config.stopWhenUnmounted() || config.mounts().stream().noneMatch(mount -> mount.dir().equals(dir))) continue;
             new NodePort(running.get()).stop(lazy, within);
-            if (!progress().await(within, () -> "waiting for the node to end", () -> !node.nodeAlive()))
+            if (!progress().await(within, () -> "waiting for the node to exit", () -> !node.nodeAlive()))
                 throw new CommandFailure("the node that was about to mount " + dir + " is still stopping, see " + node.log());
             return true;
         }

@@ -24,9 +24,9 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "undelete",
-        description = {"Brings deleted files back that have a copy in a tier.", "",
-            "A file gets its name, owner, times and attributes again. Its contents come when somebody reads them. Where several files of one name",
-            "have been deleted it is the last one. Directories, links and empty files come back, too. A directory that no agent had seen",
+        description = {"Brings back deleted files that have a copy in a tier.", "",
+            "A file gets its name, owner, times and attributes again. Its contents come when somebody reads them. If several files of one name",
+            "were deleted, the last one comes back. Directories, links and empty files come back, too. A directory that no agent had seen",
             "is made with mode 700. Needs root."})
 final class UndeleteCommand extends VolumeCommand.Printing {
     private static final DateTimeFormatter TIME = DateTimeFormatter.ofPattern("yyyy-MM-dd HH:mm").withZone(ZoneId.systemDefault());
@@ -37,7 +37,7 @@ final class UndeleteCommand extends VolumeCommand.Printing {
     @Option(names = {"-l", "--list"}, description = "Print what can be brought back below PATH, by default below the current directory: when it was deleted, until when its tier keeps it, its size and its path.")
     boolean list;
 
-    @Parameters(paramLabel = "PATH", arity = "0..*", description = "What the file or directory was called.")
+    @Parameters(paramLabel = "PATH", arity = "0..*", description = "The path that the file or directory had.")
     List<Path> paths = List.of();
 
     private final Map<String, Long> kept = new HashMap<>();

@@ -22,15 +22,15 @@ import picocli.CommandLine.Parameters;
             "run side by side with a --state of their own."})
 final class UpCommand extends StateCommand {
     @Option(names = "--meta-size", paramLabel = "SIZE",
-            description = "Size of a new volume's metadata file. Default: an eighth of what is free, at most 64G.")
+            description = "Size of a new volume's metadata file. Default: an eighth of the free space, at most 64G.")
     String metaSize;
 
     @Option(names = "--data-size", paramLabel = "SIZE",
-            description = "Size of a new volume's data file. Default: three quarters of what is free.")
+            description = "Size of a new volume's data file. Default: three quarters of the free space.")
     String dataSize;
 
     @Option(names = "--transport", paramLabel = "HOW",
-            description = "auto, dev-fuse or io-uring: how requests travel between kernel and node. Remembered. Default: auto.")
+            description = "auto, dev-fuse or io-uring: how requests travel between kernel and node. Later starts keep it. Default: auto.")
     String transportName;
 
     @Parameters(paramLabel = "DIR", description = "Where to mount; made if it does not exist.")
@@ -80,7 +80,7 @@ final class UpCommand extends StateCommand {
             return;
         }
         if (transport != null && config.mounts().stream().anyMatch(mount -> mount.transport() != transport))
-            throw new CommandFailure("the node runs with another transport; '" + commandLine("down") + "' first");
+            throw new CommandFailure("the node runs with another transport; run '" + commandLine("down") + "' first");
         process.awaitAnswering();
         var port = new NodePort(state.running().orElseThrow(() -> new CommandFailure("the node has just ended; try again")));
         var served = servedMounts(port);

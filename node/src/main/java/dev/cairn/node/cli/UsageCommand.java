@@ -14,9 +14,9 @@ import picocli.CommandLine.Parameters;
 @Command(name = "usage",
         description = {"Prints the usage of a directory tree, as du(1) would, but at once.", "",
             "Without a directory it prints the usage of each user, group and project.", "",
-            "Files are inodes of any kind. Size is the sum of the sizes of regular files; Online is what they take on the",
-            "volume's devices, Offline what is in the archive alone: together what du(1) says, and what fallocate(2) has",
-            "reserved. Everything done before on any machine is counted. A file with several names counts once, in the directory of the first;",
+            "Files counts inodes of any kind. Size adds up the regular files. Online is their space on the",
+            "volume, Offline the space that is only in an archive. Together they are du(1)'s figure plus the blocks that fallocate(2) has",
+            "reserved. Earlier changes on all machines are included. A file with several names counts once, in the directory of the first;",
             "deleted files that are still open count for root only. Other users see their own directories, themselves, their groups, and projects."})
 final class UsageCommand extends TotalsCommand {
     @Parameters(arity = "0..*", paramLabel = "DIR", description = "Directories; with --user, --group or --project the mount.")
@@ -27,7 +27,7 @@ final class UsageCommand extends TotalsCommand {
         boolean all = user == null && group == null && project == null;
         var report = UsageReport.newBuilder();
         boolean trees = all && !dirs.isEmpty();
-        if (!all && dirs.size() > 1) throw usage("--user, --group and --project are about one volume at a time");
+        if (!all && dirs.size() > 1) throw usage("--user, --group and --project take one DIR at most");
         if (trees) for (var dir : dirs) report.addTrees(tree(dir));
         if (all && !trees || user != null) report.addAllUsers(usage(Kind.USER, "passwd", user));
         if (all && !trees || group != null) report.addAllGroups(usage(Kind.GROUP, "group", group));

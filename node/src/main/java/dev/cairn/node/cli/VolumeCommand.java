@@ -71,7 +71,7 @@ abstract class VolumeCommand extends Cairn.Subcommand {
             case ENOENT -> "no such file or directory";
             case EIO -> "input/output error, the node's log says which device and block";
             case ENOTTY -> "not on a mounted Cairn volume; 'cairn status' shows what is mounted";
-            case ESTALE -> "no such inode: it was never made, or has been deleted";
+            case ESTALE -> "no such inode: it never existed, or has been deleted";
             default -> Libc.reason(errno.number()) + " (" + errno.name() + ")";
         };
     }

@@ -11,8 +11,8 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "walk-inodes",
         description = {"Lists inodes in the order in which they changed.", "",
-            "Each inode appears once, at the sequence number (major) of its last change: of anything in meta_seq, of the",
-            "contents of regular files in data_seq. A change appears when it has been committed, after seconds or by",
+            "Each inode appears once, at the sequence number (major) of its last change. meta_seq lists every change, data_seq only changes to the",
+            "contents of regular files. A change appears when it has been committed: within seconds, or after",
             "'cairn sync'. To follow a volume, walk from the last major seen plus one."})
 final class WalkInodesCommand extends VolumeCommand.AtPath {
     private static final int HEADER_EVERY = 25;

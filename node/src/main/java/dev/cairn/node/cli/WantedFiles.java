@@ -159,7 +159,7 @@ final class WantedFiles {
     private String bring(Wanted file) {
         try {
             int errno = ask(file, AdminRequest.newBuilder().setBringContents(BringContents.newBuilder().setLength(file.row.getSize()))).getErrno();
-            return errno == 0 || errno == Errno.ESTALE.number() ? null : "the archive does not bring its contents: " + Libc.reason(errno);
+            return errno == 0 || errno == Errno.ESTALE.number() ? null : "its contents could not be recalled: " + Libc.reason(errno);
         } catch (IOException e) {
             return Reason.of(e);
         }

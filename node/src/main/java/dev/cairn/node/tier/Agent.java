@@ -238,7 +238,7 @@ public final class Agent {
             policy = read;
             figures.works(Task.POLICY);
         } catch (IOException e) {
-            figures.fails(Task.POLICY, Reason.of(e) + "; the policy before holds");
+            figures.fails(Task.POLICY, Reason.of(e) + "; the previous policy stays in force");
         }
         return policy;
     }

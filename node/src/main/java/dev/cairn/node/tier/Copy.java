@@ -51,7 +51,7 @@ public record Copy(long version, long size, String object, long offset, String s
         if (words.length != 5 && words.length != 7) throw new IllegalArgumentException("'" + text + "' does not say where a copy is");
         var copy = new Copy(Long.parseLong(words[0]), Long.parseLong(words[1]), words[2], Long.parseLong(words[3]), words[4],
                 Long.parseLong(words[words.length == 5 ? 1 : 5]), words.length == 5 ? "" : words[6]);
-        if (copy.size <= 0 || copy.size > PartSums.FILE_BYTES_MAX || copy.offset < 0 || !Upload.isKey(copy.object)) throw new IllegalArgumentException("'" + text + "' is no place of a copy");
+        if (copy.size <= 0 || copy.size > PartSums.FILE_BYTES_MAX || copy.offset < 0 || !Upload.isKey(copy.object)) throw new IllegalArgumentException("'" + text + "' is not a valid location of a copy");
         return copy;
     }
 

@@ -23,7 +23,7 @@ public record Tier(String name, int index) {
     private static final String NAME = "[a-z0-9][a-z0-9-]{0,31}";
 
     public Tier {
-        if (!name.matches(NAME)) throw new IllegalArgumentException("'" + name + "' is no name for a tier: want up to 32 small letters, digits and dashes");
+        if (!name.matches(NAME)) throw new IllegalArgumentException("'" + name + "' is not a valid tier name: want up to 32 lowercase letters, digits and dashes");
         if (index < 1 || index > 255) throw new IllegalArgumentException("the tier's index is " + index + ": want 1 to 255");
     }
 

@@ -209,7 +209,7 @@ public record TierDirectory(Path path) {
         var root = path.getParent().getParent().getParent();
         if (Files.exists(restoring())) {
             var begun = Files.readString(restoring()).strip();
-            if (!begun.equals(volume)) throw new IOException("volume " + begun + " has been half restored here: go on with that, or make a new volume");
+            if (!begun.equals(volume)) throw new IOException("volume " + begun + " has been half restored here: finish that restore, or make a new volume");
             return;
         }
         try (var found = Files.list(root)) {
@@ -241,7 +241,7 @@ public record TierDirectory(Path path) {
         // A tier whose policy or directory was deleted gets its number back. Programs of the volume's owner that use the index begin with small numbers.
         var known = pinned() != null ? identity() : identityInNotes();
         int index = known != null ? known.index() : IntStream.iterate(INDEX_MAX, free -> free > 0, free -> free - 1).filter(free -> !used.contains(free)).findFirst()
-                .orElseThrow(() -> new IOException("the volume has as many tiers as it can have"));
+                .orElseThrow(() -> new IOException("the volume has the maximum number of tiers"));
         pin(new Tier(name(), index));
         new StateFile(path.resolve(STRICT)).create();
         var fresh = path.resolve("policy.conf.new");

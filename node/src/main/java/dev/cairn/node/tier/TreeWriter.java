@@ -172,7 +172,7 @@ public final class TreeWriter implements AutoCloseable {
 
     private void ask(long ino, AdminRequest.Builder request, String name) throws IOException {
         var reply = volume.ask(ino, request);
-        if (reply.getErrno() != 0) throw new IOException("cannot restore what '" + name + "' was: " + reply.getWhy());
+        if (reply.getErrno() != 0) throw new IOException("cannot restore the attributes of '" + name + "': " + reply.getWhy());
     }
 
     private static void check(int answer, String what, String name) throws IOException {

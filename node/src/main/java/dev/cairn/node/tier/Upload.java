@@ -34,7 +34,7 @@ record Upload(List<StatMoreReply> files) {
     /// The batch in which an object was stored.
     static long batch(String key) {
         var match = KEY.matcher(key);
-        if (!match.matches()) throw new IllegalArgumentException("'" + key + "' is no key of an object with contents");
+        if (!match.matches()) throw new IllegalArgumentException("'" + key + "' is not the key of an object with file contents");
         return Long.parseLong(match.group(1));
     }
 

@@ -66,7 +66,7 @@ public final class Catalogue {
             var first = in.readLine();
             if (first == null) throw new IOException("it is empty");
             var head = Json.read(first, CatalogueHead.newBuilder());
-            if (head.getFormat() != FORMAT) throw new IOException("is of format " + head.getFormat() + ", and this version of Cairn knows " + FORMAT + ": take a newer one");
+            if (head.getFormat() != FORMAT) throw new IOException("it has format " + head.getFormat() + ", and this version of Cairn reads " + FORMAT + ": use a newer one");
             for (String line; (line = in.readLine()) != null; ) reader.inode(checked(Json.read(line, CatalogueInode.newBuilder()).build()));
         } catch (StoreException e) {
             throw e;
@@ -80,7 +80,7 @@ public final class Catalogue {
         for (var name : inode.getNamesList()) {
             var text = new String(bytes(name.getName()), StandardCharsets.ISO_8859_1);
             if (text.isEmpty() || text.equals(".") || text.equals("..") || text.contains("/") || text.contains("\0"))
-                throw new IOException("inode " + inode.getIno() + " is called '" + text + "' there, which is no name");
+                throw new IOException("inode " + inode.getIno() + " is called '" + text + "' there, which is not a valid file name");
         }
         return inode;
     }

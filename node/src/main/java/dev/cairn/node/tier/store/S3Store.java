@@ -241,7 +241,7 @@ public final class S3Store implements ObjectStore {
         long came = call(key, () -> client.getObject(get -> get.bucket(bucket.name()).key(full(key)).range("bytes=" + offset + "-" + (offset + length - 1))
                 .overrideConfiguration(patience(length)), (answer, bytes) -> startsAt(answer, offset) ? fill(into, answer, bytes) : -1L));
         if (came < 0) throw failures.of(Kind.OTHER, "", "ignores the Range header, which Cairn needs: check the server and any proxy before it", null);
-        if (came != length) throw failures.of(Kind.DAMAGED, key, "has %d bytes from %d on, and %d are missing: it is not what was stored".formatted(came, offset, length - came), null);
+        if (came != length) throw failures.of(Kind.DAMAGED, key, "is shorter than what was stored: it has %d bytes from offset %d on, and %d are missing".formatted(came, offset, length - came), null);
     }
 
     private static boolean startsAt(GetObjectResponse answer, long offset) {

@@ -133,7 +133,7 @@ class CatalogueTest {
     void nobody_gets_out_of_the_volume_by_a_name() throws IOException {
         for (var name : List.of("..", "", "a/b", "/etc/shadow", "\0../a", "a\0b")) {
             catalogue.write(List.of(inode(2, 1, FILE, 1, name)));
-            assertThatThrownBy(this::tree).as(name).hasMessageContaining("is no name");
+            assertThatThrownBy(this::tree).as(name).hasMessageContaining("is not a valid file name");
             store.objects.clear();
         }
     }
