@@ -2,30 +2,7 @@ package dev.cairn.filesystem;
 
 import dev.cairn.transaction.Key;
 
-/// The shapes of all keys (section 4 of docs/architecture.md). Zones and types are part of the format: never renumber.
-///
-///     zone      first  type     second            third
-///     FS        ino    INODE    0                 0
-///     FS        ino    XATTR    hash(name)        n << 8 | part      n tells names of equal hash apart
-///     FS        ino    SYMLINK  part (0)          0
-///     FS        ino    EXTENT   last block        0
-///     FS        dir    ENTRY    hash(name)        n
-///     FS        dir    READDIR  pos               0
-///     FS        ino    BACKREF  dir               pos
-///     META_SEQ  seq    0        ino               0
-///     DATA_SEQ  seq    0        ino               0
-///     ORPHAN    ino    0        0                 0
-///     SEARCH    hash(xattr's name)  0  ino        the xattr's id     value: the name
-///     POSITION  major  0        minor             ino                value: how many xattrs say so
-///     DELETED   seq    0        ino               0                  value: the last name: see DeletedFiles
-///     LASTING   seq    0        dir               0                  its FORMER item stays for the deleted files: see RemovedNames
-///     REMOVED   seq    NAME     dir               pos               what has gone: see RemovedNames
-///     REMOVED   seq    DIRECTORY  ino             0
-///     FORMER    dir    0        0                 0
-///     GAP       seq    0        0                 0
-///     TREE      dir    0        inode group       0                 sums over inodes: see TreeUsage
-///     CHECKSUMS ino    0        block / 128       0                 of file data: see Checksums
-///     DIGEST    ino    0        0                 0                 SHA-256 of the contents: see Digests
+/// Makes all keys; section 4 of docs/architecture.md has their table. Zones and types are part of the format: never renumber.
 ///
 /// * Entries and xattrs of equal hash are numbered 0, 1, 2… without gaps (deleting one moves the last into its place), so
 ///   a lookup is a get of one exact key, for missing names too: bloom filters answer it and nothing is scanned.
