@@ -42,7 +42,7 @@
     <!-- Of protobuf-java-util, which names one that is too old for the tests' S3 server. -->
     <gson.version>2.12.1</gson.version>
     <awssdk.version>2.59.7</awssdk.version>
-    <h2.version>2.3.232</h2.version>
+    <h2.version>2.5.252</h2.version>
     <slf4j.version>2.0.20</slf4j.version>
     <logback.version>1.6.8</logback.version>
     <junit.version>5.14.4</junit.version>
