@@ -64,6 +64,12 @@ public final class Pages {
                 request.getListWaitsBuilder().setAfter(page.getLast().getNr());
                 return true;
             }
+            case GET_SNAPSHOTS -> {
+                var page = reply.getSnapshots().getSnapshotsList();
+                if (page.isEmpty()) return false;
+                request.getGetSnapshotsBuilder().setAfterNr(page.getLast().getNr());
+                return true;
+            }
             case LIST_CHANGES -> {
                 request.getListChangesBuilder().clearManifest().setAt(reply.getListChanges().getMore());
                 return reply.getListChanges().hasMore();

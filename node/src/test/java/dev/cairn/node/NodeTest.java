@@ -8,6 +8,7 @@ import com.typesafe.config.ConfigFactory;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.Environment;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.net.InetAddress;
@@ -20,6 +21,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.OptionalLong;
@@ -55,13 +57,20 @@ class NodeTest {
             link = free.getLocalPort();
         }
         var slot = "0,127.0.0.1," + (link - QuorumSlot.linkPort(0));
-        assertThat(Cairn.run("mkfs", "-A", "--exclusive", "-Q", slot, state.metaImage().toString(), state.dataImage().toString())).isZero();
+        var environment = new Environment(System.out, System.err, Map.of(), dir, (_, _) -> null);
+        assertThat(Cairn.run(environment, "mkfs", "-A", "--exclusive", "-Q", slot, state.metaImage().toString(), state.dataImage().toString())).isZero();
     }
 
     private void start(boolean stopWhenUnmounted) throws Exception {
         node = Node.start(new NodeConfig(state.dir(), OptionalInt.of(0), new NodeConfig.Devices(state.metaImage(), state.dataImage()),
                 List.of(new NodeConfig.Mount(mount, false, false)), NodeConfig.Http.DEFAULT, stopWhenUnmounted, 0, NodeConfig.LogLevel.WARN,
                 Optional.empty()), state, _ -> {});
+        awaitReady();
+    }
+
+    /// A mount reports its state a few times a second.
+    private void awaitReady() {
+        await().untilAsserted(() -> assertThat(get("/ready").statusCode()).isEqualTo(200));
     }
 
     @AfterEach
@@ -136,7 +145,6 @@ class NodeTest {
     void a_mount_that_went_by_itself_is_a_critical_condition_for_get_and_head() throws Exception {
         start(false);
         assertThat(get("/health").statusCode()).isEqualTo(200);
-        assertThat(get("/ready").statusCode()).isEqualTo(200);
         unmountBehindItsBack();
         await().untilAsserted(() -> assertThat(get("/health").body()).contains("mount-ended"));
         assertThat(get("/health").statusCode()).isEqualTo(503);
@@ -151,6 +159,7 @@ class NodeTest {
         }
         assertThat(node.end()).isNotDone();
         assertThat(order("/mount?dir=" + mount).statusCode()).isEqualTo(200);
+        awaitReady();
         assertThat(get("/health").statusCode()).isEqualTo(200);
         assertThat(order("/mount?dir=" + mount).statusCode()).isEqualTo(409);
     }
@@ -200,7 +209,7 @@ class NodeTest {
         assertThat(order("/unmount?dir=" + mount).statusCode()).isEqualTo(409);
         assertThat(order("/mount?dir=relative").statusCode()).isEqualTo(409);
         assertThat(order("/mount?dir=" + other).statusCode()).isEqualTo(200);
-        assertThat(get("/ready").statusCode()).isEqualTo(200);
+        awaitReady();
         assertThat(other.resolve("file")).hasContent("contents");
     }
 

@@ -17,8 +17,4 @@ abstract class ArchiveCommand extends VolumeCommand {
             default -> super.reason(errno);
         };
     }
-
-    final long size(String option, String text) {
-        return UpCommand.size(this, option, text);
-    }
 }

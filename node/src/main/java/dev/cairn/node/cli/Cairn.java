@@ -1,6 +1,7 @@
 package dev.cairn.node.cli;
 
 import dev.cairn.linux.FileNames;
+import dev.cairn.node.Bytes;
 import dev.cairn.node.Numbers;
 import dev.cairn.node.Reason;
 import java.io.BufferedOutputStream;
@@ -11,6 +12,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.OptionalLong;
 import java.util.concurrent.Callable;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
@@ -219,6 +221,18 @@ public final class Cairn implements Callable<Integer> {
 
         Progress progress() {
             return new Progress(environment().err(), spec.qualifiedName());
+        }
+
+        long size(String option, String text) {
+            try {
+                return Bytes.parse(text);
+            } catch (IllegalArgumentException e) {
+                throw usage(option + ": " + e.getMessage());
+            }
+        }
+
+        OptionalLong optionalSize(String option, String text) {
+            return text == null ? OptionalLong.empty() : OptionalLong.of(size(option, text));
         }
 
         /// A wrong command line that the option parser could not see.

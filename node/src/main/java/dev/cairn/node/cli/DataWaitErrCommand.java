@@ -13,8 +13,6 @@ import picocli.CommandLine.Parameters;
             "Use it when the contents will not come. The file stays as it is, and the next reader waits again. Needs root, or the user who runs",
             "the node."})
 final class DataWaitErrCommand extends VolumeCommand.AtPath {
-    private static final long BLOCK = 4096;
-
     private enum Use { read, write, change_size }
 
     @Option(names = {"-I", "--inode"}, required = true, paramLabel = "INO", description = "The inode, as 'cairn data-waiting' prints it.")
@@ -41,8 +39,8 @@ final class DataWaitErrCommand extends VolumeCommand.AtPath {
     @Override
     public Integer call() {
         if (errno == 0) throw usage("the error number must not be 0");
-        long first = UpCommand.size(this, "-F", offset);
-        long end = count == null ? Long.MAX_VALUE - BLOCK : first + UpCommand.size(this, "-C", count);
+        long first = size("-F", offset);
+        long end = count == null ? Long.MAX_VALUE - BLOCK : first + size("-C", count);
         var fail = FailWaits.newBuilder().setDataVersion(version).setErrno(Math.abs(errno)).setRange(BlockRange.newBuilder().setIno(ino)
                 .setFirst(first / BLOCK).setCount(Math.ceilDiv(end, BLOCK) - first / BLOCK));
         boolean reads = uses.contains(Use.read), writes = uses.contains(Use.write) || uses.contains(Use.change_size);

@@ -10,7 +10,6 @@ import dev.cairn.block.VolumeFormatException;
 import dev.cairn.proto.MadeVolume;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.OptionalLong;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -67,7 +66,7 @@ final class MkfsCommand extends Cairn.Subcommand {
         var parsed = slots.stream().map(this::slot).toList();
         var metaPath = environment().absolute(meta);
         var dataPath = environment().absolute(data);
-        var request = new FormatRequest(metaPath, dataPath, size("-m", metaSize), size("-d", dataSize), parsed, zoneBlocks,
+        var request = new FormatRequest(metaPath, dataPath, optionalSize("-m", metaSize), optionalSize("-d", dataSize), parsed, zoneBlocks,
                 META_BYTES_MIN, DATA_BYTES_MIN, allowSmall, force, exclusive, compliance, format);
         VolumeFormat.Formatted made;
         try {
@@ -92,10 +91,6 @@ final class MkfsCommand extends Cairn.Subcommand {
         if (slots == 2) print("both slots have to run for the volume to be served; with a third, any two would do");
         else if (slots > 2) print("%d of the %d slots have to run for the volume to be served", slots / 2 + 1, slots);
         return Cairn.OK;
-    }
-
-    private OptionalLong size(String option, String text) {
-        return text == null ? OptionalLong.empty() : OptionalLong.of(UpCommand.size(this, option, text));
     }
 
     private QuorumSlot slot(String text) {

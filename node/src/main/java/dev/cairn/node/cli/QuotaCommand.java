@@ -64,7 +64,7 @@ final class QuotaCommand extends TotalsCommand {
     }
 
     private long blocks(String option, String text) {
-        return text == null ? 0 : Math.max(1, UpCommand.size(this, option, text) / (xattrs == null ? BLOCK : 1));
+        return text == null ? 0 : Math.max(1, size(option, text) / (xattrs == null ? BLOCK : 1));
     }
 
     private TotalCounts.Builder owner() throws IOException {

@@ -14,8 +14,6 @@ import picocli.CommandLine.Parameters;
             "A file that no longer has the given data_version is refused. Cairn cannot check that",
             "your archive has the contents: if it does not, they are lost."})
 final class ReleaseCommand extends ArchiveCommand {
-    private static final long BLOCK = 4096;
-
     @Option(names = {"-V", "--data-version"}, required = true, paramLabel = "VERSION", description = "The data_version of the archived contents, as 'cairn stat' shows it.")
     long version;
 

@@ -33,7 +33,7 @@ final class ResizeCommand extends Cairn.Subcommand {
 
     @Override
     public Integer call() throws IOException {
-        OptionalLong meta = size("-m", metaSize), data = size("-d", dataSize);
+        OptionalLong meta = optionalSize("-m", metaSize), data = optionalSize("-d", dataSize);
         var dir = environment().absolute(dirArgument);
         Resized resized;
         try {
@@ -54,9 +54,5 @@ final class ResizeCommand extends Cairn.Subcommand {
         var human = Bytes.human(now * blockBytes);
         if (before == now) print("%-8s  %d %s blocks (%s), as before", device, now, size, human);
         else print("%-8s  %d %s blocks (%s), before %d", device, now, size, human, before);
-    }
-
-    private OptionalLong size(String option, String text) {
-        return text == null ? OptionalLong.empty() : OptionalLong.of(UpCommand.size(this, option, text));
     }
 }

@@ -107,12 +107,7 @@ final class ScrubCommand extends Cairn.Subcommand {
 
         private long bytesPerSecond() {
             if (rate == null) return 0;
-            long bytes;
-            try {
-                bytes = Bytes.parse(rate);
-            } catch (IllegalArgumentException e) {
-                throw usage("--rate: " + e.getMessage());
-            }
+            long bytes = size("--rate", rate);
             if (bytes < 1024) throw usage("--rate: " + rate + " is below 1K per second; give a unit, as in 50M");
             return bytes;
         }

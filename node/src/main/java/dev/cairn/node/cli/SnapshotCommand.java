@@ -1,15 +1,11 @@
 package dev.cairn.node.cli;
 
 import dev.cairn.allocator.SpacePools;
-import dev.cairn.block.Formats;
 import dev.cairn.node.Bytes;
 import dev.cairn.proto.ChangeSnapshots;
-import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.SnapshotInfo;
-import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SpaceReport;
-import dev.cairn.proto.StatVolume;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import picocli.CommandLine.Command;
@@ -24,20 +20,6 @@ final class SnapshotCommand extends Cairn.Subcommand {
     @Override
     public Integer call() {
         throw usage("give a command: create, list, delete or schedule");
-    }
-
-    static SnapshotList all(VolumeCommand command, Path mount) {
-        var all = SnapshotList.newBuilder();
-        // A node of the previous release does not know the question.
-        var volume = command.ask(mount, request -> request.setStatVolume(StatVolume.getDefaultInstance())).getStatVolume();
-        if (volume.getFormat() < Formats.V3) return all.build();
-        var next = GetSnapshots.newBuilder().setSizes(true);
-        while (true) {
-            var page = command.ask(mount, request -> request.setGetSnapshots(next)).getSnapshots();
-            all.mergeFrom(page);
-            if (page.getSnapshotsCount() == 0) return all.build();
-            next.setAfterNr(page.getSnapshotsList().getLast().getNr());
-        }
     }
 
     /// For `df` and `usage`.
@@ -108,7 +90,7 @@ final class SnapshotCommand extends Cairn.Subcommand {
 
         @Override
         public Integer call() {
-            var all = all(this, mount(dir));
+            var all = snapshots(mount(dir));
             if (json) {
                 json(all);
                 return Cairn.OK;
@@ -144,7 +126,7 @@ final class SnapshotCommand extends Cairn.Subcommand {
 
         @Override
         public Integer call() {
-            var before = all(this, mount(dir)).getSchedule();
+            var before = snapshots(mount(dir)).getSchedule();
             var wanted = before.toBuilder();
             if (hourly != null) wanted.setHourly(hourly);
             if (daily != null) wanted.setDaily(daily);

@@ -25,7 +25,7 @@ import picocli.CommandLine.Parameters;
             "With -V the contents come from ARCHIVE, a file or pipe of your own archive. Online blocks stay as they are, and so do the file's times and its",
             "data_version. Exits with 1 when contents were dropped because those blocks are not offline. Needs root."})
 final class StageCommand extends ArchiveCommand {
-    private static final int PART_BYTES = 1 << 20, BLOCK = 4096;
+    private static final int PART_BYTES = 1 << 20;
 
     @Option(names = {"-r", "--recursive"}, description = "Everything below the directories as well.")
     boolean recursive;

@@ -15,7 +15,7 @@ final class TierRemoveCommand extends TierCommand.OfOneTier {
         if (own.getAgentsCount() > 0) throw new CommandFailure("stop its agent first: process " + own.getAgents(0).getPid() + " on " + own.getAgents(0).getNode());
         if (own.getUnreadableFiles() > 0)
             throw new CommandFailure(own.getUnreadableFiles() + " files cannot be read from this tier: repair or delete them first; 'cairn tier status' names them");
-        for (var snapshot : SnapshotCommand.all(this, mount(dir)).getSnapshotsList())
+        for (var snapshot : snapshots(mount(dir)).getSnapshotsList())
             if (snapshot.getOfflineBlocks() > 0)
                 throw new CommandFailure("snapshot " + snapshot.getName() + " has offline files, which may be in this tier alone: delete it first");
         tier.remove();

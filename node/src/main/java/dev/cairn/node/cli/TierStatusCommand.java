@@ -79,9 +79,9 @@ final class TierStatusCommand extends VolumeCommand.AtPath {
 
     static TiersReport report(VolumeCommand command, Path mount, boolean all) throws IOException {
         var report = TiersReport.newBuilder();
-        for (var total : TotalsCommand.totals(command, mount, new Total(Kind.USER, 0), new Total(Kind.USER, -1, -1, -1), false)) {
-            report.setOnlineBytes(report.getOnlineBytes() + total.getCounts(2) * TotalsCommand.BLOCK);
-            report.setOfflineBytes(report.getOfflineBytes() + total.getCounts(3) * TotalsCommand.BLOCK);
+        for (var total : command.totals(mount, new Total(Kind.USER, 0), new Total(Kind.USER, -1, -1, -1), false)) {
+            report.setOnlineBytes(report.getOnlineBytes() + total.getCounts(2) * VolumeCommand.BLOCK);
+            report.setOfflineBytes(report.getOfflineBytes() + total.getCounts(3) * VolumeCommand.BLOCK);
         }
         var listed = waits(command, mount, 0);
         for (; listed.getWaitsCount() > 0; listed = waits(command, mount, listed.getWaits(listed.getWaitsCount() - 1).getNr()))
@@ -90,7 +90,7 @@ final class TierStatusCommand extends VolumeCommand.AtPath {
             var tier = report.addTiersBuilder().setName(dir.name()).setPolicy(dir.policyFile().toString());
             var identity = TierHealth.examine(dir, tier, all);
             var total = identity == null ? null : new Total(Kind.XATTR, identity.index(), 0, 0);
-            if (total != null) for (var copied : TotalsCommand.totals(command, mount, total, total, false))
+            if (total != null) for (var copied : command.totals(mount, total, total, false))
                 tier.setCopiedFiles(copied.getCounts(0)).setCopiedBytes(copied.getCounts(1));
             listed.getAgentsList().stream().filter(agent -> agent.getTier().equals(dir.name())).forEach(tier::addAgents);
         }

@@ -2,7 +2,6 @@ package dev.cairn.node.cli;
 
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.linux.MountTable;
-import dev.cairn.node.Bytes;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
 import java.io.IOException;
@@ -132,14 +131,5 @@ final class UpCommand extends StateCommand {
         print("status     %s", commandLine("status"));
         print("stop       %s", commandLine("down"));
         print("files      %s (volume, log, journal; node pid %d)", state.dir(), running.pid());
-    }
-
-    /// Parses an option's size.
-    static long size(Cairn.Subcommand command, String option, String text) {
-        try {
-            return Bytes.parse(text);
-        } catch (IllegalArgumentException e) {
-            throw command.usage(option + ": " + e.getMessage());
-        }
     }
 }

@@ -1,20 +1,31 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.Formats;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.Pages;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.GetSnapshots;
+import dev.cairn.proto.GetTotals;
+import dev.cairn.proto.SnapshotList;
+import dev.cairn.proto.StatVolume;
+import dev.cairn.proto.TotalCounts;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.Total;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import picocli.CommandLine.Option;
 
 /// A command that asks a mounted volume something.
 abstract class VolumeCommand extends Cairn.Subcommand {
+    static final long BLOCK = DeviceLabel.DATA_BLOCK_BYTES;
     private static final int PROTOCOL = 1, ENOTCONN = 107;
 
     AdminReply ask(Path path, Consumer<AdminRequest.Builder> body) {
@@ -39,6 +50,25 @@ abstract class VolumeCommand extends Cairn.Subcommand {
             request = Pages.next(request, reply);
         }
         return Cairn.OK;
+    }
+
+    final List<TotalCounts> totals(Path mount, Total first, Total last, boolean limited) {
+        var found = new ArrayList<TotalCounts>();
+        var question = GetTotals.newBuilder().setFirst(first.message()).setLast(last.message()).setLimited(limited);
+        eachPage(mount, request -> request.setGetTotals(question), page -> {
+            for (var total : page.getTotalsRead().getTotalsList())
+                // A page begins with the last one of the page before it.
+                if (total.getCountsCount() > 0 && (found.isEmpty() || !Total.of(found.getLast()).equals(Total.of(total)))) found.add(total);
+        });
+        return found;
+    }
+
+    final SnapshotList snapshots(Path mount) {
+        var all = SnapshotList.newBuilder();
+        // A node of the previous release does not know the question.
+        if (ask(mount, request -> request.setStatVolume(StatVolume.getDefaultInstance())).getStatVolume().getFormat() >= Formats.V3)
+            eachPage(mount, request -> request.setGetSnapshots(GetSnapshots.newBuilder().setSizes(true)), page -> all.mergeFrom(page.getSnapshots()));
+        return all.build();
     }
 
     private static AdminRequest request(Consumer<AdminRequest.Builder> body) {

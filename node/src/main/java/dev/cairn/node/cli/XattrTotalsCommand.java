@@ -11,7 +11,7 @@ import picocli.CommandLine.Command;
 final class XattrTotalsCommand extends VolumeCommand.AtPath {
     @Override
     public Integer call() {
-        for (var total : TotalsCommand.totals(this, mount(null), new Total(Kind.XATTR, 0), new Total(Kind.XATTR, -1, -1, -1), false)) {
+        for (var total : totals(mount(null), new Total(Kind.XATTR, 0), new Total(Kind.XATTR, -1, -1, -1), false)) {
             if (json) environment().out().println(Json.line(total));
             else print("%s.%s.%s = %s, %d", Long.toUnsignedString(total.getId()), Long.toUnsignedString(total.getSecond()), Long.toUnsignedString(total.getThird()),
                     Long.toUnsignedString(total.getCounts(1)), total.getCounts(0));

@@ -7,6 +7,7 @@ import dev.cairn.fuse.calls.AdminIoctl;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
+import dev.cairn.node.Pages;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.ForgetDeleted;
@@ -143,15 +144,15 @@ final class MountedVolume implements AutoCloseable {
     /// Walks all regular files, oldest contents first, and returns the first that passes the test, or null.
     StatMoreReply findFile(FileTest test) throws IOException {
         var walk = WalkInodes.newBuilder().setIndex(InodeIndex.DATA_SEQ).setLastMajor(-1).setLastIno(-1);
-        while (true) {
-            var reply = get(AdminRequest.newBuilder().setWalkInodes(walk)).getWalkInodes();
-            for (var row : reply.getRowsList()) {
+        for (var request = AdminRequest.newBuilder().setWalkInodes(walk).build(); request != null; ) {
+            var page = get(request.toBuilder());
+            for (var row : page.getWalkInodes().getRowsList()) {
                 var file = look(row.getIno());
                 if (file != null && test.holds(file)) return file;
-                walk.setFirstMajor(row.getMajor()).setFirstIno(row.getIno() + 1);
             }
-            if (!reply.getMore()) return null;
+            request = Pages.next(request, page);
         }
+        return null;
     }
 
     /// With the notes of all tiers; null when the file is gone.
@@ -192,14 +193,11 @@ final class MountedVolume implements AutoCloseable {
 
     /// Files that have an attribute of this name.
     void having(String attribute, InodeSink sink) throws IOException {
-        long from = 0;
-        while (true) {
-            var reply = get(AdminRequest.newBuilder().setSearchXattrs(SearchXattrs.newBuilder().setName(ByteString.copyFromUtf8(attribute)).setFirstIno(from))).getSearchXattrs();
-            for (long ino : reply.getInosList()) {
-                sink.file(ino);
-                from = ino + 1;
-            }
-            if (!reply.getMore()) return;
+        var search = SearchXattrs.newBuilder().setName(ByteString.copyFromUtf8(attribute));
+        for (var request = AdminRequest.newBuilder().setSearchXattrs(search).build(); request != null; ) {
+            var page = get(request.toBuilder());
+            for (long ino : page.getSearchXattrs().getInosList()) sink.file(ino);
+            request = Pages.next(request, page);
         }
     }
 
@@ -222,13 +220,10 @@ final class MountedVolume implements AutoCloseable {
     void here(Tier tier, FileSink sink) throws IOException {
         var from = XattrPosition.newBuilder().setMajor(tier.index()).build();
         var last = XattrPosition.newBuilder().setMajor(tier.index()).setMinor(-1).setIno(-1).build();
-        while (true) {
-            var reply = get(AdminRequest.newBuilder().setWalkXattrIndex(WalkXattrIndex.newBuilder().setFirst(from).setLast(last))).getWalkXattrIndex();
-            for (var row : reply.getRowsList()) {
-                if (!sink.file(row.getIno(), row.getMinor())) return;
-                from = row.toBuilder().setIno(row.getIno() + 1).build();
-            }
-            if (!reply.getMore()) return;
+        for (var request = AdminRequest.newBuilder().setWalkXattrIndex(WalkXattrIndex.newBuilder().setFirst(from).setLast(last)).build(); request != null; ) {
+            var page = get(request.toBuilder());
+            for (var row : page.getWalkXattrIndex().getRowsList()) if (!sink.file(row.getIno(), row.getMinor())) return;
+            request = Pages.next(request, page);
         }
     }
 
@@ -239,12 +234,10 @@ final class MountedVolume implements AutoCloseable {
 
     /// Files that can be brought back, those first that were deleted first.
     void deleted(DeletedSink sink) throws IOException {
-        var question = ListDeleted.newBuilder();
-        while (true) {
-            var reply = get(AdminRequest.newBuilder().setListDeleted(question)).getListDeleted();
-            for (var row : reply.getRowsList()) if (!sink.file(row)) return;
-            if (!reply.getMore()) return;
-            question.setSeq(reply.getSeq()).setIno(reply.getIno());
+        for (var request = AdminRequest.newBuilder().setListDeleted(ListDeleted.getDefaultInstance()).build(); request != null; ) {
+            var page = get(request.toBuilder());
+            for (var row : page.getListDeleted().getRowsList()) if (!sink.file(row)) return;
+            request = Pages.next(request, page);
         }
     }
 

@@ -88,6 +88,6 @@ class TierTest {
     /// Names and numbers stand in the names of attributes.
     @Test
     void names_are_plain() {
-        for (var name : List.of("", "a.b", "A", "-a", "a b")) assertThatThrownBy(() -> new Tier(name, 1)).as(name).hasMessageContaining("no name for a tier");
+        for (var name : List.of("", "a.b", "A", "-a", "a b")) assertThatThrownBy(() -> new Tier(name, 1)).as(name).hasMessageContaining("not a valid tier name");
     }
 }
