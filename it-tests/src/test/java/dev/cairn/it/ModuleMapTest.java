@@ -2,7 +2,9 @@ package dev.cairn.it;
 
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption;
+import com.tngtech.archunit.lang.syntax.ArchRuleDefinition;
 import com.tngtech.archunit.library.Architectures;
+import com.tngtech.archunit.library.dependencies.SlicesRuleDefinition;
 import org.junit.jupiter.api.Test;
 
 /// Dependencies point one way, as section 2 of docs/architecture.md draws them.
@@ -47,5 +49,14 @@ class ModuleMapTest {
                 .whereLayer("transport").mayOnlyAccessLayers("wire")
                 .whereLayer("calls").mayOnlyAccessLayers("wire", "transport")
                 .check(classes);
+    }
+
+    @Test
+    void the_three_groups_of_commands_are_independent_and_only_the_root_command_knows_them() {
+        var classes = new ClassFileImporter().withImportOption(new ImportOption.DoNotIncludeTests())
+                .importPackages("dev.cairn.node");
+        SlicesRuleDefinition.slices().matching("dev.cairn.node.cli.(*)").should().notDependOnEachOther().check(classes);
+        ArchRuleDefinition.noClasses().that().resideOutsideOfPackage("dev.cairn.node.cli.*").and().doNotHaveSimpleName("Cairn")
+                .should().dependOnClassesThat().resideInAPackage("dev.cairn.node.cli.*").check(classes);
     }
 }

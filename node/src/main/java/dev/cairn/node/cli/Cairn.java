@@ -4,6 +4,9 @@ import dev.cairn.linux.FileNames;
 import dev.cairn.node.Bytes;
 import dev.cairn.node.Numbers;
 import dev.cairn.node.Reason;
+import dev.cairn.node.cli.archive.ArchiveCommands;
+import dev.cairn.node.cli.files.FileCommands;
+import dev.cairn.node.cli.nodes.NodeCommands;
 import java.io.BufferedOutputStream;
 import java.io.FileDescriptor;
 import java.io.FileOutputStream;
@@ -14,6 +17,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.concurrent.Callable;
+import java.util.stream.Stream;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.CommandSpec;
@@ -29,13 +33,8 @@ import picocli.CommandLine.Spec;
 public final class Cairn implements Callable<Integer> {
     public static final int OK = 0, FAILED = 1, USAGE = 2, NOT_RUNNING = 3;
 
-    private static final List<Class<? extends Subcommand>> SUBCOMMANDS = List.of(UpCommand.class, DownCommand.class, StatusCommand.class,
-            MkfsCommand.class, NodeCommand.class, MountCommand.class, UmountCommand.class,
-            DfCommand.class, StatCommand.class, FiemapCommand.class, ChangesCommand.class, FindCommand.class, WalkInodesCommand.class, InoPathCommand.class,
-            SyncCommand.class, StatfsCommand.class, ReferringEntriesCommand.class,
-            ReleaseCommand.class, StageCommand.class, UndeleteCommand.class, DataWaitingCommand.class, DataWaitErrCommand.class, PunchOfflineCommand.class,
-            MoveBlocksCommand.class, SetattrCommand.class, SetAttrXCommand.class, GetAttrXCommand.class,
-            CheckCommand.class, ScrubCommand.class, SumCommand.class, UsageCommand.class, QuotaCommand.class, ProjectCommand.class, RetainCommand.class, RecountCommand.class, SearchXattrsCommand.class, HiddenXattrsCommand.class, XattrTotalsCommand.class, XattrIndexCommand.class, ResizeCommand.class, FenceCommand.class, QuorumCommand.class, UpgradeCommand.class, TierCommand.class, SnapshotCommand.class, BenchCommand.class, SecretCommand.class);
+    private static final List<Class<? extends Subcommand>> SUBCOMMANDS =
+            Stream.of(NodeCommands.ALL, FileCommands.ALL, ArchiveCommands.ALL).flatMap(List::stream).toList();
 
     final Environment environment;
 
@@ -181,27 +180,27 @@ public final class Cairn implements Callable<Integer> {
     }
 
     /// What every subcommand is.
-    abstract static class Subcommand implements Callable<Integer> {
+    public abstract static class Subcommand implements Callable<Integer> {
         @Spec
-        CommandSpec spec;
+        public CommandSpec spec;
 
         @CommandLine.Option(names = "--help", usageHelp = true, description = "Show this help and exit.")
         boolean help;
 
         /// For what annotations cannot say.
-        void configure(CommandLine line) {}
+        public void configure(CommandLine line) {}
 
-        Environment environment() {
+        public Environment environment() {
             return ((Cairn) spec.root().userObject()).environment;
         }
 
-        void print(String format, Object... args) {
+        public void print(String format, Object... args) {
             var texts = Arrays.stream(args).map(arg -> arg instanceof Path path ? FileNames.text(path) : arg).toArray();
             environment().out().writeBytes(FileNames.bytes(String.format(java.util.Locale.ROOT, format + "\n", texts)));
         }
 
         /// The first column is text, the others are numbers.
-        void table(List<String[]> rows) {
+        public void table(List<String[]> rows) {
             var widths = new int[rows.getFirst().length];
             for (var row : rows)
                 for (int i = 0; i < row.length; i++) widths[i] = Math.max(widths[i], row[i].length());
@@ -215,15 +214,15 @@ public final class Cairn implements Callable<Integer> {
             }
         }
 
-        void json(com.google.protobuf.MessageOrBuilder message) {
+        public void json(com.google.protobuf.MessageOrBuilder message) {
             environment().out().println(dev.cairn.node.Json.pretty(message));
         }
 
-        Progress progress() {
+        public Progress progress() {
             return new Progress(environment().err(), spec.qualifiedName());
         }
 
-        long size(String option, String text) {
+        public long size(String option, String text) {
             try {
                 return Bytes.parse(text);
             } catch (IllegalArgumentException e) {
@@ -231,12 +230,12 @@ public final class Cairn implements Callable<Integer> {
             }
         }
 
-        OptionalLong optionalSize(String option, String text) {
+        public OptionalLong optionalSize(String option, String text) {
             return text == null ? OptionalLong.empty() : OptionalLong.of(size(option, text));
         }
 
         /// A wrong command line that the option parser could not see.
-        RuntimeException usage(String message) {
+        public RuntimeException usage(String message) {
             return new CommandLine.ParameterException(spec.commandLine(), message);
         }
     }

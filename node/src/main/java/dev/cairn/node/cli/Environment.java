@@ -12,30 +12,30 @@ import java.util.OptionalInt;
 ///
 /// @param variables environment variables
 /// @param cwd       what relative paths mean
-public record Environment(PrintStream out, PrintStream err, Map<String, String> variables, Path cwd, VolumePort volume) {
+public record Environment(PrintStream out, PrintStream err, Map<String, String> variables, Path cwd, AdminChannel volume) {
 
-    Path absolute(Path path) {
+    public Path absolute(Path path) {
         return cwd.resolve(path).normalize();
     }
 
-    boolean debug() {
+    public boolean debug() {
         var value = variables.get("CAIRN_DEBUG");
         return value != null && !value.isEmpty() && !value.equals("0");
     }
 
     /// Where the nodes that `cairn mount` starts for a volume keep their state, each in a directory of its own.
-    Path volumeState(String fsid) {
+    public Path volumeState(String fsid) {
         return ThisUser.isRoot() ? Path.of("/var/lib/cairn", fsid) : defaultState().resolve(fsid);
     }
 
     /// The first release ran one slot on a machine, with its state in the volume's directory itself.
-    Path slotState(String fsid, int slot) {
+    public Path slotState(String fsid, int slot) {
         var first = new StateDirectory(volumeState(fsid));
         return first.exists() && NodeConfig.load(first.config()).slot().equals(OptionalInt.of(slot)) ? first.dir() : first.dir().resolve("slot-" + slot);
     }
 
     /// Where a user's volume lives when nobody said so.
-    Path defaultState() {
+    public Path defaultState() {
         var data = variables.get("XDG_DATA_HOME");
         if (data != null && data.startsWith("/")) return Path.of(data, "cairn");
         var home = variables.getOrDefault("HOME", System.getProperty("user.home"));

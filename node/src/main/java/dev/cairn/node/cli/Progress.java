@@ -5,7 +5,7 @@ import java.time.Duration;
 import java.util.function.Supplier;
 
 /// Says on standard error what is being waited for, so that nobody wonders: a person after a second, a script's log after ten.
-final class Progress {
+public final class Progress {
     private static final Duration LOOK_AGAIN = Duration.ofMillis(20), RENEW = Duration.ofMillis(200), REPEAT = Duration.ofSeconds(10);
 
     private final PrintStream err;
@@ -20,17 +20,17 @@ final class Progress {
         return System.console() != null && System.console().isTerminal();
     }
 
-    void warn(String what) {
+    public void warn(String what) {
         err.printf("%s: warning: %s%n", command, what);
     }
 
     /// What it does at the moment, on one line of a terminal that the next call replaces; empty to end that.
-    void now(String what) {
+    public void now(String what) {
         if (personWatches()) err.printf("\r\033[K%s", what);
     }
 
     /// Says how far something is until it is done: on one line of a terminal, and otherwise on a line of its own every ten seconds.
-    void follow(Supplier<String> what, Supplier<Boolean> done) {
+    public void follow(Supplier<String> what, Supplier<Boolean> done) {
         if (!personWatches()) {
             await(Duration.ofNanos(Long.MAX_VALUE), what, done);
             return;
@@ -52,7 +52,7 @@ final class Progress {
     }
 
     /// Asks again and again until the supplier says true; false when the time is over. It may also throw.
-    boolean await(Duration within, Supplier<String> what, Supplier<Boolean> done) {
+    public boolean await(Duration within, Supplier<String> what, Supplier<Boolean> done) {
         var patience = personWatches() ? Duration.ofSeconds(1) : REPEAT;
         long start = System.nanoTime(), spoken = start + patience.toNanos() - REPEAT.toNanos();
         while (!done.get()) {

@@ -24,21 +24,21 @@ import java.util.function.Consumer;
 import picocli.CommandLine.Option;
 
 /// A command that asks a mounted volume something.
-abstract class VolumeCommand extends Cairn.Subcommand {
-    static final long BLOCK = DeviceLabel.DATA_BLOCK_BYTES;
+public abstract class VolumeCommand extends Cairn.Subcommand {
+    public static final long BLOCK = DeviceLabel.DATA_BLOCK_BYTES;
     private static final int PROTOCOL = 1, ENOTCONN = 107;
 
-    AdminReply ask(Path path, Consumer<AdminRequest.Builder> body) {
+    public AdminReply ask(Path path, Consumer<AdminRequest.Builder> body) {
         return ask(path, request(body));
     }
 
     /// Asks for all pages of a list.
-    final void eachPage(Path path, Consumer<AdminRequest.Builder> first, Consumer<AdminReply> page) {
+    public final void eachPage(Path path, Consumer<AdminRequest.Builder> first, Consumer<AdminReply> page) {
         pages(path, first, page, () -> false);
     }
 
     /// As [#eachPage], but it stops when nobody reads the output any more (`cairn find | head`). Returns the exit code.
-    final int printPages(Path path, Consumer<AdminRequest.Builder> first, Consumer<AdminReply> page) {
+    public final int printPages(Path path, Consumer<AdminRequest.Builder> first, Consumer<AdminReply> page) {
         return pages(path, first, page, environment().out()::checkError);
     }
 
@@ -52,7 +52,7 @@ abstract class VolumeCommand extends Cairn.Subcommand {
         return Cairn.OK;
     }
 
-    final List<TotalCounts> totals(Path mount, Total first, Total last, boolean limited) {
+    public final List<TotalCounts> totals(Path mount, Total first, Total last, boolean limited) {
         var found = new ArrayList<TotalCounts>();
         var question = GetTotals.newBuilder().setFirst(first.message()).setLast(last.message()).setLimited(limited);
         eachPage(mount, request -> request.setGetTotals(question), page -> {
@@ -63,7 +63,7 @@ abstract class VolumeCommand extends Cairn.Subcommand {
         return found;
     }
 
-    final SnapshotList snapshots(Path mount) {
+    public final SnapshotList snapshots(Path mount) {
         var all = SnapshotList.newBuilder();
         // A node of the previous release does not know the question.
         if (ask(mount, request -> request.setStatVolume(StatVolume.getDefaultInstance())).getStatVolume().getFormat() >= Formats.V3)
@@ -88,14 +88,14 @@ abstract class VolumeCommand extends Cairn.Subcommand {
         return checked(path, reply);
     }
 
-    final AdminReply checked(Path path, AdminReply reply) {
+    public final AdminReply checked(Path path, AdminReply reply) {
         if (reply.getErrno() == 0) return reply;
         var errno = Errno.of(reply.getErrno());
         boolean said = reply.getWhy().isEmpty() || reply.getWhy().equals(errno.name()) || errno == Errno.ESTALE;
         throw new CommandFailure(path + ": " + reason(errno) + (said ? "" : ": " + reply.getWhy()));
     }
 
-    String reason(Errno errno) {
+    public String reason(Errno errno) {
         return switch (errno) {
             case EPERM -> "not permitted, this needs root (CAP_DAC_READ_SEARCH)";
             case ENOENT -> "no such file or directory";
@@ -107,7 +107,7 @@ abstract class VolumeCommand extends Cairn.Subcommand {
     }
 
     /// Fails with the reason when the file cannot be reached.
-    static Libc.Stat stat(Path path) {
+    public static Libc.Stat stat(Path path) {
         var found = Libc.stat(FileNames.text(path));
         if (found.errno() == 0) return found.stat();
         if (found.errno() == Errno.ENOENT.number()) throw new CommandFailure(path + ": no such file or directory");
@@ -121,23 +121,23 @@ abstract class VolumeCommand extends Cairn.Subcommand {
         return "";
     }
 
-    abstract static class Printing extends VolumeCommand {
+    public abstract static class Printing extends VolumeCommand {
         @Option(names = "--json", description = "Print JSON.")
-        boolean json;
+        public boolean json;
     }
 
-    abstract static class AtPath extends Mounted {
+    public abstract static class AtPath extends Mounted {
         @Option(names = "--json", description = "Print JSON.")
-        boolean json;
+        public boolean json;
     }
 
     /// The mount to ask: as an argument, by -p, by the environment, or the current directory, in this order.
-    abstract static class Mounted extends VolumeCommand {
+    public abstract static class Mounted extends VolumeCommand {
         @Option(names = {"-p", "--path"}, paramLabel = "DIR",
                 description = "Any directory of the mount. Default: $CAIRN_MOUNT_PATH, then the current directory.")
         Path option;
 
-        Path mount(Path argument) {
+        public Path mount(Path argument) {
             if (argument != null && option != null) throw usage("the mount is given twice, as " + argument + " and with -p as " + option);
             if (argument != null) return environment().absolute(argument);
             if (option != null) return environment().absolute(option);

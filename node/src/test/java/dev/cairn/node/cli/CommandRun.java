@@ -7,8 +7,8 @@ import java.nio.file.Path;
 import java.util.Map;
 
 /// One command line, run in this JVM, and what it said.
-record CommandRun(int code, String out, String err) {
-    static CommandRun of(Path cwd, Map<String, String> variables, VolumePort port, String... args) {
+public record CommandRun(int code, String out, String err) {
+    public static CommandRun of(Path cwd, Map<String, String> variables, AdminChannel port, String... args) {
         var out = new ByteArrayOutputStream();
         var err = new ByteArrayOutputStream();
         int code = Cairn.run(new Environment(new PrintStream(out, true, StandardCharsets.UTF_8),
@@ -16,7 +16,7 @@ record CommandRun(int code, String out, String err) {
         return new CommandRun(code, out.toString(StandardCharsets.UTF_8), err.toString(StandardCharsets.UTF_8));
     }
 
-    static CommandRun of(Path cwd, String... args) {
+    public static CommandRun of(Path cwd, String... args) {
         return of(cwd, Map.of("HOME", cwd.toString()), (_, _) -> { throw new java.io.IOException("no volume here"); }, args);
     }
 }

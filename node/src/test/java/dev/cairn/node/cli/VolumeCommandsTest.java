@@ -42,7 +42,7 @@ class VolumeCommandsTest {
 
     private final List<AdminRequest> asked = new ArrayList<>();
 
-    private CommandRun run(VolumePort port, String... args) {
+    private CommandRun run(AdminChannel port, String... args) {
         return CommandRun.of(dir, Map.of("CAIRN_MOUNT_PATH", dir.toString()), (path, request) -> {
             asked.add(request);
             return port.call(path, request);
@@ -214,7 +214,7 @@ class VolumeCommandsTest {
     @Test
     void an_archive_releases_whole_files_and_restores_what_its_catalogue_has() throws IOException {
         var file = Files.write(dir.resolve("file"), new byte[5000]);
-        VolumePort done = (_, _) -> AdminReply.getDefaultInstance();
+        AdminChannel done = (_, _) -> AdminReply.getDefaultInstance();
         assertThat(run(done, "release", "-V", "7", file.toString()).code()).isZero();
         assertThat(run(done, "release", "-V", "7", "-o", "4K", "-l", "8M", file.toString()).code()).isZero();
         assertThat(asked).extracting(AdminRequest::getRelease).containsExactly(

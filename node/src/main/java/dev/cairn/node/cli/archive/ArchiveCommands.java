@@ -1,0 +1,14 @@
+package dev.cairn.node.cli.archive;
+
+import dev.cairn.node.cli.Cairn;
+import java.util.List;
+
+/// The subcommands of this package, in the order of `cairn --help`.
+public final class ArchiveCommands {
+    public static final List<Class<? extends Cairn.Subcommand>> ALL = List.of(
+            ReleaseCommand.class, StageCommand.class, UndeleteCommand.class, DataWaitingCommand.class, DataWaitErrCommand.class,
+            PunchOfflineCommand.class, MoveBlocksCommand.class, SetattrCommand.class, SetAttrXCommand.class, GetAttrXCommand.class,
+            TierCommand.class);
+
+    private ArchiveCommands() {}
+}

@@ -1,0 +1,32 @@
+package dev.cairn.node.cli.archive;
+
+import dev.cairn.node.cli.Cairn;
+import dev.cairn.proto.PunchOffline;
+import java.nio.file.Path;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "punch-offline",
+        description = {"Turns offline blocks of a file into holes, which read as zeros.", "",
+            "Use it for files that were restored offline and are sparse in the archive. Online blocks stay as they are."})
+final class PunchOfflineCommand extends ArchiveCommand {
+    @Option(names = {"-V", "--data-version"}, required = true, paramLabel = "VERSION", description = "The data_version of the offline contents.")
+    long version;
+
+    @Option(names = {"-o", "--offset"}, required = true, paramLabel = "SIZE", description = "Where to begin; whole blocks of 4K.")
+    String offset;
+
+    @Option(names = {"-l", "--length"}, required = true, paramLabel = "SIZE", description = "Whole blocks of 4K.")
+    String length;
+
+    @Parameters(paramLabel = "FILE", description = "A regular file on a mounted volume.")
+    Path file;
+
+    @Override
+    public Integer call() {
+        var punch = PunchOffline.newBuilder().setOffset(size("-o", offset)).setLength(size("-l", length)).setDataVersion(version);
+        ask(environment().absolute(file), request -> request.setPunchOffline(punch));
+        return Cairn.OK;
+    }
+}

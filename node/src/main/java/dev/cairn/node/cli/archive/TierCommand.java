@@ -1,0 +1,39 @@
+package dev.cairn.node.cli.archive;
+
+import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.node.tier.TierDirectory;
+import java.io.IOException;
+import java.nio.file.Path;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "tier",
+        description = {"Keeps files in an object store.", "",
+            "They are copied there, their blocks are freed when room is needed, and they come back when somebody reads them. A tier is a bucket with a policy, which is a file on the volume. Agents do the work, any number of them on any machines",
+            "that mount the volume. See docs/tier.md. Needs root."},
+        synopsisSubcommandLabel = "ACTION",
+        subcommands = {TierAddCommand.class, TierStatusCommand.class, TierRunCommand.class, TierRemoveCommand.class, TierRestoreCommand.class,
+            TierForgetCommand.class})
+final class TierCommand extends Cairn.Subcommand {
+    @Override
+    public Integer call() {
+        spec.commandLine().usage(environment().out());
+        return Cairn.USAGE;
+    }
+
+    abstract static class OfOneTier extends VolumeCommand.Mounted {
+        @Parameters(index = "0", paramLabel = "NAME", description = "The tier's name.")
+        String name;
+
+        @Parameters(index = "1", arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
+        Path dir;
+
+        TierDirectory tier() throws IOException {
+            var tier = TierDirectory.of(mount(dir), name);
+            if (!tier.exists()) throw new CommandFailure("there is no tier " + name + ": 'cairn tier status' lists the tiers, 'cairn tier add' makes one");
+            return tier;
+        }
+    }
+}

@@ -1,0 +1,27 @@
+package dev.cairn.node.cli.archive;
+
+import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.CommandFailure;
+import java.io.IOException;
+import picocli.CommandLine.Command;
+
+@Command(name = "remove",
+        description = {"Removes a tier: its policy, and the files' references to their copies. The bucket stays as it is. Deleted", "files cannot be brought back any more.", "",
+            "Refuses while contents are offline. 'cairn stage -r DIR' brings them back. Stop the tier's agents first."})
+final class TierRemoveCommand extends TierCommand.OfOneTier {
+    @Override
+    public Integer call() throws IOException {
+        var tier = tier();
+        var report = TierStatusCommand.report(this, mount(dir), false);
+        var own = report.getTiersList().stream().filter(one -> one.getName().equals(name)).findFirst().orElseThrow();
+        if (own.getAgentsCount() > 0) throw new CommandFailure("stop its agent first: process " + own.getAgents(0).getPid() + " on " + own.getAgents(0).getNode());
+        if (own.getUnreadableFiles() > 0)
+            throw new CommandFailure(own.getUnreadableFiles() + " files cannot be read from this tier: repair or delete them first; 'cairn tier status' names them");
+        for (var snapshot : snapshots(mount(dir)).getSnapshotsList())
+            if (snapshot.getOfflineBlocks() > 0)
+                throw new CommandFailure("snapshot " + snapshot.getName() + " has offline files, which may be in this tier alone: delete it first");
+        tier.remove();
+        print("removed    tier %s; what is in %s stays there until you delete it", name, own.getUrl());
+        return Cairn.OK;
+    }
+}

@@ -1,0 +1,86 @@
+package dev.cairn.node.cli.archive;
+
+import dev.cairn.node.Bytes;
+import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.tier.BucketUsers;
+import dev.cairn.node.tier.TreeWriter;
+import dev.cairn.node.tier.store.Catalogue;
+import dev.cairn.node.tier.store.CatalogueTree;
+import dev.cairn.node.tier.store.S3Store;
+import dev.cairn.node.tier.store.StoreException;
+import dev.cairn.proto.StatVolume;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Instant;
+import java.util.List;
+import java.util.SortedMap;
+import java.util.stream.Collectors;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+
+@Command(name = "restore",
+        description = {"Brings a lost volume back from a tier's bucket alone.", "",
+            "On a new and empty volume:", "",
+            "  cairn tier add NAME s3://BUCKET/PREFIX DIR",
+            "  cairn tier restore NAME DIR",
+            "  cairn tier run NAME DIR", "",
+            "Names and attributes come back at once. Contents stay in the bucket until somebody reads them. If the command",
+            "is interrupted, run it again: it resumes."})
+final class TierRestoreCommand extends TierCommand.OfOneTier {
+    @Option(names = "--volume", paramLabel = "FSID", description = "The volume to restore, if the bucket holds several.")
+    String volume;
+
+    @Option(names = "--scratch", paramLabel = "DIR", description = "A directory for the catalogue while this runs; it needs a few hundred bytes per file. Default: ${DEFAULT-VALUE}.")
+    Path scratch = Path.of(System.getProperty("java.io.tmpdir"));
+
+    @Override
+    public Integer call() throws IOException {
+        var tier = tier();
+        var own = Long.toHexString(ask(mount(dir), request -> request.setStatVolume(StatVolume.getDefaultInstance())).getStatVolume().getFsid());
+        try (var store = new S3Store(tier.policy().bucket())) {
+            var users = new BucketUsers(store, own);
+            var volumes = Catalogue.volumes(store);
+            var living = users.others().keySet();
+            if (volume == null && living.stream().anyMatch(volumes::containsKey)) volumes.keySet().retainAll(living);
+            var lost = choose(volumes, own, store.toString());
+            tier.beginRestore(lost);
+            if (users.forgotten().contains(lost)) print("warning    volume %s was declared gone: some of its contents may have been deleted", lost);
+            try {
+                users.registerAsGuestOf(lost);
+            } catch (StoreException e) {
+                if (e.kind() != StoreException.Kind.DENIED) throw e;
+                print("warning    the bucket is read-only, so volume %s cannot learn of this one and may delete contents that it needs", lost);
+            }
+            tier.sharedWith(List.copyOf(living));
+            try (var tree = CatalogueTree.read(new Catalogue(store, lost), environment().absolute(scratch),
+                    (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)));
+                    var writer = new TreeWriter(tier, tree, done -> progress().now("%d of %d files and directories".formatted(done.made() + done.alreadyThere(), tree.size())))) {
+                writer.write();
+                progress().now("");
+                var done = writer.summary();
+                print("restored   %d files and directories with %s%s", done.made(), Bytes.human(done.bytes()), done.alreadyThere() == 0 ? "" : "; " + done.alreadyThere() + " were there");
+                writer.eachOlder(path -> print("older      %s changed after its last copy, and has the contents of that copy", path));
+                if (done.withoutCopy() > 0) {
+                    print("lost       the contents of %d files, which had not been copied yet. Reading them fails until they are overwritten:", done.withoutCopy());
+                    writer.eachLost(path -> print("           %s", path));
+                }
+            }
+            tier.endRestore();
+            print("guest      nothing is deleted in the bucket until you say which volume is gone:");
+            print("           the old one: cairn tier forget %s %s --volume %s", name, mount(dir), lost);
+            print("           this one, after a drill: cairn tier forget %s OLD-MOUNT --volume %s", name, own);
+        }
+        print("start      cairn tier run %s %s", name, mount(dir));
+        return Cairn.OK;
+    }
+
+    private String choose(SortedMap<String, Instant> volumes, String own, String store) {
+        if (volume != null && volumes.containsKey(volume)) return volume;
+        volumes.remove(own);
+        if (volume == null && volumes.size() == 1) return volumes.firstKey();
+        if (volumes.isEmpty()) throw new CommandFailure(store + " has no catalogue of another volume, so there is nothing to restore");
+        var known = volumes.entrySet().stream().map(one -> one.getKey() + " (last change " + one.getValue() + ")").collect(Collectors.joining(", "));
+        throw new CommandFailure("choose a volume with --volume: " + known);
+    }
+}

@@ -1,0 +1,106 @@
+package dev.cairn.node.cli.archive;
+
+import dev.cairn.linux.FileNames;
+import dev.cairn.node.Bytes;
+import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.node.tier.TierDirectory;
+import dev.cairn.node.tier.TierHealth;
+import dev.cairn.proto.ListWaits;
+import dev.cairn.proto.TierReport;
+import dev.cairn.proto.TiersReport;
+import dev.cairn.proto.TotalCounts.Kind;
+import dev.cairn.proto.WaitsListed;
+import dev.cairn.transaction.Total;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "status",
+        description = {"Shows whether all is copied, which files cannot be read, how many calls wait, and which agents run.", "",
+            "Exits with 1 when a tier or an agent has a problem, or when calls wait and no agent runs."})
+final class TierStatusCommand extends VolumeCommand.AtPath {
+    @Parameters(arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
+    Path dir;
+
+    @Option(names = "--all", description = "Count every uncopied file and name every unreadable one, however many there are.")
+    boolean all;
+
+    @Override
+    public Integer call() throws IOException {
+        var report = report(this, mount(dir), all);
+        boolean trouble = report.getTiersList().stream().anyMatch(tier -> tier.getProblemsCount() > 0
+                || tier.getAgentsList().stream().anyMatch(agent -> !agent.getTrouble().isEmpty()));
+        boolean nobody = report.getWaits() > 0 && report.getTiersList().stream().allMatch(tier -> tier.getAgentsCount() == 0);
+        if (json) json(report);
+        else {
+            print("volume     %s online, %s offline; %d call%s for contents%s", Bytes.human(report.getOnlineBytes()), Bytes.human(report.getOfflineBytes()),
+                    report.getWaits(), report.getWaits() == 1 ? " waits" : "s wait", nobody ? ", and no agent is there: 'cairn tier run'" : "");
+            report.getTiersList().forEach(this::print);
+        }
+        return trouble || nobody ? Cairn.FAILED : Cairn.OK;
+    }
+
+    private void print(TierReport tier) {
+        print("");
+        print("tier       %s%s", tier.getName(), tier.getUrl().isEmpty() ? "" : ", " + tier.getUrl());
+        print("policy     %s", tier.getPolicy());
+        print("copied     %d files, %s%s", tier.getCopiedFiles(), Bytes.human(tier.getCopiedBytes()),
+                tier.getBatches() == 0 ? "" : "; %d batch%s of changed files to come".formatted(tier.getBatches(), tier.getBatches() == 1 ? "" : "es"));
+        print("state      %s", state(tier));
+        for (var file : tier.getUnreadableList())
+            print("%-10s %s", file.getWhy(), file.hasPathBase64() ? FileNames.text(file.getPathBase64().toByteArray()) : file.getPath());
+        if (tier.getUnreadableFiles() > tier.getUnreadableCount())
+            print("           and %d more: --all names them", tier.getUnreadableFiles() - tier.getUnreadableCount());
+        tier.getProblemsList().forEach(problem -> print("problem    %s", problem));
+        tier.getWarningsList().forEach(warning -> print("warning    %s", warning));
+        for (var agent : tier.getAgentsList()) {
+            print("agent      %s, pid %d: has copied %s, released %s, brought back %s", agent.getNode(), agent.getPid(), Bytes.human(agent.getCopiedBytes()),
+                    Bytes.human(agent.getReleasedBytes()), Bytes.human(agent.getStagedBytes()));
+            if (!agent.getTrouble().isEmpty()) print("problem    %s", agent.getTrouble());
+        }
+        if (tier.getAgentsCount() == 0) print("agent      none: 'cairn tier run %s' starts one", tier.getName());
+    }
+
+    private static String state(TierReport tier) {
+        if (tier.getAllCopied()) return "all is copied";
+        var parts = new ArrayList<String>();
+        if (tier.getUncopiedFiles() > 0) parts.add("%s%s (%s) not copied yet".formatted(tier.getCountIncomplete() ? "at least " : "",
+                files(tier.getUncopiedFiles()), Bytes.human(tier.getUncopiedBytes())));
+        if (tier.getUnreadableFiles() > 0) parts.add(files(tier.getUnreadableFiles()) + " cannot be read");
+        if (tier.getCountIncomplete() && tier.getProblemsCount() == 0) parts.add("many changes were not counted: --all counts them");
+        return parts.isEmpty() ? "unknown" : String.join("; ", parts);
+    }
+
+    private static String files(long count) {
+        return count + (count == 1 ? " file" : " files");
+    }
+
+    static TiersReport report(VolumeCommand command, Path mount, boolean all) throws IOException {
+        var report = TiersReport.newBuilder();
+        for (var total : command.totals(mount, new Total(Kind.USER, 0), new Total(Kind.USER, -1, -1, -1), false)) {
+            report.setOnlineBytes(report.getOnlineBytes() + total.getCounts(2) * VolumeCommand.BLOCK);
+            report.setOfflineBytes(report.getOfflineBytes() + total.getCounts(3) * VolumeCommand.BLOCK);
+        }
+        var listed = waits(command, mount, 0);
+        for (; listed.getWaitsCount() > 0; listed = waits(command, mount, listed.getWaits(listed.getWaitsCount() - 1).getNr()))
+            report.setWaits(report.getWaits() + listed.getWaitsCount());
+        for (var dir : TierDirectory.all(mount)) {
+            var tier = report.addTiersBuilder().setName(dir.name()).setPolicy(dir.policyFile().toString());
+            var identity = TierHealth.examine(dir, tier, all);
+            var total = identity == null ? null : new Total(Kind.XATTR, identity.index(), 0, 0);
+            if (total != null) for (var copied : command.totals(mount, total, total, false))
+                tier.setCopiedFiles(copied.getCounts(0)).setCopiedBytes(copied.getCounts(1));
+            listed.getAgentsList().stream().filter(agent -> agent.getTier().equals(dir.name())).forEach(tier::addAgents);
+        }
+        return report.build();
+    }
+
+    /// The answer without any waits, which is the last one, has the agents.
+    private static WaitsListed waits(VolumeCommand command, Path mount, long after) {
+        return command.ask(mount, request -> request.setListWaits(ListWaits.newBuilder().setAfter(after))).getWaitsListed();
+    }
+}

@@ -1,0 +1,50 @@
+package dev.cairn.node.cli.files;
+
+import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.proto.SetProject;
+import dev.cairn.transaction.Errno;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.List;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "project",
+        description = {"Assigns a directory to a project; new files below it inherit the project.", "",
+            "A project is a number; 0 is none. 'cairn usage' counts each. Files that are moved into a project's directory count for it",
+            "from then on. Renaming a directory into another project fails with EXDEV, so mv(1) moves its files one by one. 'cairn stat' and 'lsattr -p' show",
+            "the project of a file. Needs root."})
+final class ProjectCommand extends VolumeCommand {
+    @Parameters(index = "0", paramLabel = "ID", description = "The project's number.")
+    String id;
+
+    @Parameters(index = "1", paramLabel = "DIR", description = "The directory, or a file.")
+    Path path;
+
+    @Option(names = {"-r", "--recursive"}, description = "Include the existing files and directories below it.")
+    boolean recursive;
+
+    @Override
+    public Integer call() throws IOException {
+        long project = Owners.project(this, id);
+        var top = environment().absolute(path);
+        if (recursive) setBelow(this, top, project);
+        else set(this, top, project, List.of());
+        return Cairn.OK;
+    }
+
+    static void setBelow(VolumeCommand command, Path top, long project) throws IOException {
+        FilesBelow.change(top, (at, inos) -> set(command, at, project, inos));
+    }
+
+    private static void set(VolumeCommand command, Path at, long project, List<Long> inos) {
+        command.ask(at, request -> request.setSetProject(SetProject.newBuilder().setProject(project).addAllInos(inos)));
+    }
+
+    @Override
+    public String reason(Errno errno) {
+        return errno == Errno.EPERM ? "not permitted: this needs root, and a retained file keeps its project" : super.reason(errno);
+    }
+}

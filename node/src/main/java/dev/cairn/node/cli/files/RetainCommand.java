@@ -1,0 +1,111 @@
+package dev.cairn.node.cli.files;
+
+import dev.cairn.linux.FileNames;
+import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.proto.SetRetention;
+import dev.cairn.proto.StatMore;
+import dev.cairn.proto.StatMoreReply;
+import dev.cairn.transaction.Errno;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Instant;
+import java.time.LocalDate;
+import java.time.LocalDateTime;
+import java.time.ZoneId;
+import java.time.format.DateTimeFormatter;
+import java.time.format.DateTimeParseException;
+import java.util.ArrayList;
+import java.util.List;
+import picocli.CommandLine.ArgGroup;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "retain",
+        description = {"Keeps files as they are until a date: nobody can write, rename, replace or delete them, or change their attributes.", "",
+            "A retained directory keeps its name. A file that is created, moved or linked below it is retained until the same date once it has not",
+            "changed for an hour. Reading, new hard links and archiving still work. Needs root. Root can end a retention, except on a volume",
+            "made with 'mkfs --compliance', where it can only be extended."})
+final class RetainCommand extends VolumeCommand.Printing {
+    private static final long WITHOUT_END = Long.MAX_VALUE;
+    private static final DateTimeFormatter SHOWN = DateTimeFormatter.ofPattern("yyyy-MM-dd HH:mm:ss");
+
+    static final class What {
+        @Option(names = "--until", paramLabel = "DATE", description = "2035-12-31 (through that day), 2035-12-31T18:00, or 'forever'.")
+        String until;
+
+        @Option(names = "--end", description = "End it now.")
+        boolean end;
+
+        @Option(names = "--show", description = "Print what is retained, and until when.")
+        boolean show;
+    }
+
+    @ArgGroup(multiplicity = "1")
+    What what;
+
+    @Option(names = {"-r", "--recursive"}, description = "Include the existing files below a directory.")
+    boolean recursive;
+
+    @Parameters(arity = "1..*", paramLabel = "FILE", description = "Files and directories on a mounted volume.")
+    List<Path> files;
+
+    @Override
+    public Integer call() throws IOException {
+        if (what.show) {
+            show();
+            return Cairn.OK;
+        }
+        long until = what.end ? 0 : seconds(this, what.until);
+        for (var file : files) {
+            var at = environment().absolute(file);
+            if (recursive) FilesBelow.change(at, (path, inos) -> set(path, until, inos));
+            else set(at, until, List.of());
+        }
+        return Cairn.OK;
+    }
+
+    private void set(Path at, long until, List<Long> inos) {
+        ask(at, request -> request.setSetRetention(SetRetention.newBuilder().setUntil(until).addAllInos(inos)));
+    }
+
+    static long seconds(Cairn.Subcommand command, String date) {
+        if (date.equals("forever")) return WITHOUT_END;
+        LocalDateTime time;
+        try {
+            time = date.contains("T") ? LocalDateTime.parse(date) : LocalDate.parse(date).plusDays(1).atStartOfDay();
+        } catch (DateTimeParseException e) {
+            throw command.usage("--until: '" + date + "' is not a date like 2035-12-31, or a time like 2035-12-31T18:00");
+        }
+        long seconds = time.atZone(ZoneId.systemDefault()).toEpochSecond();
+        if (seconds <= Instant.now().getEpochSecond()) throw command.usage("--until: " + date + " is in the past; --end ends a retention");
+        return seconds;
+    }
+
+    private void show() {
+        var rows = new ArrayList<String[]>();
+        rows.add(new String[] {"File", "State", "Until"});
+        for (var file : files) {
+            var stat = ask(environment().absolute(file), request -> request.setStatMore(StatMore.getDefaultInstance())).getStatMore();
+            if (json) json(stat);
+            else rows.add(new String[] {FileNames.text(file), state(stat), date(stat.getRetainedUntil())});
+        }
+        if (!json) table(rows);
+    }
+
+    private static String state(StatMoreReply stat) {
+        if (stat.getRetained() != 0) return "retained";
+        return stat.getRetainedUntil() > Instant.now().getEpochSecond() ? "settling" : "open";
+    }
+
+    static String date(long seconds) {
+        if (seconds == 0) return "-";
+        return seconds == WITHOUT_END ? "forever" : SHOWN.format(Instant.ofEpochSecond(seconds).atZone(ZoneId.systemDefault()));
+    }
+
+    @Override
+    public String reason(Errno errno) {
+        return errno == Errno.EPERM ? "not permitted: this needs root, and on a volume made with --compliance nobody can end or shorten a retention" : super.reason(errno);
+    }
+}

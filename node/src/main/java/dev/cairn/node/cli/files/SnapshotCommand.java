@@ -1,0 +1,143 @@
+package dev.cairn.node.cli.files;
+
+import dev.cairn.allocator.SpacePools;
+import dev.cairn.node.Bytes;
+import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.proto.ChangeSnapshots;
+import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.proto.SnapshotSchedule;
+import dev.cairn.proto.SpaceReport;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "snapshot", subcommands = {SnapshotCommand.Create.class, SnapshotCommand.Listing.class, SnapshotCommand.Delete.class,
+        SnapshotCommand.Schedule.class},
+        description = {"Makes, lists and deletes read-only snapshots of a whole volume.", "",
+            "A snapshot's files are below .snapshots/NAME in the volume's root. See docs/snapshots.md."})
+final class SnapshotCommand extends Cairn.Subcommand {
+    @Override
+    public Integer call() {
+        throw usage("give a command: create, list, delete or schedule");
+    }
+
+    /// For `df` and `usage`.
+    static String held(SpaceReport space) {
+        return "%d %s %d data blocks (%s) and %d metadata blocks (%s) that live files do not use".formatted(space.getSnapshotCount(),
+                space.getSnapshotCount() == 1 ? "snapshot holds" : "snapshots hold", space.getData().getSnapshots(),
+                Bytes.human(space.getData().getSnapshots() * SpacePools.DATA_BLOCK_BYTES), space.getMetadata().getSnapshots(),
+                Bytes.human(space.getMetadata().getSnapshots() * SpacePools.METADATA_BLOCK_BYTES));
+    }
+
+    private static SnapshotInfo change(VolumeCommand command, Path mount, ChangeSnapshots.Builder change) {
+        var changed = command.ask(mount, request -> request.setChangeSnapshots(change)).getSnapshotsChanged();
+        if (!changed.getRefused().isEmpty()) throw new CommandFailure(changed.getRefused());
+        return changed.getSnapshot();
+    }
+
+    private static String describe(SnapshotSchedule schedule) {
+        return "the schedule keeps %d hourly, %d daily and %d monthly snapshots"
+                .formatted(schedule.getHourly(), schedule.getDaily(), schedule.getMonthly());
+    }
+
+    abstract static class Named extends VolumeCommand.AtPath {
+        @Parameters(index = "0", paramLabel = "NAME", description = "The snapshot's name.")
+        String name;
+        @Parameters(index = "1", arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
+        Path dir;
+    }
+
+    @Command(name = "create", description = "Makes a snapshot of everything that has been written so far, on all machines.")
+    static final class Create extends Named {
+        @Option(names = "--until", paramLabel = "DATE", description = "Retain the snapshot until this date, as 'cairn retain' takes it.")
+        String until;
+
+        @Override
+        public Integer call() {
+            var made = change(this, mount(dir), ChangeSnapshots.newBuilder().setCreate(ChangeSnapshots.Create.newBuilder().setName(name)
+                    .setRetainedUntil(until == null ? 0 : RetainCommand.seconds(this, until))));
+            if (json) json(made);
+            else print("made .snapshots/%s with %d files and directories", name, made.getFiles());
+            return Cairn.OK;
+        }
+    }
+
+    @Command(name = "delete", description = "Deletes a snapshot and frees the blocks that only it has.")
+    static final class Delete extends Named {
+        @Option(names = "--force", description = "Delete it although it is retained. A volume made with --compliance refuses.")
+        boolean force;
+
+        @Override
+        public Integer call() {
+            var deleted = change(this, mount(dir),
+                    ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(name).setForce(force)));
+            if (json) json(deleted);
+            else print("deleted snapshot %s and freed %s of data and %s of metadata", name,
+                    Bytes.human(deleted.getUniqueDataBlocks() * SpacePools.DATA_BLOCK_BYTES),
+                    Bytes.human(deleted.getUniqueMetadataBlocks() * SpacePools.METADATA_BLOCK_BYTES));
+            return Cairn.OK;
+        }
+    }
+
+    @Command(name = "list", description = {"Lists the snapshots, oldest first.", "",
+        "Data and Metadata count the blocks that deleting the snapshot would free. Seq is for 'cairn changes --since'."})
+    static final class Listing extends VolumeCommand.AtPath {
+        @Option(names = {"-h", "--human"}, description = "Print sizes with a unit instead of blocks.")
+        boolean human;
+        @Parameters(arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
+        Path dir;
+
+        @Override
+        public Integer call() {
+            var all = snapshots(mount(dir));
+            if (json) {
+                json(all);
+                return Cairn.OK;
+            }
+            var rows = new ArrayList<String[]>();
+            rows.add(new String[] {"Name", "Created", "Files", "Data", "Metadata", "Seq", "Retained"});
+            for (var one : all.getSnapshotsList())
+                rows.add(new String[] {one.getName(), RetainCommand.date(one.getCreatedSeconds()), Long.toString(one.getFiles()),
+                    amount(one.getUniqueDataBlocks(), SpacePools.DATA_BLOCK_BYTES),
+                    amount(one.getUniqueMetadataBlocks(), SpacePools.METADATA_BLOCK_BYTES),
+                    Long.toString(one.getSeq()), RetainCommand.date(one.getRetainedUntil())});
+            table(rows);
+            if (!all.getSchedule().equals(SnapshotSchedule.getDefaultInstance())) print("%s", describe(all.getSchedule()));
+            return Cairn.OK;
+        }
+
+        private String amount(long blocks, int blockBytes) {
+            return human ? Bytes.human(blocks * blockBytes) : Long.toString(blocks);
+        }
+    }
+
+    @Command(name = "schedule", description = {"Sets or prints how many snapshots the volume makes and keeps by itself.", "",
+        "A count that is not given stays as it is. A lower count deletes the oldest snapshots of its kind at once."})
+    static final class Schedule extends VolumeCommand.AtPath {
+        @Option(names = "--hourly", paramLabel = "N", description = "Keep this many hourly snapshots.")
+        Integer hourly;
+        @Option(names = "--daily", paramLabel = "N", description = "Keep this many daily snapshots.")
+        Integer daily;
+        @Option(names = "--monthly", paramLabel = "N", description = "Keep this many monthly snapshots.")
+        Integer monthly;
+        @Parameters(arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
+        Path dir;
+
+        @Override
+        public Integer call() {
+            var before = snapshots(mount(dir)).getSchedule();
+            var wanted = before.toBuilder();
+            if (hourly != null) wanted.setHourly(hourly);
+            if (daily != null) wanted.setDaily(daily);
+            if (monthly != null) wanted.setMonthly(monthly);
+            if (!wanted.build().equals(before)) change(this, mount(dir), ChangeSnapshots.newBuilder().setSchedule(wanted));
+            if (json) json(wanted);
+            else print("%s", describe(wanted.build()));
+            return Cairn.OK;
+        }
+    }
+}

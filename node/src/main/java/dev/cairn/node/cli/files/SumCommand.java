@@ -1,0 +1,136 @@
+package dev.cairn.node.cli.files;
+
+import com.google.protobuf.ByteString;
+import dev.cairn.fuse.calls.AdminIoctl;
+import dev.cairn.linux.FileNames;
+import dev.cairn.linux.Libc;
+import dev.cairn.linux.ShortPath;
+import dev.cairn.linux.TreeCalls;
+import dev.cairn.node.FileDigest;
+import dev.cairn.node.Json;
+import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.FileSum;
+import dev.cairn.proto.StatMore;
+import dev.cairn.proto.StatMoreReply;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.ArrayDeque;
+import java.util.Comparator;
+import java.util.HexFormat;
+import java.util.List;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "sum",
+        description = {"Prints the SHA-256 of files, in the format of sha256sum.", "",
+            "It reads a file only when the volume does not know the sum of its current contents. Scrubs, tier agents and this "
+            + "command record sums. Exits with 1 when a file cannot be read or fails the check."})
+final class SumCommand extends VolumeCommand.Printing {
+    private static final String CHANGED = "changed while it was read";
+    private static final AdminRequest STAT = AdminRequest.newBuilder().setStatMore(StatMore.newBuilder().setSha256(true)).build();
+
+    @Option(names = {"-r", "--recursive"}, description = "All regular files below a directory, on the same volume, sorted by name.")
+    boolean recursive;
+
+    @Option(names = {"-c", "--check"}, description = "Read every file, also offline ones, and compare it with its recorded sum.")
+    boolean check;
+
+    @Parameters(arity = "1..*", paramLabel = "FILE", description = "Files on a mounted volume.")
+    List<Path> files;
+
+    private boolean failed;
+
+    @Override
+    public Integer call() {
+        for (var file : files) {
+            var found = Libc.stat(FileNames.text(located(file)));
+            if (found.errno() != 0) fail(file, Libc.reason(found.errno()));
+            else if (found.stat().isFile()) sum(file);
+            else if (!found.stat().isDirectory()) fail(file, "is not a regular file");
+            else if (recursive) walk(file, found.stat().device());
+            else fail(file, "is a directory; use -r");
+        }
+        return failed || environment().out().checkError() ? Cairn.FAILED : Cairn.OK;
+    }
+
+    /// Not normalized: `..` after a symbolic link means what it means to sha256sum.
+    private Path located(Path file) {
+        return environment().cwd().resolve(file);
+    }
+
+    private void walk(Path top, long device) {
+        var pending = new ArrayDeque<Path>();
+        list(top, pending);
+        while (!pending.isEmpty() && !environment().out().checkError()) {
+            var file = pending.pop();
+            try (var near = new ShortPath(located(file))) {
+                var found = TreeCalls.stat(FileNames.bytes(near.path()));
+                if (found.errno() != 0) fail(file, Libc.reason(found.errno()));
+                else if (found.stat().device() == device && found.stat().isDirectory()) list(file, pending);
+                else if (found.stat().device() == device && found.stat().isFile()) sum(file);
+            }
+        }
+    }
+
+    private void list(Path dir, ArrayDeque<Path> pending) {
+        try (var near = new ShortPath(located(dir)); var entries = Files.list(near.path())) {
+            entries.map(Path::getFileName).sorted(Comparator.reverseOrder()).forEach(name -> pending.push(dir.resolve(name)));
+        } catch (IOException | UncheckedIOException e) {
+            fail(dir, "cannot list it: " + e.getMessage());
+        }
+    }
+
+    private void sum(Path file) {
+        // Direct, because the kernel's cached pages prove nothing about the volume.
+        int fd = Libc.open(FileNames.text(located(file)), Libc.O_RDONLY | Libc.O_DIRECT | Libc.O_CLOEXEC);
+        if (fd < 0) {
+            fail(file, Libc.reason(-fd));
+            return;
+        }
+        try {
+            var before = look(fd, file);
+            var known = before.getSha256();
+            boolean read = check || known.isEmpty();
+            var sum = read ? FileDigest.compute(fd, before.getSize(), () -> {}).orElseThrow(() -> new IOException(CHANGED)) : known;
+            if (read && look(fd, file).getDataVersion() != before.getDataVersion()) throw new IOException(CHANGED);
+            if (known.isEmpty() && before.getSize() > 0) FileDigest.record(fd, file, before.getDataVersion(), sum);
+            report(file, sum, known, read);
+        } catch (IOException e) {
+            fail(file, e.getMessage());
+        } finally {
+            Libc.close(fd);
+        }
+    }
+
+    private static StatMoreReply look(int fd, Path file) throws IOException {
+        var reply = AdminIoctl.call(fd, file, STAT);
+        if (reply.getErrno() != 0) throw new IOException(reply.getWhy());
+        return reply.getStatMore();
+    }
+
+    private void report(Path file, ByteString sum, ByteString known, boolean read) {
+        boolean differs = !known.isEmpty() && !known.equals(sum);
+        failed |= differs;
+        var name = FileNames.text(file);
+        // sha256sum begins a line with a backslash when the name in it is escaped.
+        var escaped = name.replace("\\", "\\\\").replace("\n", "\\n").replace("\r", "\\r");
+        var mark = escaped.equals(name) ? "" : "\\";
+        if (json) print("%s", Json.line(FileSum.newBuilder().setPath(name).setSha256(hex(sum)).setRecorded(hex(known)).setRead(read)));
+        else if (check) print("%s%s: %s", mark, escaped, differs ? "FAILED" : known.isEmpty() ? "OK (no earlier sum)" : "OK");
+        else print("%s%s  %s", mark, hex(sum), escaped);
+    }
+
+    private static String hex(ByteString bytes) {
+        return HexFormat.of().formatHex(bytes.toByteArray());
+    }
+
+    private void fail(Path file, String why) {
+        failed = true;
+        environment().err().println("cairn sum: " + file + ": " + why);
+    }
+}

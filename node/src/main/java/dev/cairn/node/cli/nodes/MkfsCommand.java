@@ -1,0 +1,105 @@
+package dev.cairn.node.cli.nodes;
+
+import dev.cairn.allocator.ReservePolicy;
+import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.FormatRequest;
+import dev.cairn.block.Formats;
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.VolumeFormat;
+import dev.cairn.block.VolumeFormatException;
+import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.proto.MadeVolume;
+import java.nio.file.Path;
+import java.util.List;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "mkfs",
+        description = {"Makes a volume on a metadata and a data device, which are block devices or files.", "",
+            "Refused when a device is in use, already carries a file system or a Cairn label (see -f), or is too small for",
+            "the reserve that a few mounts need (see -A). Sizes take the suffixes K, M, G, T and P, all binary."})
+final class MkfsCommand extends Cairn.Subcommand {
+    private static final long META_BYTES_MIN = ReservePolicy.METADATA_BLOCKS_MIN * DeviceLabel.METADATA_BLOCK_BYTES;
+    private static final long DATA_BYTES_MIN = ReservePolicy.DATA_BLOCKS_MIN * DeviceLabel.DATA_BLOCK_BYTES;
+
+    @Option(names = {"-Q", "--quorum-slot"}, required = true, paramLabel = "NR,ADDR,PORT",
+            description = "A quorum slot: number 0 to 14, numeric address, port. One, or three or five on different machines.")
+    List<String> slots;
+
+    @Option(names = {"-m", "--meta-size", "--max-meta-size"}, paramLabel = "SIZE", description = "Use only this much of META.")
+    String metaSize;
+
+    @Option(names = {"-d", "--data-size", "--max-data-size"}, paramLabel = "SIZE", description = "Use only this much of DATA.")
+    String dataSize;
+
+    @Option(names = {"-z", "--data-zone", "--data-alloc-zone-blocks"}, paramLabel = "BLOCKS", defaultValue = "0",
+            description = "Divide DATA into zones of this many 4 KiB blocks; each mount fills its own zones while free ones remain. Default: no zones.")
+    long zoneBlocks;
+
+    @Option(names = {"-A", "--allow-small", "--allow-small-size"}, description = "Accept devices too small for the reserve of a few mounts: META below 256M, DATA below 64M.")
+    boolean allowSmall;
+
+    @Option(names = {"-f", "--force"}, description = "Overwrite an existing file system or label. A device in use is still refused.")
+    boolean force;
+
+    @Option(names = "--exclusive", description = "Allow only one mount at a time, so that its kernel can cache names and attributes indefinitely.")
+    boolean exclusive;
+
+    @Option(names = "--compliance", description = "Not even root can end or shorten a retention: see 'cairn retain --help'.")
+    boolean compliance;
+
+    @Option(names = "--format", paramLabel = "NR", description = "2 makes a volume that Cairn 0.1 can use too. Default: the newest format.")
+    int format = Formats.NEWEST;
+
+    @Option(names = "--json", description = "Print JSON.")
+    boolean json;
+
+    @Parameters(index = "0", paramLabel = "META", description = "Metadata device.")
+    Path meta;
+
+    @Parameters(index = "1", paramLabel = "DATA", description = "Data device.")
+    Path data;
+
+    @Override
+    public Integer call() {
+        if (format < Formats.V2 || format > Formats.NEWEST) throw usage("--format: this Cairn makes formats 2 to " + Formats.NEWEST);
+        var parsed = slots.stream().map(this::slot).toList();
+        var metaPath = environment().absolute(meta);
+        var dataPath = environment().absolute(data);
+        var request = new FormatRequest(metaPath, dataPath, optionalSize("-m", metaSize), optionalSize("-d", dataSize), parsed, zoneBlocks,
+                META_BYTES_MIN, DATA_BYTES_MIN, allowSmall, force, exclusive, compliance, format);
+        VolumeFormat.Formatted made;
+        try {
+            made = VolumeFormat.format(request);
+        } catch (VolumeFormatException e) {
+            throw new CommandFailure(e.getMessage(), e);
+        }
+        if (json) {
+            json(MadeVolume.newBuilder().setFsid("%016x".formatted(made.fsid())).setMetaDevice(metaPath.toString()).setMetaBlocks(made.metaBlocks())
+                    .setDataDevice(dataPath.toString()).setDataBlocks(made.dataBlocks()).addAllQuorumSlots(made.slots().stream().map(QuorumSlot::toString).toList()));
+            return Cairn.OK;
+        }
+        print("made volume %016x", made.fsid());
+        print("  metadata device  %s", metaPath);
+        print("  data device      %s", dataPath);
+        print("  64KB metadata blocks  %d (%s)", made.metaBlocks(),
+                dev.cairn.node.Bytes.human(made.metaBlocks() * DeviceLabel.METADATA_BLOCK_BYTES));
+        print("  4KB data blocks       %d (%s)", made.dataBlocks(),
+                dev.cairn.node.Bytes.human(made.dataBlocks() * DeviceLabel.DATA_BLOCK_BYTES));
+        for (var slot : made.slots()) print("  quorum slot %d  %s port %d", slot.nr(), slot.address(), slot.port());
+        int slots = made.slots().size();
+        if (slots == 2) print("both slots have to run for the volume to be served; with a third, any two would do");
+        else if (slots > 2) print("%d of the %d slots have to run for the volume to be served", slots / 2 + 1, slots);
+        return Cairn.OK;
+    }
+
+    private QuorumSlot slot(String text) {
+        try {
+            return QuorumSlot.parse(text);
+        } catch (IllegalArgumentException e) {
+            throw usage("-Q: " + e.getMessage());
+        }
+    }
+}

@@ -1,0 +1,93 @@
+package dev.cairn.node.cli.nodes;
+
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.LocalDevice;
+import dev.cairn.block.VolumeDevices;
+import dev.cairn.linux.MountTable;
+import dev.cairn.node.NodeConfig;
+import dev.cairn.node.NodeRunner;
+import dev.cairn.node.StateDirectory;
+import dev.cairn.node.VolumeSecret;
+import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.CommandFailure;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.OptionalInt;
+import java.util.stream.Stream;
+import picocli.CommandLine;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "mount",
+        description = {"Mounts a volume: starts a node for it in the background and waits until the mount is usable.", "",
+            "The node exits when the directory is unmounted, by 'cairn umount DIR' or umount(8). Where Cairn is installed, mount(8) and",
+            "fstab do the same: type fuse.cairn, DATA as the device, and these options:"})
+final class MountCommand extends Cairn.Subcommand {
+    @Option(names = "-o", required = true, paramLabel = "OPTIONS", description = "Options from the list above, separated by commas.")
+    List<String> options;
+
+    @Option(names = {"-f", "--foreground"}, description = "Stay in the foreground until unmounted.")
+    boolean foreground;
+
+    @Parameters(index = "0", paramLabel = "DATA | HOST[,HOST...]:/",
+            description = "The data device; or, to mount over the network, machines with quorum slots as HOST or HOST:PORT. PORT is the slot's, by default 12345.")
+    String source;
+
+    @Parameters(index = "1", paramLabel = "DIR", description = "Where to mount; an existing directory.")
+    Path dirArgument;
+
+    @Override
+    public void configure(CommandLine line) {
+        var usage = line.getCommandSpec().usageMessage();
+        usage.description(Stream.concat(Stream.of(usage.description()), MountArguments.help().lines()).toArray(String[]::new));
+    }
+
+    @Override
+    public Integer call() throws IOException {
+        var dir = environment().absolute(dirArgument);
+        NodeConfig parsed;
+        try {
+            parsed = MountArguments.parse(source, options, dir, environment());
+        } catch (IllegalArgumentException e) {
+            throw usage(e.getMessage());
+        }
+        StaleMounts.release(environment(), progress());
+        StaleMounts.detach(dir, progress());
+        if (!Files.isDirectory(dir)) throw new CommandFailure(dir + " is not a directory: make it first");
+        MountTable.read().at(dir).ifPresent(other -> {
+            throw new CommandFailure(dir + " is the mount point of " + other.source() + " (" + other.type() + ") already");
+        });
+        // Looked at here although the node opens them again: what is wrong with a device belongs on this terminal.
+        var fsid = fsid(parsed.volume());
+        var state = new StateDirectory(parsed.state().equals(MountArguments.NO_STATE) ? defaultState(fsid, parsed.slot(), dir) : parsed.state());
+        state.create();
+        if (state.nodeAlive()) throw new CommandFailure("a node runs with the state in " + state.dir() + " already: 'cairn status --state " + state.dir() + "' says what it does");
+        if (parsed.slot().isPresent() && parsed.volume() instanceof NodeConfig.Devices devices) Relocation.beforeMount(state, devices, progress());
+        var config = parsed.withState(state.dir());
+        state.configure(config);
+        if (foreground) return NodeRunner.run(config, environment().variables());
+        new NodeProcess(environment(), state, progress()).start();
+        return Cairn.OK;
+    }
+
+    private static String fsid(NodeConfig.Volume volume) throws IOException {
+        return switch (volume) {
+            case NodeConfig.Devices(var meta, var data) -> {
+                try (var devices = VolumeDevices.open(meta, data, LocalDevice.Mode.READ_ONLY)) {
+                    yield devices.label().fsidText();
+                } catch (DeviceException e) {
+                    throw new CommandFailure(e.getMessage(), e);
+                }
+            }
+            case NodeConfig.Served served -> VolumeSecret.read(served.secret()).fsidText();
+        };
+    }
+
+    /// A machine may have several nodes of one volume: each slot keeps a part of the journal, and every other node is its mount's.
+    private Path defaultState(String fsid, OptionalInt slot, Path dir) {
+        return slot.isPresent() ? environment().slotState(fsid, slot.getAsInt()) : environment().volumeState(fsid).resolve("mount" + dir.toString().replace('/', '-'));
+    }
+}

@@ -1,0 +1,180 @@
+package dev.cairn.node.cli.nodes;
+
+import com.google.protobuf.Message;
+import dev.cairn.linux.MountTable;
+import dev.cairn.node.Json;
+import dev.cairn.node.RunningNodes;
+import dev.cairn.node.StateDirectory;
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.Environment;
+import dev.cairn.proto.CheckReport;
+import dev.cairn.proto.FormatRaised;
+import dev.cairn.proto.NodeReport;
+import dev.cairn.proto.OrderReply;
+import dev.cairn.proto.Resized;
+import dev.cairn.proto.ScrubReport;
+import dev.cairn.proto.SlotsChanged;
+import java.io.IOException;
+import java.net.ConnectException;
+import java.net.HttpURLConnection;
+import java.net.SocketTimeoutException;
+import java.net.URI;
+import java.net.URLEncoder;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.function.Predicate;
+
+/// Talks to a running node through its admin HTTP. (HttpURLConnection because it starts in a tenth of the time of the
+/// newer client, and a command lives no longer than that.)
+final class NodeClient {
+    private static final Duration ANSWER_WITHIN = Duration.ofSeconds(5), STARTING = Duration.ofSeconds(1);
+
+    private final StateDirectory.Running node;
+
+    NodeClient(StateDirectory.Running node) {
+        this.node = node;
+    }
+
+    /// The node of this user that serves the mount at `dir`.
+    static Optional<StateDirectory> serving(Environment environment, Path dir) throws IOException {
+        return serving(environment, dir::equals);
+    }
+
+    /// The node of this user that serves the mount which `path` is in.
+    static Optional<StateDirectory> servingAround(Environment environment, Path path) throws IOException {
+        return serving(environment, path::startsWith);
+    }
+
+    /// As [#serving], running.
+    ///
+    /// @throws CommandFailure when there is none, or when it belongs to somebody else
+    static NodeClient mountedAt(Environment environment, Path dir) throws IOException {
+        return new NodeClient(serving(environment, dir).flatMap(StateDirectory::running).orElseThrow(() -> new CommandFailure(MountTable.read().cairnAt(dir)
+                ? dir + " is served by a node of another user: run the command as that user" : dir + " is not the mount point of a Cairn volume")));
+    }
+
+    private static Optional<StateDirectory> serving(Environment environment, Predicate<Path> mount) throws IOException {
+        for (var node : RunningNodes.of(environment.variables()).list()) {
+            var running = node.running();
+            try {
+                if (running.isPresent() && new NodeClient(running.get()).servedMounts().stream().anyMatch(mount)) return Optional.of(node);
+            } catch (ConnectException | SocketTimeoutException e) {
+                // It hangs, is about to end, or has a network of its own: others can be unmounted all the same.
+            }
+        }
+        return Optional.empty();
+    }
+
+    private record Answer(int code, String body) {
+        <B extends Message.Builder> B read(B into) throws IOException {
+            try {
+                return Json.read(body, into);
+            } catch (IOException e) {
+                throw new IOException("cannot parse the node's answer: " + e.getMessage(), e);
+            }
+        }
+    }
+
+    NodeReport status() throws IOException {
+        return call("GET", "/status", ANSWER_WITHIN).read(NodeReport.newBuilder()).build();
+    }
+
+    /// Whether it can be used. Waits a while for one that is starting.
+    boolean ready() throws IOException {
+        return call("GET", "/ready?within=" + STARTING.toMillis(), ANSWER_WITHIN).code == 200;
+    }
+
+    /// Directories of its mounts, serving or about to.
+    List<Path> servedMounts() throws IOException {
+        return status().getMountsList().stream().map(mount -> Path.of(mount.getDir())).toList();
+    }
+
+    void mount(Path dir, Duration within) throws IOException {
+        order("/mount?dir=" + encoded(dir), within, OrderReply.newBuilder());
+    }
+
+    /// What has become of changes that could not be committed, if there were any.
+    Optional<String> unmount(Path dir, boolean lazy, Duration within) throws IOException {
+        return lost(order("/unmount?dir=" + encoded(dir) + "&lazy=" + lazy, within, OrderReply.newBuilder()));
+    }
+
+    private static Optional<String> lost(OrderReply.Builder reply) {
+        return Optional.of(reply.getLost()).filter(lost -> !lost.isEmpty());
+    }
+
+    /// The node's answer: block counts now and before.
+    Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes, Duration within) throws IOException {
+        var query = new ArrayList<String>();
+        if (metadataBytes.isPresent()) query.add("meta=" + metadataBytes.getAsLong());
+        if (dataBytes.isPresent()) query.add("data=" + dataBytes.getAsLong());
+        return order("/resize" + (query.isEmpty() ? "" : "?" + String.join("&", query)), within, Resized.newBuilder()).build();
+    }
+
+    /// The machine of this mount is off.
+    void fence(long rid, Duration within) throws IOException {
+        order("/fence?rid=%016x".formatted(rid), within, OrderReply.newBuilder());
+    }
+
+    FormatRaised upgrade(Duration within) throws IOException {
+        return order("/upgrade", within, FormatRaised.newBuilder()).build();
+    }
+
+    /// See [dev.cairn.quorum.SlotChange#parse].
+    SlotsChanged changeSlots(String action, String slot, Duration within) throws IOException {
+        return order("/slots?do=%s&slot=%s".formatted(action, slot), within, SlotsChanged.newBuilder()).build();
+    }
+
+    /// As [#unmount] of all there is.
+    Optional<String> stop(boolean lazy, Duration within) throws IOException {
+        return lost(order("/stop?lazy=" + lazy, within, OrderReply.newBuilder()));
+    }
+
+    /// @param action start, status or stop, with further parameters
+    ScrubReport scrub(String action) throws IOException {
+        return order("/scrub?do=" + action, Duration.ofMinutes(1), ScrubReport.newBuilder()).build();
+    }
+
+    /// What a check of the volume has found.
+    ///
+    /// @param recount mend totals as well
+    CheckReport check(boolean recount, Duration within) throws IOException {
+        return order("/check?recount=" + recount, within, CheckReport.newBuilder()).build();
+    }
+
+    /// @throws CommandFailure with the node's own words when it refuses
+    private <B extends Message.Builder> B order(String path, Duration within, B into) throws IOException {
+        var answer = call("POST", path, within);
+        if (answer.code != 200) throw new CommandFailure(answer.read(OrderReply.newBuilder()).getRefused());
+        return answer.read(into);
+    }
+
+    private Answer call(String method, String path, Duration within) throws IOException {
+        var connection = (HttpURLConnection) URI.create("http://" + node.http() + path).toURL().openConnection(java.net.Proxy.NO_PROXY);
+        connection.setRequestMethod(method);
+        connection.setConnectTimeout((int) ANSWER_WITHIN.toMillis());
+        connection.setReadTimeout((int) within.toMillis());
+        if (method.equals("POST")) {
+            connection.setRequestProperty("Authorization", "Bearer " + node.token());
+            connection.setDoOutput(true);
+            connection.setFixedLengthStreamingMode(0);
+            connection.getOutputStream().close();
+        }
+        try {
+            int code = connection.getResponseCode();
+            try (var body = code < 400 ? connection.getInputStream() : connection.getErrorStream()) {
+                return new Answer(code, body == null ? "" : new String(body.readAllBytes(), StandardCharsets.UTF_8));
+            }
+        } finally {
+            connection.disconnect();
+        }
+    }
+
+    private static String encoded(Path dir) {
+        return URLEncoder.encode(dir.toString(), StandardCharsets.UTF_8);
+    }
+}

@@ -1,0 +1,14 @@
+package dev.cairn.node.cli.nodes;
+
+import dev.cairn.node.cli.Cairn;
+import java.util.List;
+
+/// The subcommands of this package, in the order of `cairn --help`.
+public final class NodeCommands {
+    public static final List<Class<? extends Cairn.Subcommand>> ALL = List.of(
+            UpCommand.class, DownCommand.class, StatusCommand.class, MkfsCommand.class, NodeCommand.class, MountCommand.class,
+            UmountCommand.class, CheckCommand.class, ScrubCommand.class, RecountCommand.class, ResizeCommand.class, FenceCommand.class,
+            QuorumCommand.class, UpgradeCommand.class, SecretCommand.class);
+
+    private NodeCommands() {}
+}

@@ -1,0 +1,93 @@
+package dev.cairn.node.cli.nodes;
+
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.node.StoppedVolume;
+import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.proto.SlotsChanged;
+import dev.cairn.quorum.SlotChange;
+import java.io.IOException;
+import java.net.SocketTimeoutException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "quorum",
+        description = {"Changes the quorum slots of a mounted volume, one at a time. 'cairn status' shows them.", "",
+            // Lines of 80 columns at most: picocli breaks longer ones without regard to the second column.
+            "  add NR,ADDR,PORT      adds a slot",
+            "  replace NR,ADDR,PORT  gives the slot to another machine, or restarts it",
+            "                        with an empty journal on the same one",
+            "  remove NR             removes a slot; its node's mount continues without one",
+            "  move NR,ADDR,PORT...  gives slots new addresses while no node runs; name",
+            "                        META DATA or --state instead of DIR", "",
+            "More than half of the other slots must be running. Then mount the volume on the new slot's machine (quorum_slot_nr=NR):",
+            "it catches up by itself, and votes from then on."})
+final class QuorumCommand extends StateCommand {
+    private static final Duration WITHIN = Duration.ofSeconds(60);
+
+    @Option(names = "--json", description = "Print JSON.")
+    boolean json;
+
+    @Parameters(index = "0", paramLabel = "add|replace|remove|move", description = "What to do.")
+    String action;
+
+    @Parameters(index = "1", paramLabel = "SLOT", description = "As for mkfs -Q; to remove one, its number.")
+    String slot;
+
+    @Parameters(index = "2..*", paramLabel = "DIR", description = "The mount point on a node with a quorum slot.")
+    List<String> rest = List.of();
+
+    private int move() throws IOException {
+        var slots = new ArrayList<QuorumSlot>();
+        var paths = new ArrayList<Path>();
+        try {
+            slots.add(QuorumSlot.parse(slot));
+            for (var argument : rest)
+                if (argument.matches("\\d+,.*")) slots.add(QuorumSlot.parse(argument));
+                else paths.add(Path.of(argument));
+        } catch (IllegalArgumentException e) {
+            throw usage(e.getMessage());
+        }
+        var all = StoppedVolume.move(devices(paths), slots).stream().map(QuorumSlot::toString).toList();
+        if (json) json(SlotsChanged.newBuilder().addAllSlots(all));
+        else print("quorum slots: %s", String.join("  ", all));
+        return Cairn.OK;
+    }
+
+    @Override
+    public Integer call() throws IOException {
+        if (action.equals("move")) return move();
+        if (rest.size() != 1 || stateOption != null) throw usage("want one slot and DIR, the mount point");
+        SlotChange change;
+        try {
+            change = SlotChange.parse(action, slot);
+        } catch (IllegalArgumentException e) {
+            throw usage(e.getMessage());
+        }
+        var dir = environment().absolute(Path.of(rest.getFirst()));
+        SlotsChanged changed;
+        try {
+            changed = NodeClient.mountedAt(environment(), dir).changeSlots(action, slot, WITHIN);
+        } catch (SocketTimeoutException e) {
+            throw new CommandFailure("the node has not answered; 'cairn status' shows the slots", e);
+        }
+        if (json) {
+            json(changed);
+            return Cairn.OK;
+        }
+        print("quorum slots: %s", String.join("  ", changed.getSlotsList()));
+        if (changed.getStartAgain()) print("This node has the devices open exclusively. Restart it to share them: cairn umount %s, and mount as before.", dir);
+        var started = switch (change) {
+            case SlotChange.Add(var added) -> added;
+            case SlotChange.Replace(var replaced) -> replaced;
+            case SlotChange.Remove _ -> null;
+        };
+        if (started != null) print("On the machine with %s: cairn mount -o quorum_slot_nr=%d,metadev_path=META DATA DIR", started.address(), started.nr());
+        return Cairn.OK;
+    }
+}

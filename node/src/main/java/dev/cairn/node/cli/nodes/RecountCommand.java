@@ -1,0 +1,29 @@
+package dev.cairn.node.cli.nodes;
+
+import dev.cairn.node.StateDirectory;
+import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.CommandFailure;
+import java.io.IOException;
+import java.nio.file.Path;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "recount",
+        description = {"Recounts the totals that 'cairn usage' shows, and corrects wrong ones.", "",
+            "Every change updates the totals, so you need this only when 'cairn check' says so. It reads the",
+            "whole volume, which stays in use."})
+final class RecountCommand extends Cairn.Subcommand {
+    @Parameters(paramLabel = "DIR", description = "A mount of this machine.")
+    Path dirArgument;
+
+    @Override
+    public Integer call() throws IOException {
+        var dir = environment().absolute(dirArgument);
+        var node = NodeClient.servingAround(environment(), dir).flatMap(StateDirectory::running)
+                .orElseThrow(() -> new CommandFailure("no node of this user serves " + dir + "; 'cairn status' shows what is mounted"));
+        var found = new NodeClient(node).check(true, CheckCommand.WITHIN);
+        int mended = found.getMissingCount() + found.getTreesCount();
+        print(mended == 0 ? "all totals were right" : "%d totals were wrong and are right now", mended);
+        return Cairn.OK;
+    }
+}

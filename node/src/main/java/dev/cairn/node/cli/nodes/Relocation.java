@@ -1,0 +1,116 @@
+package dev.cairn.node.cli.nodes;
+
+import dev.cairn.block.DeviceInUseException;
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.node.NodeConfig;
+import dev.cairn.node.StateDirectory;
+import dev.cairn.node.StoppedVolume;
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.Progress;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Collections;
+import java.util.List;
+import java.util.Optional;
+
+/// Makes a state directory that was moved or copied independent of the place that it came from.
+final class Relocation {
+    private Relocation() {}
+
+    /// Whether the directory is a copy that has not run yet. The mount points in its configuration are then the original's.
+    static boolean isCopy(Path configFile) {
+        var written = NodeConfig.asWritten(configFile).state();
+        var original = new StateDirectory(written);
+        return !written.equals(NodeConfig.load(configFile).state()) && (original.exists() || Files.exists(original.journal()));
+    }
+
+    /// The configuration, for a command that will write to the devices.
+    ///
+    /// @throws CommandFailure for the copy of a slot without copies of the devices: two journals would hand out the same blocks
+    static NodeConfig forWriting(Path configFile) throws IOException {
+        var config = NodeConfig.load(configFile);
+        var written = NodeConfig.asWritten(configFile);
+        if (isCopy(configFile) && config.slot().isPresent() && config.volume() instanceof NodeConfig.Devices own
+                && written.volume() instanceof NodeConfig.Devices old && (same(own.meta(), old.meta()) || same(own.data(), old.data()))) {
+            throw new CommandFailure("%s is a copy of %s and would write to the same devices; copy the devices too and name them with "
+                    .formatted(config.state(), written.state()) + "'cairn mount', or remove the original if it has not run since");
+        }
+        return config;
+    }
+
+    private static boolean same(Path one, Path other) throws IOException {
+        return Files.exists(one) && Files.exists(other) && Files.isSameFile(one, other);
+    }
+
+    /// Before a node starts. The configuration is written last, so the next start repeats an interrupted attempt.
+    static NodeConfig settle(Path configFile, Progress progress) throws IOException {
+        var written = NodeConfig.asWritten(configFile);
+        var config = forWriting(configFile);
+        var state = new StateDirectory(config.state());
+        if (config.state().equals(written.state()) || state.nodeAlive()) return config;
+        boolean copy = isCopy(configFile);
+        if (config.volume() instanceof NodeConfig.Devices own && !own.equals(written.volume())) {
+            separatePorts(own, copy ? Optional.of((NodeConfig.Devices) written.volume()) : Optional.empty(), state);
+        }
+        state.withdraw();
+        if (copy) {
+            Files.deleteIfExists(state.dir().resolve("token"));
+            Files.deleteIfExists(state.dir().resolve("http.port"));
+            // Without a slot the copy is one more node of the same volume, and needs a name of its own.
+            if (config.slot().isEmpty()) Files.deleteIfExists(state.dir().resolve("node_id"));
+            config = config.withHttp(new NodeConfig.Http(config.http().address(), 0));
+        }
+        state.configure(config);
+        progress.warn("%s was %s from %s; its node.conf names the new place now"
+                .formatted(state.dir(), copy ? "copied" : "moved", written.state()));
+        return config;
+    }
+
+    /// Copied devices have the original's fsid and secret. Only the slots' addresses keep the two volumes apart.
+    private static void separatePorts(NodeConfig.Devices own, Optional<NodeConfig.Devices> original, StateDirectory state)
+            throws IOException {
+        var slots = StoppedVolume.label(own).slots();
+        var first = slots.all().getFirst();
+        if (!slots.isShared()) {
+            // Two directories that were unpacked from one archive both look moved.
+            if (original.isPresent() || first.isLoopback()) {
+                StoppedVolume.move(own, List.of(new QuorumSlot(first.nr(), first.address(), NewVolume.freePort())));
+            }
+        } else if (original.isPresent() && !Collections.disjoint(slots.all(), StoppedVolume.label(original.get()).slots().all())) {
+            throw new CommandFailure("this copy would join the original's cluster; first give all its slots other addresses: "
+                    + "cairn quorum move --state " + state.dir() + " NR,ADDR,PORT...");
+        }
+    }
+
+    /// Before `cairn mount` replaces the configuration in a slot's state directory.
+    static void beforeMount(StateDirectory state, NodeConfig.Devices given, Progress progress) throws IOException {
+        if (!state.exists()) return;
+        var label = StoppedVolume.label(given);
+        NodeConfig config;
+        try {
+            config = NodeConfig.load(state.config());
+        } catch (NodeConfig.Invalid aboutToBeReplaced) {
+            return;
+        }
+        if (!(config.volume() instanceof NodeConfig.Devices last)) return;
+        if (same(given.meta(), last.meta())) {
+            // Several slots find out by themselves that a journal is out of date.
+            if (!label.slots().isShared()) settle(state.config(), progress);
+        } else if (config.state().equals(NodeConfig.asWritten(state.config()).state()) && Files.isRegularFile(given.meta())
+                && Files.isRegularFile(last.meta()) && isVolume(last, label.fsid())) {
+            throw new CommandFailure("the journal in %s belongs to %s, of which %s is a copy; copy that directory too and name it with "
+                    .formatted(state.dir(), last.meta(), given.meta()) + "state=, or remove the original device");
+        }
+    }
+
+    private static boolean isVolume(NodeConfig.Devices devices, long fsid) {
+        try {
+            return StoppedVolume.label(devices).fsid() == fsid;
+        } catch (DeviceInUseException running) {
+            return true;
+        } catch (IOException noVolume) {
+            return false;
+        }
+    }
+}

@@ -1,0 +1,60 @@
+package dev.cairn.node.cli.nodes;
+
+import dev.cairn.block.DeviceLabel;
+import dev.cairn.node.Bytes;
+import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.proto.Resized;
+import java.io.IOException;
+import java.net.SocketTimeoutException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.OptionalLong;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "resize",
+        description = {"Grows a mounted volume after its devices have been enlarged.", "",
+            "Without options, metadata and data grow to the size of their devices. With only -m or -d, the other stays as it",
+            "is. A volume never shrinks. Sizes take the suffixes K, M, G, T and P, all binary, and are rounded down to blocks."})
+final class ResizeCommand extends Cairn.Subcommand {
+    private static final Duration WITHIN = Duration.ofSeconds(60);
+
+    @Option(names = {"-m", "--meta-size"}, paramLabel = "SIZE", description = "New size of the volume on the metadata device.")
+    String metaSize;
+
+    @Option(names = {"-d", "--data-size"}, paramLabel = "SIZE", description = "New size of the volume on the data device.")
+    String dataSize;
+
+    @Option(names = "--json", description = "Print JSON.")
+    boolean json;
+
+    @Parameters(paramLabel = "DIR", description = "The mount point.")
+    Path dirArgument;
+
+    @Override
+    public Integer call() throws IOException {
+        OptionalLong meta = optionalSize("-m", metaSize), data = optionalSize("-d", dataSize);
+        var dir = environment().absolute(dirArgument);
+        Resized resized;
+        try {
+            resized = NodeClient.mountedAt(environment(), dir).resize(meta, data, WITHIN);
+        } catch (SocketTimeoutException e) {
+            throw new CommandFailure("the node has not answered; 'cairn df " + dir + "' shows whether the volume has grown", e);
+        }
+        if (json) {
+            json(resized);
+            return Cairn.OK;
+        }
+        say("metadata", "64KB", DeviceLabel.METADATA_BLOCK_BYTES, resized.getMetadataBlocksBefore(), resized.getMetadataBlocks());
+        say("data", "4KB", DeviceLabel.DATA_BLOCK_BYTES, resized.getDataBlocksBefore(), resized.getDataBlocks());
+        return Cairn.OK;
+    }
+
+    private void say(String device, String size, int blockBytes, long before, long now) {
+        var human = Bytes.human(now * blockBytes);
+        if (before == now) print("%-8s  %d %s blocks (%s), as before", device, now, size, human);
+        else print("%-8s  %d %s blocks (%s), before %d", device, now, size, human, before);
+    }
+}

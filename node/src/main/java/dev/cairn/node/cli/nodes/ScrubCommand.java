@@ -1,0 +1,137 @@
+package dev.cairn.node.cli.nodes;
+
+import dev.cairn.node.Bytes;
+import dev.cairn.node.StateDirectory;
+import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.node.scrub.Scrubber;
+import dev.cairn.proto.ScrubReport;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "scrub",
+        description = {"Reads all metadata and file data, and reports damage by path.", "",
+            "The node of the mount does it in the background. It repairs a damaged block from a tier that has the file, "
+            + "adds checksums to data of older formats, and defragments files. See docs/integrity.md."},
+        synopsisSubcommandLabel = "ACTION",
+        subcommands = {ScrubCommand.Start.class, ScrubCommand.Status.class, ScrubCommand.Stop.class})
+final class ScrubCommand extends Cairn.Subcommand {
+    private static final Duration ASK_EVERY = Duration.ofMillis(250);
+
+    @Override
+    public Integer call() {
+        spec.commandLine().usage(environment().out());
+        return Cairn.USAGE;
+    }
+
+    abstract static class Action extends VolumeCommand.AtPath {
+        @Parameters(arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
+        Path dir;
+
+        NodeClient node() throws IOException {
+            var at = mount(dir);
+            stat(at);
+            return new NodeClient(NodeClient.servingAround(environment(), at.toRealPath()).flatMap(StateDirectory::running).orElseThrow(
+                    () -> new CommandFailure("no node of this user serves " + at + "; 'cairn status' shows what is mounted")));
+        }
+
+        void show(ScrubReport report) {
+            if (json) {
+                json(report);
+                return;
+            }
+            var done = report.getProgress();
+            print("%s", headline(report));
+            if (done.getChecksummedBlocks() > 0) print("%d blocks of an older format got a checksum", done.getChecksummedBlocks());
+            if (done.getUnverifiedBlocks() > 0) {
+                print("%d blocks have no checksum; a scrub of a writable mount adds them after 'cairn upgrade'",
+                        done.getUnverifiedBlocks());
+            }
+            if (done.getDefragmentedBytes() > 0) print("%s defragmented", Bytes.human(done.getDefragmentedBytes()));
+            report.getDamageList().forEach(damage -> print("%s", Scrubber.describe(damage)));
+            if (report.getDamageUnlisted() > 0) print("... and %d more, which the node's log names", report.getDamageUnlisted());
+            else if (report.getDamageCount() == 0 && done.getDoneBytes() > 0) print("no damage found");
+        }
+    }
+
+    private static String headline(ScrubReport report) {
+        var done = report.getProgress();
+        long total = Math.max(done.getTotalBytes(), done.getDoneBytes());
+        var read = "%s of %s (%d%%), %d files".formatted(Bytes.human(done.getDoneBytes()), Bytes.human(total),
+                total == 0 ? 100 : 100 * done.getDoneBytes() / total, done.getFiles());
+        var rate = "running at up to " + Bytes.human(report.getRateBytesPerSecond()) + "/s";
+        return switch (report.getState()) {
+            case NEVER_RUN, UNRECOGNIZED -> "this node has not scrubbed the volume; 'cairn scrub start' begins";
+            case RUNNING -> total == 0 ? rate + "; 'cairn scrub status' shows the progress"
+                    : "%s: %s, about %s left".formatted(rate, read, clock(report.getRemainingSeconds()));
+            case STOPPED -> "stopped: " + read + "; 'cairn scrub start' resumes";
+            case FAILED -> "failed (" + report.getFailure() + "): " + read + "; 'cairn scrub start' resumes";
+            case FINISHED -> "finished at %s after %s: %s".formatted(Instant.ofEpochSecond(report.getFinishedSec()),
+                    clock(report.getRunningMillis() / 1000), read);
+        };
+    }
+
+    private static String clock(long seconds) {
+        return "%d:%02d:%02d".formatted(seconds / 3600, seconds / 60 % 60, seconds % 60);
+    }
+
+    @Command(name = "start", description = "Starts a scrub, resumes a stopped one, or changes the rate of one that runs.")
+    static final class Start extends Action {
+        @Option(names = "--rate", paramLabel = "SIZE", description = "Read at most this much per second. Default: 100M.")
+        String rate;
+
+        @Option(names = "--restart", description = "Start from the beginning instead of resuming.")
+        boolean restart;
+
+        @Option(names = "--wait", description = "Wait for the end. Exits with 1 unless the scrub finishes and leaves no damage.")
+        boolean await;
+
+        @Override
+        public Integer call() throws IOException, InterruptedException {
+            var order = "start&restart=" + restart + "&rate=" + bytesPerSecond();
+            var node = node();
+            var report = node.scrub(order);
+            while (await && report.getState() == ScrubReport.State.RUNNING) {
+                progress().now(headline(report));
+                Thread.sleep(ASK_EVERY);
+                report = node.scrub("status");
+            }
+            progress().now("");
+            show(report);
+            boolean sound = report.getState() == ScrubReport.State.FINISHED && Scrubber.unrepaired(report) == 0;
+            return !await || sound ? Cairn.OK : Cairn.FAILED;
+        }
+
+        private long bytesPerSecond() {
+            if (rate == null) return 0;
+            long bytes = size("--rate", rate);
+            if (bytes < 1024) throw usage("--rate: " + rate + " is below 1K per second; give a unit, as in 50M");
+            return bytes;
+        }
+    }
+
+    @Command(name = "status", description = "Shows the progress and the damage. Exits with 1 while damage is left or the scrub has failed.")
+    static final class Status extends Action {
+        @Override
+        public Integer call() throws IOException {
+            var report = node().scrub("status");
+            show(report);
+            return report.getState() != ScrubReport.State.FAILED && Scrubber.unrepaired(report) == 0 ? Cairn.OK : Cairn.FAILED;
+        }
+    }
+
+    @Command(name = "stop", description = "Stops the scrub. The next start resumes it.")
+    static final class Stop extends Action {
+        @Override
+        public Integer call() throws IOException {
+            show(node().scrub("stop"));
+            return Cairn.OK;
+        }
+    }
+}

@@ -1,0 +1,92 @@
+package dev.cairn.node.cli.nodes;
+
+import dev.cairn.linux.MountCalls;
+import dev.cairn.linux.MountTable;
+import dev.cairn.node.NodeConfig;
+import dev.cairn.node.RunningNodes;
+import dev.cairn.node.StateDirectory;
+import dev.cairn.node.ThisUser;
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.Environment;
+import dev.cairn.node.cli.Progress;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+
+/// What a killed node leaves behind: a mount point at which every call fails with "transport endpoint is not connected".
+final class StaleMounts {
+    private static final Duration ENDS_WITHIN = Duration.ofSeconds(30);
+
+    private StaleMounts() {}
+
+    /// Ends killed nodes that hang. Their devices and ports are free then, and who waited for them gets an error. Only root can do that;
+    /// others are told what root has to do.
+    static void release(Environment environment, Progress progress) throws IOException {
+        // Without a configuration in its state directory it was started by `cairn node`, and will be again.
+        for (var state : RunningNodes.of(environment.variables()).list())
+            if (state.exists()) release(environment, state, NodeConfig.load(state.config()).mounts(), progress);
+    }
+
+    /// The same for one node, if it hangs.
+    static void release(Environment environment, StateDirectory state, List<NodeConfig.Mount> mounts, Progress progress) {
+        if (!state.killedNodeHangs()) return;
+        if (!ThisUser.isRoot()) {
+            for (var mount : mounts) environment.err().printf("cairn: the node of %1$s was killed and cannot end; as root: umount -f %1$s%n", mount.dir());
+            return;
+        }
+        for (var mount : mounts) MountCalls.umount2(mount.dir().toString(), MountCalls.MNT_FORCE);
+        if (!progress.await(ENDS_WITHIN, () -> "waiting for the killed node to end", () -> !state.nodeAlive()))
+            throw new CommandFailure("the killed node of " + state.dir() + " has not ended within " + ENDS_WITHIN.toSeconds() + " s; the kernel's log may say why");
+    }
+
+    /// Takes a dead mount away; false when there is none. One that answers is left alone, as is one that does not answer
+    /// in time: somebody may be serving it.
+    static boolean detach(Path dir, Progress progress) throws IOException {
+        if (!MountTable.read().cairnAt(dir) || !dead(dir)) return false;
+        takeAway(dir, true, progress);
+        return true;
+    }
+
+    /// Whoever serves it; by the kernel alone, without umount(8)'s helper, which would ask this program. With millions of
+    /// inodes in the kernel's memory it takes a while.
+    static void takeAway(Path dir, boolean lazy, Progress progress) throws IOException {
+        var command = new ArrayList<>(ThisUser.isRoot() ? List.of("umount", "-i") : List.of("fusermount3", "-u"));
+        if (lazy) command.add(ThisUser.isRoot() ? "-l" : "-z");
+        command.add(dir.toString());
+        var process = new ProcessBuilder(command).redirectErrorStream(true).start();
+        progress.await(Duration.ofDays(1), () -> "waiting for the kernel to drop its caches of the mount at " + dir, () -> !process.isAlive());
+        if (process.isAlive()) throw new CommandFailure(dir + " has not been unmounted within a day");
+        // One line, which fits into the pipe.
+        var said = new String(process.getInputStream().readAllBytes()).strip();
+        if (process.exitValue() != 0) throw new CommandFailure(dir + " cannot be unmounted: " + said);
+    }
+
+    // statfs(2) always asks the file system; attributes might still come from the kernel's memory.
+    private static boolean dead(Path dir) {
+        var answer = new CompletableFuture<Boolean>();
+        Thread.ofPlatform().daemon().start(() -> {
+            try {
+                answer.complete(Files.getFileStore(dir).getTotalSpace() < 0);
+            } catch (IOException notConnected) {
+                answer.complete(true);
+            }
+        });
+        try {
+            return answer.get(5, TimeUnit.SECONDS);
+        } catch (TimeoutException e) {
+            return false;
+        } catch (ExecutionException e) {
+            throw new IllegalStateException(e.getCause());
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            return false;
+        }
+    }
+}

@@ -1,0 +1,86 @@
+package dev.cairn.node.cli.nodes;
+
+import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.Formats;
+import dev.cairn.node.Format1Conversion;
+import dev.cairn.node.LogSetup;
+import dev.cairn.node.NodeConfig;
+import dev.cairn.node.StateDirectory;
+import dev.cairn.node.StoppedVolume;
+import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.proto.FormatRaised;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.FutureTask;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "upgrade",
+        description = {"Raises a volume's format to the newest. Older versions of Cairn cannot use the volume afterwards.", "",
+            "First restart every node with this version, one at a time. Then run this command once, while the volume is mounted",
+            "or while all its nodes are stopped. It can be interrupted and repeated."})
+final class UpgradeCommand extends StateCommand {
+    private static final Duration WITHIN = Duration.ofMinutes(3);
+
+    @Option(names = "--json", description = "Print JSON.")
+    boolean json;
+
+    @Parameters(arity = "0..2", paramLabel = "DIR | META DATA",
+            description = "A mount point, or the two devices. Default: the volume of the state directory.")
+    List<Path> where = List.of();
+
+    @Override
+    public Integer call() throws Exception {
+        var node = where.size() == 1 ? Optional.of(NodeClient.mountedAt(environment(), environment().absolute(where.getFirst())))
+                : state().running().filter(_ -> where.isEmpty()).map(NodeClient::new);
+        var raised = node.isPresent() ? running(node.get()) : stopped();
+        if (json) {
+            json(raised);
+        } else if (raised.getFormat() == raised.getFormatBefore()) {
+            print("the volume has format %d, the newest", raised.getFormat());
+        } else {
+            print("the volume had format %d and has format %d now", raised.getFormatBefore(), raised.getFormat());
+        }
+        return Cairn.OK;
+    }
+
+    private FormatRaised running(NodeClient node) throws IOException {
+        var status = node.status();
+        if (status.getVersion().startsWith("0.1.")) {
+            throw new CommandFailure("this node runs Cairn %s; restart every node with Cairn %s, one at a time, then run 'cairn upgrade'"
+                    .formatted(status.getVersion(), Formats.programVersion()));
+        }
+        var raised = node.upgrade(WITHIN);
+        if (status.getSlotsCount() > 1 && raised.getFormatBefore() < Formats.V3) {
+            progress().warn("the slots switch to TLS by themselves; the volume pauses for some seconds");
+        }
+        return raised;
+    }
+
+    private FormatRaised stopped() throws Exception {
+        LogSetup.level(NodeConfig.LogLevel.ERROR);
+        var devices = devices(where);
+        if (where.isEmpty()) Relocation.settle(state().config(), progress());
+        var state = stateOption != null || where.isEmpty() ? state() : stateOf(StoppedVolume.label(devices));
+        var upgrade = new FutureTask<>(() -> StoppedVolume.upgrade(devices, state));
+        Thread.ofPlatform().daemon().name("cairn-upgrade").start(upgrade);
+        progress().follow(() -> Format1Conversion.progress().orElse("opening the volume"), upgrade::isDone);
+        try {
+            return upgrade.get();
+        } catch (ExecutionException e) {
+            throw e.getCause() instanceof Exception cause ? cause : e;
+        }
+    }
+
+    /// Where `cairn mount` keeps a slot of this volume.
+    private StateDirectory stateOf(DeviceLabel label) {
+        return label.slots().all().stream().map(slot -> new StateDirectory(environment().slotState(label.fsidText(), slot.nr())))
+                .filter(StateDirectory::exists).findFirst().orElseGet(this::state);
+    }
+}
