@@ -11,4 +11,19 @@
     <dependency><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId><scope>test</scope></dependency>
   </dependencies>
 
+  <build>
+    <plugins>
+      <plugin>
+        <artifactId>maven-jar-plugin</artifactId>
+        <executions>
+          <!-- MemoryVolume, for the tests of fuse-bridge. Also with -Dmaven.test.skip: Maven resolves their dependencies all the same. -->
+          <execution>
+            <goals><goal>test-jar</goal></goals>
+            <configuration><skip>false</skip><includes><include>**/MemoryVolume*</include></includes></configuration>
+          </execution>
+        </executions>
+      </plugin>
+    </plugins>
+  </build>
+
 </project>

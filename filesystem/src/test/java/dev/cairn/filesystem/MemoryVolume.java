@@ -11,6 +11,7 @@ import dev.cairn.proto.Limits;
 import dev.cairn.proto.Manifest;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.transaction.CommittedItems;
@@ -42,7 +43,9 @@ import java.util.function.Function;
 
 /// A volume in memory that is as unkind as the contract of [Tx] allows: attempts end in NotReady at random, free data comes
 /// in random fragments, names collide when asked to, and touching an item without its lock fails the test.
-final class MemoryVolume {
+///
+/// The tests of `fuse-bridge` use it too, from several threads: its public methods are for them.
+public final class MemoryVolume {
     final FileSystem fs = new FileSystem();
     final MemorySegment bytes;
     final int blocks;
@@ -70,32 +73,32 @@ final class MemoryVolume {
         throw offline;
     };
 
-    MemoryVolume(int blocks, long seed) {
-        this.blocks = blocks;
+    public MemoryVolume(int blocks, long seed) {
+        this(Arena.ofAuto().allocate((long) blocks * 4096).fill((byte) 0xA5), seed);
+    }
+
+    public MemoryVolume(MemorySegment bytes, long seed) {
+        this.bytes = bytes;
+        blocks = (int) (bytes.byteSize() / 4096);
         random = new SplittableRandom(seed);
-        bytes = Arena.ofAuto().allocate((long) blocks * 4096);
-        bytes.fill((byte) 0xA5);
         doing(tx -> fs.format(tx, Time.ZERO));
         commit();
     }
 
-    void doing(Consumer<Tx> operation) {
+    public void doing(Consumer<Tx> operation) {
         calling(tx -> {
             operation.accept(tx);
             return null;
         });
     }
 
-    <T> T calling(Function<Tx, T> operation) {
+    public <T> T calling(Function<Tx, T> operation) {
         for (int tries = 0; tries < 10_000; tries++) {
-            var attempt = new Attempt(tries);
-            attempts++;
             try {
-                T result = operation.apply(attempt);
-                attempt.done();
-                return result;
+                // What was missing is fetched, so in the end an attempt has all it needs.
+                return attempt(tries < 50 ? notReady : 0, operation);
             } catch (NotReady e) {
-                assertTrue(attempt.pins == 0, "a pin was taken before the last step");
+                continue;
             } catch (Offline offline) {
                 archive.accept(offline);
             }
@@ -103,7 +106,29 @@ final class MemoryVolume {
         throw new AssertionError("never ready");
     }
 
-    void commit() {
+    /// @param notReadyPerMille how many steps of a thousand end the attempt with [NotReady]
+    public synchronized <T> T attempt(int notReadyPerMille, Function<Tx, T> operation) {
+        var attempt = new Attempt(notReadyPerMille);
+        attempts++;
+        T result = operation.apply(attempt);
+        attempt.done();
+        return result;
+    }
+
+    public synchronized int blocksInUse() {
+        return reserved.cardinality() + referred.cardinality();
+    }
+
+    /// Whether space is short and a commit would bring some back.
+    public synchronized boolean wantsCommit() {
+        return !pending.isEmpty() && free() < blocks / 4;
+    }
+
+    public synchronized int itemCount() {
+        return items.size();
+    }
+
+    public synchronized void commit() {
         cutFiles.clear();
         committed = new TreeMap<>(items);
         totalsCommitted = totals.without(new Totals());
@@ -143,7 +168,7 @@ final class MemoryVolume {
     }
 
     int free() {
-        return blocks - 1 - reserved.cardinality() - referred.cardinality() - pending.cardinality();
+        return blocks - 1 - blocksInUse() - pending.cardinality();
     }
 
     // ---- whole calls, with their I/O
@@ -288,7 +313,7 @@ final class MemoryVolume {
 
     // ---- the contract
 
-    private final Device device = new Device();
+    public BlockDevice device = new Device();
 
     private final class Device implements BlockDevice {
         @Override
@@ -362,11 +387,11 @@ final class MemoryVolume {
         final Map<Long, LockMode> groups = new HashMap<>();
         final Totals added = new Totals();
         long group = nextGroup;
-        final int tries;
+        final int notReadyPerMille;
         int pins;
 
-        Attempt(int tries) {
-            this.tries = tries;
+        Attempt(int notReadyPerMille) {
+            this.notReadyPerMille = notReadyPerMille;
         }
 
         void done() {
@@ -396,13 +421,12 @@ final class MemoryVolume {
 
         private void maybe() {
             assertTrue(pins == 0, "the pin has to be the last step");
-            // What was missing is fetched, so in the end an attempt has all it needs.
-            if (tries < 50 && notReady > 0 && random.nextInt(1000) < notReady) throw NotReady.INSTANCE;
+            if (notReadyPerMille > 0 && random.nextInt(1000) < notReadyPerMille) throw NotReady.INSTANCE;
         }
 
         @Override
         public void lockInode(long ino, LockMode mode) {
-            assertTrue(ino != 0);
+            if (ino == 0) throw Errno.ESTALE.failure();
             maybe();
             groups.merge(ino >>> 10, mode, (a, b) -> a == LockMode.WRITE ? a : b);
         }
@@ -451,8 +475,9 @@ final class MemoryVolume {
         public Cursor scan(Key first, Key last) {
             covered(first, false);
             maybe();
-            var view = new TreeMap<>(items.subMap(first, true, last, true));
-            changes.subMap(first, true, last, true).forEach((key, value) -> {
+            var changed = changes.subMap(first, true, last, true);
+            var view = changed.isEmpty() ? items.subMap(first, true, last, true) : new TreeMap<>(items.subMap(first, true, last, true));
+            changed.forEach((key, value) -> {
                 if (value == null) view.remove(key);
                 else view.put(key, value);
             });
@@ -604,7 +629,9 @@ final class MemoryVolume {
 
                 @Override
                 public void release() {
-                    MemoryVolume.this.pins--;
+                    synchronized (MemoryVolume.this) {
+                        MemoryVolume.this.pins--;
+                    }
                 }
             };
         }
@@ -631,7 +658,9 @@ final class MemoryVolume {
 
         @Override
         public SpaceReport space() {
-            return SpaceReport.newBuilder().setInodeCount(totals.inodes()).setMetadata(dev.cairn.proto.Space.newBuilder().setFree(1000)).build();
+            return SpaceReport.newBuilder().setInodeCount(totals.inodes())
+                    .setMetadata(Space.newBuilder().setBlockBytes(65_536).setTotal(1000).setFree(900))
+                    .setData(Space.newBuilder().setBlockBytes(4096).setTotal(blocks).setFree(blocks - blocksInUse())).build();
         }
     }
 

@@ -21,7 +21,6 @@ import dev.cairn.proto.InodeIndex;
 import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatVolume;
 import dev.cairn.proto.WalkInodes;
-import dev.cairn.transaction.Operation;
 import io.micrometer.core.instrument.search.MeterNotFoundException;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
@@ -67,7 +66,7 @@ class FuseMountTest {
     @TempDir
     Path directory;
     Path at;
-    final MemoryVolume volume = new MemoryVolume(256 << 20);
+    final MemoryMount volume = new MemoryMount(256 << 20);
     final SimpleMeterRegistry registry = new SimpleMeterRegistry();
     private final CompletableFuture<FuseSession.End> end = new CompletableFuture<>();
     FuseSession session;
@@ -408,9 +407,8 @@ class FuseMountTest {
         var now = new Time(1, 0);
         for (int i = 0; i < 20; i++) {
             var name = ("orphan" + i).getBytes();
-            volume.doing(Operation.Hold.ALLOCATE,
-                    tx -> volume.fileSystem.create(tx, FileSystem.ROOT_INO, name, 0100644, Caller.ROOT, now));
-            volume.doing(Operation.Hold.MODIFY, tx -> volume.fileSystem.unlink(tx, FileSystem.ROOT_INO, name, now));
+            volume.doing(tx -> volume.fileSystem.create(tx, FileSystem.ROOT_INO, name, 0100644, Caller.ROOT, now));
+            volume.doing(tx -> volume.fileSystem.unlink(tx, FileSystem.ROOT_INO, name, now));
         }
         assertThat(volume.items()).isGreaterThan(items);
         session = start();
@@ -476,8 +474,8 @@ class FuseMountTest {
     @Test
     void a_write_has_the_time_at_which_it_can_be_read() throws IOException {
         var file = Files.write(at.resolve("file"), random(100_000, 8));
-        assertThat(Files.getLastModifiedTime(file).toInstant()).isAfterOrEqualTo(volume.device.lastWritten);
-        assertThat(((FileTime) Files.getAttribute(file, "unix:ctime")).toInstant()).isAfterOrEqualTo(volume.device.lastWritten);
+        assertThat(Files.getLastModifiedTime(file).toInstant()).isAfterOrEqualTo(volume.lastWritten);
+        assertThat(((FileTime) Files.getAttribute(file, "unix:ctime")).toInstant()).isAfterOrEqualTo(volume.lastWritten);
     }
 
     @Test

@@ -31,7 +31,7 @@ final class ProtocolTest {
     private static final int ROOT = 1;
     private final Arena arena = Arena.ofShared();
     private final MemorySegment buffer = arena.allocate(2 << 20, 8);
-    private final MemoryVolume volume = new MemoryVolume(64 << 20);
+    private final MemoryMount volume = new MemoryMount(64 << 20);
     private final SimpleMeterRegistry meters = new SimpleMeterRegistry();
     private int kernel;
     private FuseSession session;

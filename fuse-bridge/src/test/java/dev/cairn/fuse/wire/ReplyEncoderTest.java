@@ -3,9 +3,10 @@ package dev.cairn.fuse.wire;
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Inode;
-import dev.cairn.fuse.mount.MemoryVolume;
-import dev.cairn.proto.SpaceReport;
+import dev.cairn.filesystem.MemoryVolume;
+import dev.cairn.transaction.Tx;
 import java.lang.foreign.Arena;
 import org.junit.jupiter.api.Test;
 
@@ -13,12 +14,9 @@ class ReplyEncoderTest {
     @Test
     void struct_sizes_are_those_of_linux_fuse_h() {
         var out = Arena.ofAuto().allocate(1024, 8);
-        Inode inode;
-        SpaceReport space;
-        try (var volume = new MemoryVolume(1 << 20)) {
-            inode = volume.calling(tx -> volume.fileSystem.getattr(tx, 1));
-            space = volume.space();
-        }
+        var volume = new MemoryVolume(256, 1);
+        var inode = volume.calling(tx -> new FileSystem().getattr(tx, 1));
+        var space = volume.calling(Tx::space);
         var encoder = new ReplyEncoder(CachePolicy.exclusive(), _ -> false);
         out.fill((byte) 0x55);
         assertThat(encoder.entry(out, 0, inode, false)).isEqualTo(128);
