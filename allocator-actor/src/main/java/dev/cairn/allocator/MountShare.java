@@ -10,11 +10,11 @@ import java.util.List;
 /// The blocks that one mount has in hand, on the transaction coordinator's thread.
 ///
 ///     data       in hand --reserve--> reserved --refer--> referred --takeReferred--> in the commit, the server's to count
-///                in hand <--return--  reserved <-unrefer- referred
+///                in hand <--return--  reserved
 ///     metadata   in hand --take--> with the run that is being written --written--> in the commit
 ///                in hand <--return--
 ///
-/// Each step names its blocks and can be taken back until the commit, so an attempt that is rolled back leaves the share
+/// Each step names its blocks, and a reservation can be taken back, so an attempt that is rolled back leaves the share
 /// as it was. What the server believes this mount to hold is what it granted less what commits have reported: in hand,
 /// reserved, referred, and what is in a commit that it has not answered yet.
 public final class MountShare {
@@ -173,12 +173,6 @@ public final class MountShare {
     public void referData(Extent reserved) {
         dataReserved.remove(reserved);
         dataReferred.add(reserved);
-    }
-
-    /// Takes [#referData] back, when the attempt that did it is rolled back.
-    public void unreferData(Extent referred) {
-        dataReferred.remove(referred);
-        dataReserved.add(referred);
     }
 
     /// Blocks that the mount has freed, committed and discarded: in hand like granted ones.

@@ -1,5 +1,6 @@
 package dev.cairn.allocator;
 
+import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
@@ -24,8 +25,8 @@ import java.util.function.Function;
 ///
 /// Each change names its blocks. One that contradicts the account throws an [IllegalStateException] that names them.
 public final class SpacePools {
-    public static final int METADATA_BLOCK_BYTES = 64 << 10;
-    public static final int DATA_BLOCK_BYTES = 4 << 10;
+    public static final int METADATA_BLOCK_BYTES = DeviceLabel.METADATA_BLOCK_BYTES;
+    public static final int DATA_BLOCK_BYTES = DeviceLabel.DATA_BLOCK_BYTES;
 
     private static final class Share {
         final ExtentSet metadata = new ExtentSet();

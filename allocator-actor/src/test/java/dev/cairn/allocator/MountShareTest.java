@@ -57,8 +57,6 @@ class MountShareTest {
         var first = share.reserveData(10, 0);
         var second = share.reserveData(10, first.end());
         assertThat(second.start()).isEqualTo(first.end());
-        share.referData(first);
-        share.unreferData(first);
         share.returnData(second);
         share.returnData(first);
         assertThat(share.dataInHand()).isEqualTo(before);

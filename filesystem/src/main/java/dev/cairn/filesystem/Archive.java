@@ -2,7 +2,6 @@ package dev.cairn.filesystem;
 
 import static dev.cairn.transaction.Errno.EFBIG;
 import static dev.cairn.transaction.Errno.EINVAL;
-import static dev.cairn.transaction.Errno.EISDIR;
 import static dev.cairn.transaction.Errno.ENODATA;
 import static dev.cairn.transaction.Errno.ENOSPC;
 import static dev.cairn.transaction.Errno.ESTALE;
@@ -25,13 +24,6 @@ final class Archive {
     /// Parts are staged in any order, and between those of other files. Each 128 MiB of a file still get one place on the device.
     private static final Preallocation STAGED = new Preallocation(32_768, false);
 
-    private static Inode loadRegular(Tx tx, long ino) {
-        var inode = Inodes.load(tx, ino);
-        if (inode.isDirectory()) throw EISDIR.failure();
-        if (!inode.isRegular()) throw EINVAL.failure();
-        return inode;
-    }
-
     private static void checkRange(long offset, long length) {
         if (offset < 0 || length < 0 || offset % BLOCK != 0) throw EINVAL.failure();
         if (length > FileSystem.FILE_BYTES_MAX - offset) throw EFBIG.failure();
@@ -50,7 +42,7 @@ final class Archive {
     static long release(Tx tx, long ino, long version, long offset, long length) {
         checkRange(offset, length);
         tx.lockInode(ino, LockMode.WRITE);
-        var inode = loadRegular(tx, ino);
+        var inode = FileData.loadRegular(tx, ino);
         if (!endsWell(inode, offset + length)) throw EINVAL.failure();
         if (version != inode.dataVersion) throw ESTALE.failure();
         if (inode.truncating()) {
@@ -77,7 +69,7 @@ final class Archive {
     static long punch(Tx tx, long ino, long version, long offset, long length) {
         checkRange(offset, length);
         tx.lockInode(ino, LockMode.WRITE);
-        var inode = loadRegular(tx, ino);
+        var inode = FileData.loadRegular(tx, ino);
         if (length % BLOCK != 0 && offset + length != inode.size) throw EINVAL.failure();
         Retention.requireChangeable(tx, inode);
         long extentsBefore = inode.extents;
@@ -171,8 +163,8 @@ final class Archive {
             if (from == to) throw EINVAL.failure();
             Inodes.lockBoth(tx, from, to, LockMode.WRITE);
             this.tx = tx;
-            source = loadRegular(tx, from);
-            target = loadRegular(tx, to);
+            source = FileData.loadRegular(tx, from);
+            target = FileData.loadRegular(tx, to);
             Retention.requireChangeable(tx, source);
             shift = (toOffset - fromOffset) / BLOCK;
             long zeros = source.zeroFrom / BLOCK;
@@ -267,7 +259,7 @@ final class Archive {
     static void requireContents(Tx tx, long ino, long offset, long length) {
         if (offset < 0 || length < 0) throw EINVAL.failure();
         tx.lockInode(ino, LockMode.READ);
-        var inode = loadRegular(tx, ino);
+        var inode = FileData.loadRegular(tx, ino);
         long end = Extents.blocks(length > inode.size - offset ? inode.size : offset + length);
         if (inode.offlineBlocks == 0) return;
         var walk = new Extents.Walk(tx, inode, offset / BLOCK);

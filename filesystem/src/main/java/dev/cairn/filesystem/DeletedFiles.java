@@ -75,7 +75,7 @@ final class DeletedFiles {
         var old = orphan != null && orphan.nlink == 0 && !orphan.isRegular() ? orphan : load(tx, ino);
         if (old == null) throw ESTALE.failure();
         var notes = Xattrs.notes(tx, old);
-        var copy = old.isRegular() ? Copy.newest(notes) : null;
+        var copy = old.isRegular() ? CopyNote.newest(notes) : null;
         if (copy == null && !isMarked(old, notes)) throw ENODATA.failure();
         var dir = Inodes.loadLiveDirectory(tx, dirIno);
         long n = Directories.newNumber(tx, dirIno, name);
@@ -154,7 +154,7 @@ final class DeletedFiles {
 
     private static boolean isWanted(Tx tx, Inode inode, List<byte[]> withoutNotes) {
         var notes = Xattrs.notes(tx, inode).stream().filter(note -> withoutNotes.stream().noneMatch(name -> Arrays.equals(name, note.name()))).toList();
-        return isMarked(inode, notes) || inode.isRegular() && notes.stream().anyMatch(note -> Copy.isNamed(note.name()));
+        return isMarked(inode, notes) || inode.isRegular() && notes.stream().anyMatch(note -> CopyNote.isNamed(note.name()));
     }
 
     /// A file that was written after it was marked must not come back empty.
@@ -245,7 +245,7 @@ final class DeletedFiles {
         var inode = Inode.decode(ino, value);
         var row = ListDeletedReply.Row.newBuilder().setDeletedSec(inode.ctimeSec).setMode(inode.mode).setUid(inode.uid).setGid(inode.gid);
         var notes = Xattrs.notes(items, inode);
-        var copy = Copy.newest(notes);
+        var copy = CopyNote.newest(notes);
         if (copy != null) row.setSize(copy.size());
         else if (isMarked(inode, notes)) row.setSize(0);
         for (var note : notes) row.addNotes(Note.newBuilder().setName(ByteString.copyFrom(note.name())).setValue(ByteString.copyFrom(note.value())));

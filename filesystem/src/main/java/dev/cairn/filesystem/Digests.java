@@ -33,7 +33,7 @@ public final class Digests {
         if (value != null && dataVersion(inode.ino, value) == inode.dataVersion) return Arrays.copyOfRange(value, SHA256_AT, BYTES);
         if (inode.xattrs == 0) return null;
         for (var note : Xattrs.notes(tx, inode)) {
-            if (!Copy.isNamed(note.name()) || !new Copy(inode.dataVersion, inode.size).equals(Copy.of(note.value()))) continue;
+            if (!CopyNote.isNamed(note.name()) || !new CopyNote(inode.dataVersion, inode.size).equals(CopyNote.of(note.value()))) continue;
             var match = WHOLE_COPY.matcher(new String(note.value(), ISO_8859_1));
             if (match.matches()) return HexFormat.of().parseHex(match.group(1));
         }

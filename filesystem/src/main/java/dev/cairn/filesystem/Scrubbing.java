@@ -94,8 +94,8 @@ public final class Scrubbing {
     /// The attributes `cairn.hide.copy.TIER` that describe this version of a file.
     public static List<FileSystem.Note> copies(Tx tx, Inode inode) {
         tx.lockInode(inode.ino, LockMode.READ);
-        var wanted = new Copy(inode.dataVersion, inode.size);
-        return Xattrs.notes(tx, inode).stream().filter(note -> Copy.isNamed(note.name()) && wanted.equals(Copy.of(note.value())))
+        var wanted = new CopyNote(inode.dataVersion, inode.size);
+        return Xattrs.notes(tx, inode).stream().filter(note -> CopyNote.isNamed(note.name()) && wanted.equals(CopyNote.of(note.value())))
                 .map(note -> new FileSystem.Note(note.name(), note.value())).toList();
     }
 }

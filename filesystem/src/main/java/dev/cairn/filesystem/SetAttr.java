@@ -46,10 +46,6 @@ public record SetAttr(Integer mode, Integer uid, Integer gid, Long size, Time at
         return new SetAttr(mode, uid, gid, size, atime, to, ctime, killPriv, byName);
     }
 
-    public SetAttr ctime(Time to) {
-        return new SetAttr(mode, uid, gid, size, atime, mtime, to, killPriv, byName);
-    }
-
     public SetAttr killPriv(KillPriv by) {
         return new SetAttr(mode, uid, gid, size, atime, mtime, ctime, by, byName);
     }

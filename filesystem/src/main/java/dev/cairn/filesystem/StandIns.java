@@ -24,10 +24,10 @@ public final class StandIns {
     /// no tier has the blocks.
     public static Contents contents(Items snapshot, Inode file, long releasedVersion) {
         var notes = Xattrs.notes(snapshot, file);
-        var newest = Copy.newest(notes);
+        var newest = CopyNote.newest(notes);
         if (newest == null || newest.version() < releasedVersion) throw Errno.ENODATA.failure();
         return new Contents(newest.version(), newest.size(), notes.stream()
-                .filter(note -> Copy.isNamed(note.name()) && newest.equals(Copy.of(note.value())))
+                .filter(note -> CopyNote.isNamed(note.name()) && newest.equals(CopyNote.of(note.value())))
                 .map(note -> new FileSystem.Note(note.name(), note.value())).toList());
     }
 

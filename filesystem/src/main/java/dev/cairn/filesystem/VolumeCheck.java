@@ -225,9 +225,9 @@ public final class VolumeCheck {
 
     private void tagged(Xattrs.Tagged xattr) {
         if (xattr == null) return;
-        if (Copy.isNamed(xattr.name())) {
+        if (CopyNote.isNamed(xattr.name())) {
             copies++;
-            if (Copy.of(xattr.value()) == null) problem("inode %d: its xattr %s does not say which contents are there", ino, new String(xattr.name(), StandardCharsets.UTF_8));
+            if (CopyNote.of(xattr.value()) == null) problem("inode %d: its xattr %s does not say which contents are there", ino, new String(xattr.name(), StandardCharsets.UTF_8));
         }
         var tags = xattr.tags();
         if (inode != null && inode.deleted() && !tags.outliveFile()) return;

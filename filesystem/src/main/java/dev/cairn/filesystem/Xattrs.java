@@ -57,7 +57,7 @@ final class Xattrs {
     private static final byte[] CAPABILITY = bytes("security.capability");
 
     /// Where an attribute is: its hash, its number among those, and its first part.
-    private record Place(long hash, long n, byte[] head) {}
+    private record Location(long hash, long n, byte[] head) {}
 
     private static byte[] bytes(String ascii) {
         return ascii.getBytes(java.nio.charset.StandardCharsets.US_ASCII);
@@ -79,14 +79,14 @@ final class Xattrs {
         return name.length >= prefix.length && Arrays.mismatch(name, 0, prefix.length, prefix, 0, prefix.length) < 0;
     }
 
-    private static Place find(Tx tx, long ino, byte[] name) {
+    private static Location find(Tx tx, long ino, byte[] name) {
         long hash = NameHash.of(name);
         for (long n = 0; ; n++) {
             byte[] head = tx.get(Keys.xattr(ino, hash, n, 0));
             if (head == null) return null;
             checkHead(ino, head);
             int length = head[NAME_LENGTH_AT] & 0xff;
-            if (Arrays.equals(head, NAME_AT, NAME_AT + length, name, 0, name.length)) return new Place(hash, n, head);
+            if (Arrays.equals(head, NAME_AT, NAME_AT + length, name, 0, name.length)) return new Location(hash, n, head);
         }
     }
 
@@ -105,7 +105,7 @@ final class Xattrs {
         return (bytes + PART_BYTES - 1) / PART_BYTES;
     }
 
-    private static byte[] whole(Tx tx, long ino, Place place) {
+    private static byte[] whole(Tx tx, long ino, Location place) {
         int total = bytes(place.head);
         for (int part = 1; part < parts(total); part++) tx.want(Keys.xattr(ino, place.hash, place.n, part));
         byte[] all = Arrays.copyOf(place.head, total);
@@ -184,7 +184,7 @@ final class Xattrs {
         put(tx, inode, inode.xattrs == 0 ? null : find(tx, inode.ino, name), name, value);
     }
 
-    private static void put(Tx tx, Inode inode, Place old, byte[] name, byte[] value) {
+    private static void put(Tx tx, Inode inode, Location old, byte[] name, byte[] value) {
         long ino = inode.ino, hash = NameHash.of(name), n, id;
         int oldParts = 0;
         if (old != null) {
@@ -260,17 +260,17 @@ final class Xattrs {
         if (tagged != null && (!inode.deleted() || tagged.tags.outliveFile())) tagged.tags.changed(tx, inode.ino, tagged.id, tagged.name, tagged.value, null);
     }
 
-    private static void remove(Tx tx, Inode inode, Place place) {
+    private static void remove(Tx tx, Inode inode, Location place) {
         long ino = inode.ino;
         untag(tx, inode, place.head);
         deleteParts(tx, ino, place.hash, place.n, 0, parts(bytes(place.head)));
         // The numbers of equal hashes have no gaps: the last one takes the place of the one that goes.
-        Place last = null;
+        Location last = null;
         for (long n = place.n + 1; ; n++) {
             byte[] head = tx.get(Keys.xattr(ino, place.hash, n, 0));
             if (head == null) break;
             checkHead(ino, head);
-            last = new Place(place.hash, n, head);
+            last = new Location(place.hash, n, head);
         }
         if (last != null) {
             byte[] all = whole(tx, ino, last);

@@ -18,7 +18,7 @@ import java.util.List;
 /// One object serves all attempts of a mount, one after the other.
 final class Attempt implements Tx {
     private final Transactions mount;
-    private Lacking lacking;
+    private Prerequisites lacking;
     /// Items of this attempt carry at least the seq of the locks that it has taken for writing.
     private long seq;
 
@@ -50,12 +50,12 @@ final class Attempt implements Tx {
     }
 
     /// @param finished what a plan before has pinned and this attempt finishes; null when it begins something
-    void begin(Lacking lacking, Pin finished) {
+    void begin(Prerequisites lacking, Pin finished) {
         this.lacking = lacking;
         this.finished = finished;
         nr++;
         changesBefore = mount.open.items.changes();
-        lacking.kind = Lacking.Kind.BLOCKS;
+        lacking.kind = Prerequisites.Kind.BLOCKS;
         lacking.needs.begin();
         lowSeen = false;
         replacements = 0;

@@ -39,7 +39,7 @@ final class Commits {
 
     /// Another commit is to start when the one that is going on has passed.
     private boolean another;
-    private final Gathering gathering = new Gathering();
+    private final GroupCommit groupCommit = new GroupCommit();
     /// The open transaction's commit waits for others to ask for it.
     private boolean waitingForOthers;
     private List<Extent> runSpace;
@@ -95,15 +95,15 @@ final class Commits {
         if (!transactions.mayFreeze()) return;
         int asked = transactions.open.waiters.size();
         if (!waitingForOthers) {
-            long nanos = gathering.waitNanos(asked);
+            long nanos = groupCommit.waitNanos(asked);
             if (nanos == 0) soon();
             else {
                 var gathered = transactions.open;
                 waitingForOthers = true;
                 effects.after(Duration.ofNanos(nanos), () -> gathered(gathered));
             }
-        } else if (gathering.complete(asked)) {
-            gathering.waited(false);
+        } else if (groupCommit.complete(asked)) {
+            groupCommit.waited(false);
             soon();
         }
     }
@@ -111,7 +111,7 @@ final class Commits {
     /// The others have been waited for long enough.
     private void gathered(Transaction transaction) {
         if (!waitingForOthers || transactions.open != transaction) return;
-        gathering.waited(true);
+        groupCommit.waited(true);
         soon();
     }
 
@@ -240,7 +240,7 @@ final class Commits {
         long tookNanos = effects.nowNanos - frozenAtNanos;
         settings.meters().committed(tookNanos, passed);
         if (!passed.waiters.isEmpty()) effects.add(new MountEffect.DeferDiscards());
-        gathering.passed(passed.waiters.size(), transactions.open.waiters.size(), tookNanos);
+        groupCommit.passed(passed.waiters.size(), transactions.open.waiters.size(), tookNanos);
         runSpace = null;
         written = null;
         if (!followed) manifests.ask();

@@ -40,7 +40,7 @@ public final class MountClient {
     private static final Caller READER = new Caller(0, EPOCH);
 
     private final ActorRef<Coordinator.Command> coordinator;
-    private final Turns turns = new Turns();
+    private final Turnstile turnstile = new Turnstile();
     private final ExecutorService io;
     private final ExecutorService background;
     private final ScheduledThreadPoolExecutor soon;
@@ -80,11 +80,11 @@ public final class MountClient {
     /// fetched; otherwise later on another.
     public void submit(Coordinator.Command command) {
         // A thread that is inside already is at its own turn.
-        boolean turn = !CallingThread.isInside() && turns.take();
+        boolean turn = !CallingThread.isInside() && turnstile.take();
         try {
             CallingThread.tell(coordinator, command);
         } finally {
-            if (turn) turns.give();
+            if (turn) turnstile.give();
         }
     }
 

@@ -7,7 +7,7 @@ import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SpaceReport;
-import dev.cairn.transaction.Lacking.Kind;
+import dev.cairn.transaction.Prerequisites.Kind;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;

@@ -4,7 +4,7 @@ import dev.cairn.proto.GetHorizon;
 import dev.cairn.proto.Horizon;
 import dev.cairn.proto.LockGranted;
 import dev.cairn.proto.ServerRequest;
-import dev.cairn.transaction.Lacking.Kind;
+import dev.cairn.transaction.Prerequisites.Kind;
 import dev.cairn.transaction.Waits.Parked;
 import dev.cairn.transaction.run.LoadResult;
 import java.util.ArrayList;
@@ -40,7 +40,7 @@ final class Operations {
     private final Map<Lock, List<Parked>> waitingForLock = new LinkedHashMap<>();
     /// Grants that name a manifest which has not arrived yet: nothing may be read under them.
     private final List<LockGranted> early = new ArrayList<>();
-    private Lacking spare = new Lacking();
+    private Prerequisites spare = new Prerequisites();
     /// Every operation gets EIO.
     private boolean over;
     /// Why an attempt that had succeeded could not be kept; the mount has to fail.
@@ -68,18 +68,18 @@ final class Operations {
         execute(operation, takeLacking());
     }
 
-    private Lacking takeLacking() {
+    private Prerequisites takeLacking() {
         var taken = spare;
         spare = null;
-        return taken == null ? new Lacking() : taken;
+        return taken == null ? new Prerequisites() : taken;
     }
 
-    private void giveBack(Lacking lacking) {
+    private void giveBack(Prerequisites lacking) {
         lacking.end(transactions.whenFree);
         spare = lacking;
     }
 
-    private void execute(Operation operation, Lacking lacking) {
+    private void execute(Operation operation, Prerequisites lacking) {
         // A write that an earlier mount planned before it was given up: its blocks have gone back to the server.
         if (over || (operation.pin() instanceof Pin pin && !pin.isOf(transactions))) {
             end(operation, lacking, Errno.EIO);
@@ -112,7 +112,7 @@ final class Operations {
 
     // Whether another attempt gets further at once: it names all the blocks it will need, or what the page cache holds is had
     // on this thread, at a fraction of the cost of two thread hops.
-    private boolean getsOn(Lacking lacking) {
+    private boolean getsOn(Prerequisites lacking) {
         if (lacking.kind != Kind.BLOCKS) return false;
         if (lacking.looksAhead) return transactions.cache.loadWithoutWaiting(lacking.needs);
         lacking.looksAhead = true;
@@ -120,7 +120,7 @@ final class Operations {
     }
 
     // One attempt. False when the operation lacks something; otherwise it has ended, well or not.
-    private boolean attempted(Operation operation, Lacking lacking) {
+    private boolean attempted(Operation operation, Prerequisites lacking) {
         attempt.begin(lacking, operation.pin() instanceof Pin pin ? pin : null);
         boolean admitted = false;
         try {
@@ -163,7 +163,7 @@ final class Operations {
     }
 
     // May the operation start in the open transaction? Section 6: allocating ones not while metadata is low.
-    private void admit(Operation operation, Lacking lacking) {
+    private void admit(Operation operation, Prerequisites lacking) {
         if (operation.hold() == Operation.Hold.READ) return;
         if (transactions.open.seq == 0) throw lacking.seq();
         // Whoever was let in is let out: the plan has set aside what the finish needs.
@@ -174,12 +174,12 @@ final class Operations {
         throw lacking.commit(transactions.frozen != null ? transactions.frozen : transactions.open);
     }
 
-    private void end(Operation operation, Lacking lacking, Errno errno) {
+    private void end(Operation operation, Prerequisites lacking, Errno errno) {
         giveBack(lacking);
         operation.failed(errno);
     }
 
-    private Parked park(Operation operation, Lacking lacking, Kind kind) {
+    private Parked park(Operation operation, Prerequisites lacking, Kind kind) {
         return waits.park(operation, lacking, kind, effects.nowNanos);
     }
 
@@ -192,7 +192,7 @@ final class Operations {
         waits.lacking(kind).forEach(this::resume);
     }
 
-    private void fetch(Operation operation, Lacking lacking) {
+    private void fetch(Operation operation, Prerequisites lacking) {
         meters.restarted();
         var waiter = park(operation, lacking, lacking.kind);
         lacking.keepLocks(attempt.locks(), switch (lacking.kind) {

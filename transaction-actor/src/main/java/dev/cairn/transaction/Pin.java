@@ -3,10 +3,10 @@ package dev.cairn.transaction;
 import dev.cairn.block.BlockDevice;
 import java.util.List;
 
-/// What the plan of a read or write keeps until it is finished: blocks ([DataPins]), locks, and room for the items of its finish.
+/// What the plan of a read or write keeps until it is finished: blocks ([PinCount]), locks, and room for the items of its finish.
 final class Pin implements DataPin {
     private final Transactions mount;
-    private final DataPins blocks;
+    private final PinCount blocks;
     private final Lock[] locks;
     private final int items;
 

@@ -22,7 +22,7 @@ final class Transaction {
     List<Extent> dataReturned = List.of();
     /// See [Tx#cut].
     final Set<Long> cutFiles = new HashSet<>();
-    final DataPins pins = new DataPins();
+    final PinCount pins = new PinCount();
     /// Told null when the transaction has passed, or what went wrong.
     final List<Consumer<Errno>> waiters = new ArrayList<>();
     final Totals totals = new Totals();

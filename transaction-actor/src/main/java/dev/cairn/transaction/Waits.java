@@ -10,7 +10,7 @@ import java.util.List;
 /// without a name.
 final class Waits {
     /// An operation between two attempts, with what it lacked and what has been fetched for it.
-    record Parked(Operation operation, Lacking lacking, Waiting reason, long sinceNanos) {
+    record Parked(Operation operation, Prerequisites lacking, Waiting reason, long sinceNanos) {
         // A waiter is itself, whatever it says.
         @Override
         public boolean equals(Object other) {
@@ -31,7 +31,7 @@ final class Waits {
         for (var reason : Waiting.values()) parked.put(reason, new LinkedHashSet<>());
     }
 
-    Parked park(Operation operation, Lacking lacking, Lacking.Kind kind, long nowNanos) {
+    Parked park(Operation operation, Prerequisites lacking, Prerequisites.Kind kind, long nowNanos) {
         lacking.kind = kind;
         var reason = kind.shownAs;
         var waiter = new Parked(operation, lacking, reason, nowNanos);
@@ -48,7 +48,7 @@ final class Waits {
     }
 
     /// Those that lack this, in the order in which they came.
-    List<Parked> lacking(Lacking.Kind kind) {
+    List<Parked> lacking(Prerequisites.Kind kind) {
         var waiters = parked.get(kind.shownAs);
         return waiters.isEmpty() ? List.of() : waiters.stream().filter(waiter -> waiter.lacking.kind == kind).toList();
     }

@@ -34,7 +34,7 @@ class TransactionsTest {
     private final BlockCache cache = new BlockCache(device, FSID, 1 << 20, new SimpleMeterRegistry(), Tags.empty());
     private final Transactions transactions = new Transactions(new MountShare(), cache, device, 1 << 20, _ -> {});
     private final Attempt attempt = new Attempt(transactions);
-    private final Lacking lacking = new Lacking();
+    private final Prerequisites lacking = new Prerequisites();
     private long nextSeq = 3;
     private long version = 1;
 
@@ -262,7 +262,7 @@ class TransactionsTest {
         operate(tx -> tx.referData(tx.reserveData(100, 0)));
         attempt.begin(lacking, null);
         assertThat(org.assertj.core.api.Assertions.catchThrowable(() -> attempt.reserveData(1, 0))).isSameAs(NotReady.INSTANCE);
-        assertThat(lacking.kind).isEqualTo(Lacking.Kind.SPACE);
+        assertThat(lacking.kind).isEqualTo(Prerequisites.Kind.SPACE);
         attempt.undo();
         transactions.share.granted(SpaceGrant.newBuilder().setDataLow(true).build());
         attempt.begin(lacking, null);
@@ -282,7 +282,7 @@ class TransactionsTest {
         attempt.succeed();
         attempt.begin(lacking, null);
         assertThatThrownBy(() -> attempt.reserveData(900, 0)).isSameAs(NotReady.INSTANCE);
-        assertThat(lacking.kind).isEqualTo(Lacking.Kind.SPACE);
+        assertThat(lacking.kind).isEqualTo(Prerequisites.Kind.SPACE);
         attempt.undo();
     }
 }

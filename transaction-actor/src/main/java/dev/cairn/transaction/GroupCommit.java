@@ -8,7 +8,7 @@ package dev.cairn.transaction;
 ///
 ///     apart:     A-----A  A-----A          together:   A-----  A-----
 ///                   B-----B  B-----B                   B-----  B-----
-final class Gathering {
+final class GroupCommit {
     /// However slow the disk: who asks alone, and is taken for one of many, waits so much longer once.
     static final long WAIT_NANOS_MAX = 5_000_000;
     /// A wait in vain is followed by twice as many commits without one as the last, up to this; one that paid, by half as many.

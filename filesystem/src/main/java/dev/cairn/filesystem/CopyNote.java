@@ -8,7 +8,7 @@ import java.util.regex.Pattern;
 /// follows is the agent's business.
 ///
 /// @param version the data_version of these contents
-record Copy(long version, long size) {
+record CopyNote(long version, long size) {
     private static final byte[] PREFIX = "cairn.hide.copy.".getBytes(StandardCharsets.US_ASCII);
     private static final Pattern VALUE = Pattern.compile("([1-9][0-9]{0,17}) ([0-9]{1,18}) .*", Pattern.DOTALL);
 
@@ -17,16 +17,16 @@ record Copy(long version, long size) {
     }
 
     /// Null when it does not say which contents there are.
-    static Copy of(byte[] value) {
+    static CopyNote of(byte[] value) {
         var match = VALUE.matcher(new String(value, StandardCharsets.ISO_8859_1));
         if (!match.matches()) return null;
-        var copy = new Copy(Long.parseLong(match.group(1)), Long.parseLong(match.group(2)));
+        var copy = new CopyNote(Long.parseLong(match.group(1)), Long.parseLong(match.group(2)));
         return copy.size <= FileSystem.FILE_BYTES_MAX ? copy : null;
     }
 
     /// The newest among the notes of a file; null when there is none.
-    static Copy newest(Iterable<Xattrs.Tagged> notes) {
-        Copy newest = null;
+    static CopyNote newest(Iterable<Xattrs.Tagged> notes) {
+        CopyNote newest = null;
         for (var note : notes) {
             var copy = isNamed(note.name()) ? of(note.value()) : null;
             if (copy != null && (newest == null || copy.version > newest.version)) newest = copy;

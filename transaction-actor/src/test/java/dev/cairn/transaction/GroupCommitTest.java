@@ -7,14 +7,14 @@ import java.util.List;
 import java.util.PriorityQueue;
 import org.junit.jupiter.api.Test;
 
-class GatheringTest {
+class GroupCommitTest {
     private static final long COMMIT = 300_000;
 
     /// Callers that fsync, do something else, and fsync again; commits of one length, one at a time, as [Commits] has them.
     private static final class Model {
         private record Event(long at, Runnable what) {}
 
-        private final Gathering gathering = new Gathering();
+        private final GroupCommit gathering = new GroupCommit();
         private final PriorityQueue<Event> events = new PriorityQueue<>((a, b) -> Long.compare(a.at, b.at));
         private final List<Runnable> open = new ArrayList<>();
         private long now;

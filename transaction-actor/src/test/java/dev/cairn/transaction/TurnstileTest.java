@@ -9,8 +9,8 @@ import java.util.concurrent.Future;
 import java.util.ArrayList;
 import org.junit.jupiter.api.Test;
 
-class TurnsTest {
-    private final Turns turns = new Turns();
+class TurnstileTest {
+    private final Turnstile turns = new Turnstile();
 
     @Test
     void who_waits_too_long_goes_on_without_a_turn() {

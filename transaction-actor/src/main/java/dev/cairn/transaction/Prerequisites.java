@@ -11,7 +11,7 @@ import java.util.function.Consumer;
 
 /// What the last attempt of an operation lacked, and what it keeps until the next one; filled by the [Attempt] that threw
 /// [NotReady], read by [Operations].
-final class Lacking {
+final class Prerequisites {
     /// BLOCKS unless something else was noted: missing blocks are noted in the needs.
     enum Kind {
         BLOCKS(Waiting.BLOCKS), MANIFEST(Waiting.MANIFEST), LOCK(Waiting.LOCK), COMMIT(Waiting.COMMIT), MERGE(Waiting.MERGE),

@@ -8,7 +8,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 /// while its own caller waits for it to return, and this one does nothing but watch. With turns it waits for those few
 /// microseconds, then runs its message itself, with the request's bytes in its own CPU's cache, and the other is back at
 /// its work. A turn is no lock: who has waited for [#WAIT_NANOS] goes in without one, and the mailbox sees to the order.
-final class Turns {
+final class Turnstile {
     /// An operation takes some microseconds, and a wake-up across CPUs, which a parked request costs, 70.
     private static final long WAIT_NANOS = 30_000;
 

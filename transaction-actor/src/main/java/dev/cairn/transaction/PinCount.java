@@ -8,7 +8,7 @@ import java.util.concurrent.atomic.AtomicInteger;
 ///
 /// History that goes wrong without it: a read resolves block 7; a truncate frees block 7; the commit passes; another
 /// file gets block 7 and writes to it; the read returns the other file's bytes.
-final class DataPins {
+final class PinCount {
     /// One for the transaction itself, until it is frozen.
     private final AtomicInteger held = new AtomicInteger(1);
     private volatile Runnable whenDrained;
