@@ -17,15 +17,8 @@ import org.junit.jupiter.api.RepetitionInfo;
 import org.junit.jupiter.api.Test;
 
 /// Whole histories of a volume: mounts that write, delete, commit, merge, crash and come back, and servers that are replaced.
+/// Every [#step] checks that each block has one place, and every twentieth that reads find what was committed.
 class ServerHistoryTest {
-    @RepeatedTest(20)
-    void whatever_happens_reads_find_what_was_committed_and_every_block_has_one_place(RepetitionInfo run) {
-        var volume = new SimulatedVolume(run.getCurrentRepetition());
-        play(volume, 1_000);
-        volume.checkReads();
-
-    }
-
     /// Long lives without accidents: everything goes down the levels, several jobs at once, in a volume that gets full.
     @RepeatedTest(8)
     void merging_never_loses_and_never_revives(RepetitionInfo run) {
