@@ -181,6 +181,7 @@ final class Commits {
         }
         settings.meters().commitFailed();
         failure = outcome.error().toString();
+        // No second try: the mount fails.
         if (outcome.dataLost()) return;
         log.error("the commit of transaction {} failed; it is tried again in {} s, fsync gets EIO meanwhile: {}",
                 transactions.frozen.seq, RETRY_AFTER.toSeconds(), failure);
