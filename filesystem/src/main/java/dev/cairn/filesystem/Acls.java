@@ -3,6 +3,7 @@ package dev.cairn.filesystem;
 import static dev.cairn.transaction.Errno.EACCES;
 import static dev.cairn.transaction.Errno.EOPNOTSUPP;
 
+import dev.cairn.filesystem.values.Creator;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import java.nio.charset.StandardCharsets;
@@ -47,7 +48,7 @@ final class Acls {
 
     /// Gives a new inode, whose mode is what its maker asked for, the permissions it is to have: the directory's default
     /// ACL has its way, and without one the umask.
-    static void inherit(Tx tx, Inode dir, Inode inode, Caller caller) {
+    static void inherit(Tx tx, Inode dir, Inode inode, Creator caller) {
         if (inode.isSymlink()) return;
         var acl = caller.acls() ? stored(tx, dir, DEFAULT) : null;
         if (acl == null) {

@@ -8,6 +8,10 @@ import static dev.cairn.transaction.Errno.ENOSPC;
 import static dev.cairn.transaction.Errno.EOPNOTSUPP;
 
 import dev.cairn.filesystem.Extents.Mapping;
+import dev.cairn.filesystem.values.Flags;
+import dev.cairn.filesystem.values.KillPriv;
+import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
 import java.util.ArrayList;
@@ -17,16 +21,16 @@ import java.util.ArrayList;
 final class Allocation {
     /// Extents looked at or reserved by one operation.
     private static final int EXTENTS_PER_STEP = 256;
-    private static final long BLOCK = FileSystem.BLOCK_BYTES;
+    private static final long BLOCK = Sizes.BLOCK_BYTES;
 
     private static void check(int mode, long offset, long length) {
         if (offset < 0 || length <= 0) throw EINVAL.failure();
         switch (mode) {
-            case 0, FileSystem.FALLOC_KEEP_SIZE, FileSystem.FALLOC_PUNCH_HOLE | FileSystem.FALLOC_KEEP_SIZE,
-                    FileSystem.FALLOC_ZERO_RANGE, FileSystem.FALLOC_ZERO_RANGE | FileSystem.FALLOC_KEEP_SIZE -> {}
+            case 0, Flags.FALLOC_KEEP_SIZE, Flags.FALLOC_PUNCH_HOLE | Flags.FALLOC_KEEP_SIZE,
+                    Flags.FALLOC_ZERO_RANGE, Flags.FALLOC_ZERO_RANGE | Flags.FALLOC_KEEP_SIZE -> {}
             default -> throw EOPNOTSUPP.failure();
         }
-        if (length > FileSystem.FILE_BYTES_MAX - offset) throw EFBIG.failure();
+        if (length > Sizes.FILE_BYTES_MAX - offset) throw EFBIG.failure();
     }
 
     private static Inode loadRegular(Tx tx, long ino) {
@@ -45,7 +49,7 @@ final class Allocation {
             Attributes.step(tx, inode);
             return 0;
         }
-        boolean punch = (mode & FileSystem.FALLOC_PUNCH_HOLE) != 0, zero = (mode & FileSystem.FALLOC_ZERO_RANGE) != 0;
+        boolean punch = (mode & Flags.FALLOC_PUNCH_HOLE) != 0, zero = (mode & Flags.FALLOC_ZERO_RANGE) != 0;
         Attributes.killPriv(inode, killPriv);
         Xattrs.dropCapability(tx, inode);
         long end = offset + length;
@@ -67,7 +71,7 @@ final class Allocation {
         }
         long done = fill(tx, inode, offset / BLOCK, Extents.blocks(end), zero ? ownFrom : 0, zero ? ownEnd : 0);
         long endDone = Math.min(end, done * BLOCK);
-        if ((mode & FileSystem.FALLOC_KEEP_SIZE) == 0 && endDone > inode.size) {
+        if ((mode & Flags.FALLOC_KEEP_SIZE) == 0 && endDone > inode.size) {
             Attributes.extend(tx, inode, endDone);
             inode.touched(now);
             Inodes.storeContents(tx, inode);
@@ -83,7 +87,7 @@ final class Allocation {
     }
 
     static long copyHole(Tx tx, long ino, long offset, long length, Time now, KillPriv killPriv) {
-        long done = fallocate(tx, ino, FileSystem.FALLOC_PUNCH_HOLE | FileSystem.FALLOC_KEEP_SIZE, offset, length, now, killPriv);
+        long done = fallocate(tx, ino, Flags.FALLOC_PUNCH_HOLE | Flags.FALLOC_KEEP_SIZE, offset, length, now, killPriv);
         var inode = loadRegular(tx, ino);
         // Not before all is punched: what a truncation has still to free is freed by then.
         if (done == length && offset + length > inode.size) Attributes.extend(tx, inode, offset + length);
@@ -141,7 +145,7 @@ final class Allocation {
 
     static void planZero(Tx tx, long ino, long offset, long length, boolean punch, DataPlan plan) {
         if (offset < 0 || length <= 0) throw EINVAL.failure();
-        if (length > FileSystem.FILE_BYTES_MAX - offset) throw EFBIG.failure();
+        if (length > Sizes.FILE_BYTES_MAX - offset) throw EFBIG.failure();
         tx.lockInode(ino, LockMode.WRITE);
         var inode = loadRegular(tx, ino);
         Retention.requireChangeable(tx, inode);

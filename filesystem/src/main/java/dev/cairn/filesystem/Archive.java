@@ -7,6 +7,10 @@ import static dev.cairn.transaction.Errno.ENOSPC;
 import static dev.cairn.transaction.Errno.ESTALE;
 
 import dev.cairn.filesystem.Extents.Mapping;
+import dev.cairn.filesystem.values.Offline;
+import dev.cairn.filesystem.values.Restored;
+import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
 import java.util.Arrays;
@@ -20,13 +24,13 @@ import java.util.List;
 final class Archive {
     /// Extents moved or released by one operation.
     private static final int EXTENTS_PER_STEP = 256;
-    private static final long BLOCK = FileSystem.BLOCK_BYTES;
+    private static final long BLOCK = Sizes.BLOCK_BYTES;
     /// Parts are staged in any order, and between those of other files. Each 128 MiB of a file still get one place on the device.
     private static final Preallocation STAGED = new Preallocation(32_768, false);
 
     private static void checkRange(long offset, long length) {
         if (offset < 0 || length < 0 || offset % BLOCK != 0) throw EINVAL.failure();
-        if (length > FileSystem.FILE_BYTES_MAX - offset) throw EFBIG.failure();
+        if (length > Sizes.FILE_BYTES_MAX - offset) throw EFBIG.failure();
     }
 
     /// Whole blocks, or up to the end of the file.
@@ -231,7 +235,7 @@ final class Archive {
         boolean possible = inode.isRegular() && inode.dataVersion == 0 && inode.extents == 0 && size >= 0
                 && (version > 0 || attributes.dataVersion() == null && size == 0) && (size > 0 || !attributes.offline());
         if (!possible) throw EINVAL.failure();
-        if (size > FileSystem.FILE_BYTES_MAX) throw EFBIG.failure();
+        if (size > Sizes.FILE_BYTES_MAX) throw EFBIG.failure();
         inode.dataVersion = version;
         inode.size = size;
         if (attributes.offline()) Extents.add(tx, inode, Mapping.offline(0, Extents.blocks(size), version));

@@ -4,6 +4,11 @@ import static dev.cairn.transaction.Errno.EFBIG;
 import static dev.cairn.transaction.Errno.EINVAL;
 import static dev.cairn.transaction.Errno.EISDIR;
 
+import dev.cairn.filesystem.values.KillPriv;
+import dev.cairn.filesystem.values.Outcome;
+import dev.cairn.filesystem.values.SetAttr;
+import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.transaction.LockMode;
@@ -20,7 +25,7 @@ import java.util.Arrays;
 final class Attributes {
     /// Extents freed by one operation: few enough not to hold up the others, enough to make the commit worth it.
     static final int EXTENTS_PER_STEP = 1000;
-    private static final long BLOCK = FileSystem.BLOCK_BYTES;
+    private static final long BLOCK = Sizes.BLOCK_BYTES;
 
     static Inode get(Tx tx, long ino) {
         tx.lockInode(ino, LockMode.READ);
@@ -36,7 +41,7 @@ final class Attributes {
             long size = change.size();
             if (inode.isDirectory()) throw EISDIR.failure();
             if (!inode.isRegular() || size < 0) throw EINVAL.failure();
-            if (size > FileSystem.FILE_BYTES_MAX) throw EFBIG.failure();
+            if (size > Sizes.FILE_BYTES_MAX) throw EFBIG.failure();
             if (size > inode.size && inode.truncating()) {
                 step(tx, inode);
                 return Outcome.AGAIN;
@@ -186,7 +191,7 @@ final class Attributes {
         if (all && from <= keep) {
             inode.flags &= ~Inode.TRUNCATING;
             if (was) Orphans.unlist(tx, inode);
-            return FileSystem.STEPS_DONE;
+            return Outcome.STEPS_DONE;
         }
         inode.flags |= Inode.TRUNCATING;
         if (!was) Orphans.list(tx, inode);
@@ -202,7 +207,7 @@ final class Attributes {
     static long truncateStep(Tx tx, long ino, long from) {
         tx.lockInode(ino, LockMode.WRITE);
         var inode = Inodes.loadOrNull(tx, ino);
-        if (inode == null || !inode.truncating()) return FileSystem.STEPS_DONE;
+        if (inode == null || !inode.truncating()) return Outcome.STEPS_DONE;
         long next = freeBehindEnd(tx, inode, from);
         Inodes.store(tx, inode);
         return next;

@@ -1,8 +1,9 @@
 package dev.cairn.filesystem;
 
 import dev.cairn.block.Formats;
-import dev.cairn.transaction.Items;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Items;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.VarHandle;
 import java.nio.ByteOrder;
@@ -28,7 +29,7 @@ final class Checksums {
     /// The sum of a block that was written before format 3.
     static final long NONE = 0;
 
-    private static final int BLOCK = FileSystem.BLOCK_BYTES;
+    private static final int BLOCK = Sizes.BLOCK_BYTES;
     private static final int VERSION = 1;
     private static final int FIRST_AT = 1;
     private static final int COUNT_AT = 2;

@@ -1,5 +1,6 @@
 package dev.cairn.filesystem;
 
+import dev.cairn.filesystem.values.Sizes;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.regex.Pattern;
@@ -21,7 +22,7 @@ record CopyNote(long version, long size) {
         var match = VALUE.matcher(new String(value, StandardCharsets.ISO_8859_1));
         if (!match.matches()) return null;
         var copy = new CopyNote(Long.parseLong(match.group(1)), Long.parseLong(match.group(2)));
-        return copy.size <= FileSystem.FILE_BYTES_MAX ? copy : null;
+        return copy.size <= Sizes.FILE_BYTES_MAX ? copy : null;
     }
 
     /// The newest among the notes of a file; null when there is none.

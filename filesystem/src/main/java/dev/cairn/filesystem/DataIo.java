@@ -1,6 +1,8 @@
 package dev.cairn.filesystem;
 
 import dev.cairn.block.DeviceException;
+import dev.cairn.filesystem.values.ChecksumException;
+import dev.cairn.filesystem.values.Sizes;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.nio.ByteBuffer;
@@ -9,7 +11,7 @@ import java.util.zip.CRC32C;
 /// Carries out a [DataPlan] on the device that its pin names. All file data passes here: a write computes the [Checksums], a read
 /// verifies them. For many threads at once, one plan each; blocks on the disk.
 public final class DataIo {
-    private static final int BLOCK = FileSystem.BLOCK_BYTES;
+    private static final int BLOCK = Sizes.BLOCK_BYTES;
     private static final int CRC_OF_ZEROS = crc(ByteBuffer.allocate(BLOCK), 0);
     /// For a block of which the caller's buffer has only a part.
     private static final ThreadLocal<MemorySegment> SCRATCH = ThreadLocal.withInitial(() -> Arena.ofAuto().allocate(BLOCK, BLOCK));

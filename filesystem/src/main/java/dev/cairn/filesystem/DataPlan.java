@@ -107,7 +107,7 @@ public final class DataPlan {
         return stored.size() + pieces.size();
     }
 
-    /// For the operation that finishes or abandons a write: see [dev.cairn.transaction.Operation#pin].
+    /// For the operation that finishes or abandons a write: see [dev.cairn.transaction.mount.Operation#pin].
     public DataPin pin() {
         return pin;
     }

@@ -5,12 +5,15 @@ import static dev.cairn.transaction.Errno.ENODATA;
 import static dev.cairn.transaction.Errno.ESTALE;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.filesystem.values.Outcome;
+import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.proto.ListDeleted;
 import dev.cairn.proto.ListDeletedReply;
 import dev.cairn.proto.Note;
-import dev.cairn.transaction.Items;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Items;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.List;
@@ -99,7 +102,7 @@ final class DeletedFiles {
             if (target == null) throw Inode.damaged(ino, "deleted symlink has no target");
             tx.create(Keys.symlink(fresh), target);
         } else if (old.isDirectory()) {
-            if (dir.nlink == FileSystem.LINKS_MAX) throw EMLINK.failure();
+            if (dir.nlink == Sizes.LINKS_MAX) throw EMLINK.failure();
             dir.nlink++;
             inode.nlink = 2;
             inode.nextFileIno = fresh + 1;
@@ -136,7 +139,7 @@ final class DeletedFiles {
     }
 
     private static void forget(Tx tx, Inode inode) {
-        for (long from = 0; from != FileSystem.STEPS_DONE; ) from = Xattrs.deleteStep(tx, inode, from);
+        for (long from = 0; from != Outcome.STEPS_DONE; ) from = Xattrs.deleteStep(tx, inode, from);
         if (inode.isSymlink()) tx.delete(Keys.symlink(inode.ino));
         tx.delete(Keys.deleted(inode.metaSeq, inode.ino));
         tx.delete(Keys.inode(inode.ino));
@@ -146,7 +149,7 @@ final class DeletedFiles {
     static long shedStep(Tx tx, long ino, List<byte[]> notes, boolean force, long from) {
         tx.lockInode(ino, LockMode.WRITE);
         var inode = load(tx, ino);
-        if (inode == null || inode.xattrs <= Xattrs.PER_STEP || from == 0 && !force && isWanted(tx, inode, notes)) return FileSystem.STEPS_DONE;
+        if (inode == null || inode.xattrs <= Xattrs.PER_STEP || from == 0 && !force && isWanted(tx, inode, notes)) return Outcome.STEPS_DONE;
         long next = Xattrs.removeUntaggedStep(tx, inode, from);
         Inodes.storeUnchanged(tx, inode);
         return next;
@@ -174,7 +177,7 @@ final class DeletedFiles {
         Arrays.sort(inos, 0, count);
         for (int i = 0, xattrs = 0; i < count; i++) {
             if (xattrs > Xattrs.PER_STEP) return i;
-            if (shedStep(tx, inos[i], List.of(), true, 0) != FileSystem.STEPS_DONE) return i == 0 ? -1 : i;
+            if (shedStep(tx, inos[i], List.of(), true, 0) != Outcome.STEPS_DONE) return i == 0 ? -1 : i;
             var inode = load(tx, inos[i]);
             if (inode == null) continue;
             xattrs += inode.xattrs;
@@ -189,7 +192,7 @@ final class DeletedFiles {
     /// @param top the directory that is meant
     static ListDeletedReply list(Items items, ListDeleted asked, long top, int bytesMax) {
         var reply = ListDeletedReply.newBuilder().setSeq(asked.getSeq()).setIno(asked.getIno());
-        var paths = new Paths(items, FileSystem.ROOT_INO, _ -> {});
+        var paths = new Paths(items, Inode.ROOT_INO, _ -> {});
         byte[] start = paths.of(top);
         if (start == null) throw ESTALE.failure();
         byte[] below = asked.getBelow().isEmpty() ? start : Paths.join(start, List.of(asked.getBelow().toByteArray()));

@@ -5,14 +5,15 @@ import static dev.cairn.transaction.Errno.EINVAL;
 import static dev.cairn.transaction.Errno.ENAMETOOLONG;
 import static dev.cairn.transaction.Errno.ENOENT;
 
-import dev.cairn.transaction.Items;
-import dev.cairn.transaction.Key;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Items;
+import dev.cairn.transaction.items.Key;
 import java.util.ArrayList;
 
 /// The items of names: entries, readdir positions and backrefs. What the calls make of them is in [Namespace].
-final class Directories {
+public final class Directories {
     /// Cookies 1 and 2 belong to `.` and `..`.
     static final long POSITION_FIRST = 3;
     private static final int DT_DIR = 4;
@@ -28,7 +29,7 @@ final class Directories {
 
     static void check(byte[] name) {
         if (name.length == 0) throw ENOENT.failure();
-        if (name.length > FileSystem.NAME_BYTES_MAX) throw ENAMETOOLONG.failure();
+        if (name.length > Sizes.NAME_BYTES_MAX) throw ENAMETOOLONG.failure();
         for (byte b : name) if (b == '/' || b == 0) throw EINVAL.failure();
     }
 
@@ -36,7 +37,7 @@ final class Directories {
         return Keys.entry(dir, NameHash.of(name), 0);
     }
 
-    static Entry find(Items items, long dir, byte[] name) {
+    public static Entry find(Items items, long dir, byte[] name) {
         long hash = NameHash.of(name);
         for (long n = 0; ; n++) {
             byte[] value = items.get(Keys.entry(dir, hash, n));
@@ -114,7 +115,7 @@ final class Directories {
     /// The directory that names a directory; 0 when it was removed. The root is its own parent. Of a file with several names, one of those
     /// that name it.
     static long parent(Tx tx, long dir) {
-        if (dir == FileSystem.ROOT_INO) return dir;
+        if (dir == Inode.ROOT_INO) return dir;
         var cursor = tx.scan(Keys.backref(dir, 0, 0), Keys.backref(dir, -1, -1));
         return cursor.next() ? cursor.key().second() : 0;
     }

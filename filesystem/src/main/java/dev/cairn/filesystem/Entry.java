@@ -1,5 +1,6 @@
 package dev.cairn.filesystem;
 
+import dev.cairn.filesystem.values.Sizes;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.VarHandle;
 import java.nio.ByteOrder;
@@ -14,7 +15,7 @@ import java.util.Arrays;
 ///     18       name      1 to 255 bytes
 ///
 /// @param n which of the names with this hash: see [Keys]. Known only when it was found by its name, otherwise -1
-record Entry(long ino, int type, long pos, byte[] name, long n) {
+public record Entry(long ino, int type, long pos, byte[] name, long n) {
     private static final int VERSION = 1;
     private static final int VERSION_AT = 0, TYPE_AT = 1, INO_AT = 2, POS_AT = 10, NAME_AT = 18;
     private static final VarHandle U64 = MethodHandles.byteArrayViewVarHandle(long[].class, ByteOrder.LITTLE_ENDIAN);
@@ -30,9 +31,9 @@ record Entry(long ino, int type, long pos, byte[] name, long n) {
     }
 
     /// @param keyedBy the inode it was found under, for the log
-    static Entry decode(long keyedBy, byte[] from, long n) {
+    public static Entry decode(long keyedBy, byte[] from, long n) {
         int nameLength = from.length - NAME_AT;
-        if (nameLength < 1 || nameLength > FileSystem.NAME_BYTES_MAX || from[VERSION_AT] != VERSION)
+        if (nameLength < 1 || nameLength > Sizes.NAME_BYTES_MAX || from[VERSION_AT] != VERSION)
             throw Inode.damaged(keyedBy, "an entry of %d bytes, version %d".formatted(from.length,
                     from.length > 0 ? from[VERSION_AT] : -1));
         return new Entry((long) U64.get(from, INO_AT), from[TYPE_AT], (long) U64.get(from, POS_AT),

@@ -1,9 +1,11 @@
 package dev.cairn.filesystem;
 
 import dev.cairn.block.Extent;
-import dev.cairn.transaction.Cursor;
-import dev.cairn.transaction.Key;
+import dev.cairn.filesystem.values.Offline;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Cursor;
+import dev.cairn.transaction.items.Key;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.VarHandle;
 import java.nio.ByteOrder;
@@ -23,11 +25,11 @@ import java.util.function.Predicate;
 final class Extents {
     static final int UNWRITTEN = 1, OFFLINE = 2;
     /// Blocks of the largest file; a block number is at most this.
-    static final long BLOCKS_MAX = FileSystem.FILE_BYTES_MAX / FileSystem.BLOCK_BYTES;
+    static final long BLOCKS_MAX = Sizes.FILE_BYTES_MAX / Sizes.BLOCK_BYTES;
 
     /// So many blocks are touched by so many bytes from a block's beginning on.
     static long blocks(long bytes) {
-        return (bytes + FileSystem.BLOCK_BYTES - 1) / FileSystem.BLOCK_BYTES;
+        return (bytes + Sizes.BLOCK_BYTES - 1) / Sizes.BLOCK_BYTES;
     }
 
     /// 1 MiB. Each join leaves a deleted key, and until a merge drops them a lookup steps over all of them up to the extent's end.
@@ -99,7 +101,7 @@ final class Extents {
         int flags = from[FLAGS_AT] & 0xff;
         long count = (long) U64.get(from, COUNT_AT), place = (long) U64.get(from, PLACE_AT);
         boolean plausible = last >= 0 && last < BLOCKS_MAX && count >= 1 && count <= last + 1 && place > 0
-                && (flags == OFFLINE || (flags & ~UNWRITTEN) == 0 && place <= Long.MAX_VALUE / FileSystem.BLOCK_BYTES - count);
+                && (flags == OFFLINE || (flags & ~UNWRITTEN) == 0 && place <= Long.MAX_VALUE / Sizes.BLOCK_BYTES - count);
         if (!plausible)
             throw Inode.damaged(ino, "extent of %d blocks up to block %d is at %d with flags %x".formatted(count, last,
                     place, flags));

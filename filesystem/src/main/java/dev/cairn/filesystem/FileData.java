@@ -7,6 +7,9 @@ import static dev.cairn.transaction.Errno.ENXIO;
 
 import dev.cairn.block.Extent;
 import dev.cairn.filesystem.Extents.Mapping;
+import dev.cairn.filesystem.values.Flags;
+import dev.cairn.filesystem.values.Offline;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
@@ -15,7 +18,7 @@ import dev.cairn.transaction.Tx;
 final class FileData {
     /// Of one plan; the kernel's writes are 1 MiB at most.
     static final long BYTES_PER_PLAN = 16 << 20;
-    private static final long BLOCK = FileSystem.BLOCK_BYTES;
+    private static final long BLOCK = Sizes.BLOCK_BYTES;
 
     static Inode loadRegular(Tx tx, long ino) {
         var inode = Inodes.load(tx, ino);
@@ -84,7 +87,7 @@ final class FileData {
     // ---- lseek
 
     static long lseek(Tx tx, long ino, long offset, int whence) {
-        if (whence != FileSystem.SEEK_DATA && whence != FileSystem.SEEK_HOLE) throw EINVAL.failure();
+        if (whence != Flags.SEEK_DATA && whence != Flags.SEEK_HOLE) throw EINVAL.failure();
         tx.lockInode(ino, LockMode.READ);
         var inode = loadRegular(tx, ino);
         if (offset < 0 || offset >= inode.size) throw ENXIO.failure();
@@ -93,7 +96,7 @@ final class FileData {
         for (Mapping mapping; (mapping = walk.next()) != null && at < inode.size; ) {
             // Archived data is data, wherever it is just now.
             boolean data = mapping.online() || mapping.offline();
-            if (whence == FileSystem.SEEK_DATA) {
+            if (whence == Flags.SEEK_DATA) {
                 if (!data) continue;
                 at = Math.max(at, mapping.first() * BLOCK);
                 if (at < inode.size) return at;
@@ -102,7 +105,7 @@ final class FileData {
             if (!data || mapping.first() * BLOCK > at) return at;
             at = mapping.end() * BLOCK;
         }
-        if (whence == FileSystem.SEEK_DATA) throw ENXIO.failure();
+        if (whence == Flags.SEEK_DATA) throw ENXIO.failure();
         return Math.min(at, inode.size);
     }
 

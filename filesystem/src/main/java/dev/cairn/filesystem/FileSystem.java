@@ -3,6 +3,14 @@ package dev.cairn.filesystem;
 import static dev.cairn.transaction.Errno.EINVAL;
 import static dev.cairn.transaction.Errno.ENOENT;
 
+import dev.cairn.filesystem.feed.Changes;
+import dev.cairn.filesystem.feed.Finding;
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.KillPriv;
+import dev.cairn.filesystem.values.Outcome;
+import dev.cairn.filesystem.values.Restored;
+import dev.cairn.filesystem.values.SetAttr;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.proto.Find;
 import dev.cairn.proto.FindReply;
 import dev.cairn.proto.ListChanges;
@@ -12,11 +20,11 @@ import dev.cairn.proto.ListDeletedReply;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.SumTreeReply;
 import dev.cairn.proto.TreeCounts;
-import dev.cairn.transaction.Items;
-import dev.cairn.transaction.Key;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Items;
+import dev.cairn.transaction.items.Key;
 import java.util.List;
 import java.util.function.LongPredicate;
 import java.util.function.Predicate;
@@ -25,23 +33,6 @@ import java.util.function.Predicate;
 /// Without state but for its settings: one instance serves everybody. Which hold a call needs is said by [OperationKind].
 /// Names are the raw bytes between the slashes. Errors are `Errno.Failure`s with the errno of the man page.
 public final class FileSystem {
-    public static final long ROOT_INO = 1;
-    public static final int BLOCK_BYTES = 4096;
-    public static final int NAME_BYTES_MAX = 255;
-    public static final int SYMLINK_BYTES_MAX = 4095;
-    public static final int XATTR_BYTES_MAX = 65_536;
-    /// What listxattr can return at the most: the kernel's XATTR_LIST_MAX.
-    public static final int XATTR_LIST_BYTES_MAX = 65_536;
-    public static final int LINKS_MAX = Integer.MAX_VALUE;
-    /// 2^62: far beyond any device, and no sum of two offsets overflows.
-    public static final long FILE_BYTES_MAX = 1L << 62;
-
-    // Linux' numbers, as they come from the kernel.
-    public static final int RENAME_NOREPLACE = 1, RENAME_EXCHANGE = 2, RENAME_WHITEOUT = 4;
-    public static final int XATTR_CREATE = 1, XATTR_REPLACE = 2;
-    public static final int FALLOC_KEEP_SIZE = 1, FALLOC_PUNCH_HOLE = 2, FALLOC_ZERO_RANGE = 16;
-    public static final int SEEK_DATA = 3, SEEK_HOLE = 4;
-
     private final Preallocation preallocation;
 
     public FileSystem() {
@@ -59,15 +50,15 @@ public final class FileSystem {
 
     /// Makes the root directory unless there is one. Who makes a volume must be able to write to it.
     public void format(Tx tx, Time now, int uid, int gid) {
-        tx.lockInode(ROOT_INO, LockMode.WRITE);
-        if (Inodes.loadOrNull(tx, ROOT_INO) != null) return;
-        var root = new Inode(ROOT_INO);
+        tx.lockInode(Inode.ROOT_INO, LockMode.WRITE);
+        if (Inodes.loadOrNull(tx, Inode.ROOT_INO) != null) return;
+        var root = new Inode(Inode.ROOT_INO);
         root.mode = Inode.S_IFDIR | 0755;
         root.uid = uid;
         root.gid = gid;
         root.nlink = 2;
         root.nextPosition = Directories.POSITION_FIRST;
-        root.nextFileIno = ROOT_INO + 1;
+        root.nextFileIno = Inode.ROOT_INO + 1;
         root.nextXattrId = 1;
         root.atime(now);
         root.mtimeExactly(now);
@@ -123,23 +114,20 @@ public final class FileSystem {
         return item.zone() == Keys.ZONE_FS ? item.first() : 0;
     }
 
-    /// Instead of where the next step goes on.
-    public static final long STEPS_DONE = -1;
-
     /// Frees a bounded number of blocks beyond the end of a truncated file.
     /// @param from 0, or where the step before said to go on: what it deleted need not be passed again
-    /// @return where the next step goes on; [#STEPS_DONE] when there is nothing left
+    /// @return where the next step goes on; [Outcome#STEPS_DONE] when there is nothing left
     public long truncateStep(Tx tx, long ino, long from) {
         return Attributes.truncateStep(tx, ino, from);
     }
 
     /// A regular file. EEXIST when the name is there: the bridge looks up and answers with that one unless O_EXCL.
-    public Inode create(Tx tx, long dir, byte[] name, int mode, Caller caller, Time now) {
+    public Inode create(Tx tx, long dir, byte[] name, int mode, Creator caller, Time now) {
         return mknod(tx, dir, name, Inode.S_IFREG | mode & Inode.PERMISSIONS, 0, caller, now);
     }
 
     /// @param mode with the file type: regular, FIFO, socket, or device with `rdev` (as FUSE encodes it)
-    public Inode mknod(Tx tx, long dir, byte[] name, int mode, int rdev, Caller caller, Time now) {
+    public Inode mknod(Tx tx, long dir, byte[] name, int mode, int rdev, Creator caller, Time now) {
         int type = mode & Inode.S_IFMT;
         switch (type) {
             case 0 -> mode |= Inode.S_IFREG;
@@ -154,19 +142,19 @@ public final class FileSystem {
 
     /// A regular file without a name (O_TMPFILE) in the file system of `dir`: an orphan, as after [#unlink], which [#link]
     /// may give a name.
-    public Inode tmpfile(Tx tx, long dir, int mode, Caller caller, Time now) {
+    public Inode tmpfile(Tx tx, long dir, int mode, Creator caller, Time now) {
         var inode = Namespace.tmpfile(tx, dir, mode, caller, now);
         Inodes.storeNew(tx, inode);
         return inode;
     }
 
-    public Inode mkdir(Tx tx, long dir, byte[] name, int mode, Caller caller, Time now) {
+    public Inode mkdir(Tx tx, long dir, byte[] name, int mode, Creator caller, Time now) {
         var inode = Namespace.create(tx, dir, name, Inode.S_IFDIR | mode & Inode.PERMISSIONS, caller, now);
         Inodes.storeNew(tx, inode);
         return inode;
     }
 
-    public Inode symlink(Tx tx, long dir, byte[] name, byte[] target, Caller caller, Time now) {
+    public Inode symlink(Tx tx, long dir, byte[] name, byte[] target, Creator caller, Time now) {
         return Namespace.symlink(tx, dir, name, target, caller, now);
     }
 
@@ -174,7 +162,7 @@ public final class FileSystem {
         return Namespace.readlink(tx, ino);
     }
 
-    /// A further name for an inode that is no directory, or the first one of a [#tmpfile]. EMLINK beyond [#LINKS_MAX];
+    /// A further name for an inode that is no directory, or the first one of a [#tmpfile]. EMLINK beyond [Sizes#LINKS_MAX];
     /// ENOENT for what was unlinked; EXDEV in a directory of another project.
     public Inode link(Tx tx, long ino, long dir, byte[] name, Time now) {
         return Namespace.link(tx, ino, dir, name, now);
@@ -194,11 +182,11 @@ public final class FileSystem {
     /// Between directories of two projects what moves counts for the new one from then on. EXDEV where something would be left behind: for
     /// a directory that is not empty, and for a file with other names. mv(1) copies then.
     ///
-    /// @param flags  [#RENAME_EXCHANGE], or any of [#RENAME_NOREPLACE] and [#RENAME_WHITEOUT], which leaves a character device of
+    /// @param flags  [Flags#RENAME_EXCHANGE], or any of [Flags#RENAME_NOREPLACE] and [Flags#RENAME_WHITEOUT], which leaves a character device of
     ///               number 0 and mode 0 in the old name's place: what overlayfs takes for "deleted"; otherwise EINVAL
     /// @param caller whose the whiteout is
     /// @return the inode that was replaced, as [#unlink], or null
-    public Inode rename(Tx tx, long fromDir, byte[] fromName, long toDir, byte[] toName, int flags, Caller caller, Time now) {
+    public Inode rename(Tx tx, long fromDir, byte[] fromName, long toDir, byte[] toName, int flags, Creator caller, Time now) {
         return Namespace.rename(tx, fromDir, fromName, toDir, toName, flags, caller, now);
     }
 
@@ -217,7 +205,7 @@ public final class FileSystem {
         return Xattrs.get(tx, ino, name);
     }
 
-    /// @param flags [#XATTR_CREATE], [#XATTR_REPLACE] or 0; with both nothing can succeed, and the error says whether it is there
+    /// @param flags [Flags#XATTR_CREATE], [Flags#XATTR_REPLACE] or 0; with both nothing can succeed, and the error says whether it is there
     public void setxattr(Tx tx, long ino, byte[] name, byte[] value, int flags, Time now) {
         setxattr(tx, ino, name, value, flags, false, now);
     }
@@ -344,7 +332,7 @@ public final class FileSystem {
         Allocation.planZero(tx, ino, offset, length, punch, plan);
     }
 
-    /// Mode 0, [#FALLOC_KEEP_SIZE], PUNCH_HOLE or ZERO_RANGE with or without KEEP_SIZE as fallocate(2) has it;
+    /// Mode 0, [Flags#FALLOC_KEEP_SIZE], PUNCH_HOLE or ZERO_RANGE with or without KEEP_SIZE as fallocate(2) has it;
     /// EOPNOTSUPP for others. Bounded: not atomic for large ranges.
     ///
     /// @return how many bytes of the range are done; less than `length`: call again for the rest (0 is possible, when
@@ -371,7 +359,7 @@ public final class FileSystem {
         return Allocation.copyHole(tx, ino, offset, length, now, killPriv);
     }
 
-    /// @param whence [#SEEK_DATA] or [#SEEK_HOLE]. ENXIO beyond the end.
+    /// @param whence [Flags#SEEK_DATA] or [Flags#SEEK_HOLE]. ENXIO beyond the end.
     public long lseek(Tx tx, long ino, long offset, int whence) {
         return FileData.lseek(tx, ino, offset, whence);
     }
@@ -492,7 +480,7 @@ public final class FileSystem {
 
     /// Frees a bounded part of an inode without names. Only when nobody uses it any more.
     /// @param from 0, or where the step before said to go on: what it deleted need not be passed again
-    /// @return where the next step goes on; [#STEPS_DONE] when it is gone (or was, or has a name again), or waits with the deleted files
+    /// @return where the next step goes on; [Outcome#STEPS_DONE] when it is gone (or was, or has a name again), or waits with the deleted files
     public long deleteOrphanStep(Tx tx, long ino, long from) {
         return Orphans.deleteStep(tx, ino, from);
     }
@@ -518,7 +506,7 @@ public final class FileSystem {
     /// @param horizon for a pass that begins: of the attempt that `items` are from
     /// @param top     the directory that it is asked on
     public ListChangesReply changes(Items items, ListChanges asked, long horizon, long top, int bytesMax) {
-        return Changes.list(items, asked, horizon, asked.getBelow() ? top : ROOT_INO, bytesMax);
+        return Changes.list(items, asked, horizon, asked.getBelow() ? top : Inode.ROOT_INO, bytesMax);
     }
 
     /// Files as find(1) finds them, as many as fit in `bytesMax`, and at least one. EINVAL for a pattern that is none.

@@ -1,10 +1,10 @@
 package dev.cairn.filesystem;
 
-import dev.cairn.transaction.Item;
-import dev.cairn.transaction.Items;
-import dev.cairn.transaction.Key;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Item;
+import dev.cairn.transaction.items.Items;
+import dev.cairn.transaction.items.Key;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.util.ArrayList;
@@ -44,14 +44,14 @@ public final class Format1Items {
     /// @param inodes    how many it has met
     /// @param converted how many inodes and xattrs it has rewritten
     public record Pass(Key next, long ino, long unwritten, long inodes, long converted) {
-        public static final Pass START = new Pass(Keys.inode(FileSystem.ROOT_INO), FileSystem.ROOT_INO, 0, 1, 0);
+        public static final Pass START = new Pass(Keys.inode(Inode.ROOT_INO), Inode.ROOT_INO, 0, 1, 0);
     }
 
     private Format1Items() {}
 
     /// Whether the volume still has items to convert.
     public static boolean remain(Items items) {
-        return isOld(items.get(Keys.inode(FileSystem.ROOT_INO)));
+        return isOld(items.get(Keys.inode(Inode.ROOT_INO)));
     }
 
     private static boolean isOld(byte[] value) {
@@ -68,7 +68,7 @@ public final class Format1Items {
         for (var item : items) {
             var key = item.key();
             if (key.first() != ino) {
-                if (ino != FileSystem.ROOT_INO && inode(tx, ino, unwritten)) converted++;
+                if (ino != Inode.ROOT_INO && inode(tx, ino, unwritten)) converted++;
                 ino = key.first();
                 unwritten = 0;
                 inodes++;
@@ -80,7 +80,7 @@ public final class Format1Items {
                 converted++;
             }
         }
-        if (items.isEmpty() && ino != FileSystem.ROOT_INO && inode(tx, ino, unwritten)) converted++;
+        if (items.isEmpty() && ino != Inode.ROOT_INO && inode(tx, ino, unwritten)) converted++;
         return new Pass(items.isEmpty() ? null : items.getLast().key().next(), ino, unwritten, inodes, converted);
     }
 
@@ -95,7 +95,7 @@ public final class Format1Items {
 
     /// Ends the conversion, after a pass over committed items that found nothing to convert.
     public static void finish(Tx tx, Pass pass) {
-        if (!inode(tx, FileSystem.ROOT_INO, 0)) return;
+        if (!inode(tx, Inode.ROOT_INO, 0)) return;
         tx.put(marker(pass.ino / Inodes.GROUP), Inodes.EMPTY);
         // Format 1 kept no removed names: `cairn changes` cannot say what was deleted before now.
         tx.put(Keys.gap(tx.seq()), Inodes.EMPTY);
@@ -124,7 +124,7 @@ public final class Format1Items {
         inode.unwrittenBlocks = unwritten;
         inode.createdSeq = 1;
         // Other directories follow an old directory in its group, so its next file begins a new group. The root has its own.
-        inode.nextFileIno = ino == FileSystem.ROOT_INO ? ino + 1 : 0;
+        inode.nextFileIno = ino == Inode.ROOT_INO ? ino + 1 : 0;
         Inodes.storeUnchanged(tx, inode);
         inode.usage().addTo(tx::add, null);
         TreeUsage.count(tx, inode, null, inode.usage());

@@ -1,6 +1,6 @@
 package dev.cairn.filesystem;
 
-import dev.cairn.transaction.Items;
+import dev.cairn.transaction.items.Items;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;

@@ -2,16 +2,16 @@ package dev.cairn.filesystem;
 
 import static dev.cairn.transaction.Errno.EINVAL;
 
-import dev.cairn.transaction.Items;
-import dev.cairn.transaction.Key;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Items;
+import dev.cairn.transaction.items.Key;
 import java.util.Arrays;
 import java.util.function.LongPredicate;
 import java.util.function.Predicate;
 
 /// What is asked of a volume as a whole: what changed, and where an inode is.
-final class Indexes {
+public final class Indexes {
     private static final byte[] NO_NAME = {};
 
     static void walk(Tx tx, boolean data, FileSystem.Change from, FileSystem.Change to, Predicate<FileSystem.Change> sink) {
@@ -50,21 +50,21 @@ final class Indexes {
     /// @param seq where meta_seq has the inode
     /// @param dir and `pos`: its entry; 0 and 1 of the root, which has none
     @FunctionalInterface
-    interface NameSink {
+    public interface NameSink {
         boolean name(long seq, Inode inode, long dir, long pos, byte[] name);
     }
 
     /// Every name of every inode in meta_seq, from behind a place on to the end.
     ///
     /// @return false when the sink has said so
-    static boolean changed(Items items, long seq, long ino, long dir, long pos, NameSink sink) {
+    public static boolean changed(Items items, long seq, long ino, long dir, long pos, NameSink sink) {
         for (var rows = items.scan(Keys.index(false, seq, ino), Keys.index(false, -1, -1)); rows.next(); ) {
             long at = rows.key().first(), of = rows.key().second();
             boolean begun = at == seq && of == ino;
             byte[] value = items.get(Keys.inode(of));
             if (value == null) throw Inode.damaged(of, "is in meta_seq at %d, and not there".formatted(at));
             var inode = Inode.decode(of, value);
-            if (of == FileSystem.ROOT_INO) {
+            if (of == Inode.ROOT_INO) {
                 if (!(begun && pos > 0) && !sink.name(at, inode, 0, 1, NO_NAME)) return false;
                 continue;
             }
@@ -77,15 +77,15 @@ final class Indexes {
 
     static FileSystem.Path path(Tx tx, long ino, long afterDir, long afterPos) {
         tx.lockInode(ino, LockMode.READ);
-        if (ino == FileSystem.ROOT_INO)
-            return afterDir == 0 ? new FileSystem.Path(new byte[0], FileSystem.ROOT_INO, 0) : null;
+        if (ino == Inode.ROOT_INO)
+            return afterDir == 0 ? new FileSystem.Path(new byte[0], Inode.ROOT_INO, 0) : null;
         Inodes.load(tx, ino);
         if (afterDir == -1 && afterPos == -1) return null;
         var cursor = tx.scan(Keys.backref(ino, afterDir, afterPos).next(), Keys.backref(ino, -1, -1));
         if (!cursor.next()) return null;
         long dir = cursor.key().second(), pos = cursor.key().third();
         byte[] name = Entry.decode(ino, cursor.value(), -1).name();
-        byte[] path = new Paths(tx, FileSystem.ROOT_INO, at -> tx.lockInode(at, LockMode.READ)).of(dir, name);
+        byte[] path = new Paths(tx, Inode.ROOT_INO, at -> tx.lockInode(at, LockMode.READ)).of(dir, name);
         if (path == null) throw Inode.damaged(dir, "names inode %d but has no name itself".formatted(ino));
         return new FileSystem.Path(path, dir, pos);
     }

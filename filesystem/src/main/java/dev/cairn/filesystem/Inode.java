@@ -2,6 +2,8 @@ package dev.cairn.filesystem;
 
 import static dev.cairn.transaction.Errno.EIO;
 
+import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.filesystem.values.Time;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.VarHandle;
 import java.nio.ByteOrder;
@@ -42,6 +44,8 @@ import org.slf4j.LoggerFactory;
 ///    200  i64  retained until in seconds since 1970; 0: it is not retained. See [Retention]
 ///    208  u64  home           the directory where it is counted, one that names it; 0 of the root. See [TreeUsage]
 public final class Inode {
+    public static final long ROOT_INO = 1;
+
     public static final int S_IFMT = 0170000, S_IFSOCK = 0140000, S_IFLNK = 0120000, S_IFREG = 0100000,
             S_IFBLK = 0060000, S_IFDIR = 0040000, S_IFCHR = 0020000, S_IFIFO = 0010000;
     public static final int S_ISUID = 04000, S_ISGID = 02000, S_IXGRP = 010, PERMISSIONS = 07777;
@@ -121,7 +125,7 @@ public final class Inode {
 
     /// For st_blocks, in the 512 bytes that stat counts in.
     public long sectors() {
-        return (onlineBlocks + offlineBlocks) * (FileSystem.BLOCK_BYTES / 512);
+        return (onlineBlocks + offlineBlocks) * (Sizes.BLOCK_BYTES / 512);
     }
 
     void atime(Time to) {
@@ -219,7 +223,7 @@ public final class Inode {
         return ((int) U32.get(from, MODE_AT) & S_IFMT) == S_IFDIR;
     }
 
-    static Inode decode(long ino, byte[] from) {
+    public static Inode decode(long ino, byte[] from) {
         requireReadable(ino, from);
         var inode = new Inode(ino);
         inode.mode = (int) U32.get(from, MODE_AT);
@@ -270,7 +274,7 @@ public final class Inode {
         if ((flags & ~FLAGS_KNOWN) != 0) throw damaged(ino, "unknown flags in %x".formatted(flags));
         if (nlink < 0 || isDirectory() && nlink == 1) throw damaged(ino, "link count is " + nlink);
         if (xattrs < 0) throw damaged(ino, "xattr count is " + xattrs);
-        if (size < 0 || size > FileSystem.FILE_BYTES_MAX) throw damaged(ino, "size is " + size);
+        if (size < 0 || size > Sizes.FILE_BYTES_MAX) throw damaged(ino, "size is " + size);
         if (onlineBlocks < 0 || offlineBlocks < 0 || extents < 0 || unwrittenBlocks < 0
                 || extents == 0 && onlineBlocks + offlineBlocks + unwrittenBlocks != 0)
             throw damaged(ino, "%d online, %d offline and %d unwritten blocks in %d extents".formatted(onlineBlocks, offlineBlocks, unwrittenBlocks, extents));
@@ -283,7 +287,7 @@ public final class Inode {
     }
 
     /// Logs what is wrong with an inode or what is keyed by it; the caller gets EIO.
-    static RuntimeException damaged(long ino, String what) {
+    public static RuntimeException damaged(long ino, String what) {
         log.error("inode {}: {}. The call fails with EIO; `cairn check` can tell what else is damaged.", ino, what);
         return EIO.failure();
     }

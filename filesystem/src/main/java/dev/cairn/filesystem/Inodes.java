@@ -4,6 +4,8 @@ import static dev.cairn.transaction.Errno.ENOENT;
 import static dev.cairn.transaction.Errno.ENOTDIR;
 import static dev.cairn.transaction.Errno.ESTALE;
 
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
 
@@ -63,7 +65,7 @@ final class Inodes {
 
     /// A new inode in `dir`, both locked, not stored yet.
     /// @param mode as asked for: umask or default ACL are applied here
-    static Inode create(Tx tx, Inode dir, long ino, int mode, Caller caller, Time now) {
+    static Inode create(Tx tx, Inode dir, long ino, int mode, Creator caller, Time now) {
         var inode = new Inode(ino);
         inode.mode = mode;
         inode.uid = caller.uid();

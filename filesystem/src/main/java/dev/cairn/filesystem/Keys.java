@@ -1,6 +1,6 @@
 package dev.cairn.filesystem;
 
-import dev.cairn.transaction.Key;
+import dev.cairn.transaction.items.Key;
 
 /// Makes all keys; section 4 of docs/architecture.md has their table. Zones and types are part of the format: never renumber.
 ///
@@ -22,7 +22,7 @@ public final class Keys {
 
     public static final byte INODE = 1, XATTR = 2, SYMLINK = 3, EXTENT = 4, ENTRY = 5, READDIR = 6, BACKREF = 7;
 
-    static final byte NAME = 1, DIRECTORY = 2;
+    public static final byte NAME = 1, DIRECTORY = 2;
 
     public static Key inode(long ino) {
         return new Key(ZONE_FS, ino, INODE, 0, 0);
@@ -52,11 +52,11 @@ public final class Keys {
         return new Key(ZONE_FS, dir, ENTRY, hash, n);
     }
 
-    static Key readdir(long dir, long pos) {
+    public static Key readdir(long dir, long pos) {
         return new Key(ZONE_FS, dir, READDIR, pos, 0);
     }
 
-    static Key backref(long ino, long dir, long pos) {
+    public static Key backref(long ino, long dir, long pos) {
         return new Key(ZONE_FS, ino, BACKREF, dir, pos);
     }
 
@@ -97,15 +97,15 @@ public final class Keys {
     }
 
     /// Not greater than any key of what was removed by the transaction `seq` or a later one.
-    static Key removedFrom(long seq) {
+    public static Key removedFrom(long seq) {
         return new Key(ZONE_REMOVED, seq, (byte) 0, 0, 0);
     }
 
-    static Key former(long ino) {
+    public static Key former(long ino) {
         return new Key(ZONE_FORMER, ino, (byte) 0, 0, 0);
     }
 
-    static Key gap(long seq) {
+    public static Key gap(long seq) {
         return new Key(ZONE_GAP, seq, (byte) 0, 0, 0);
     }
 

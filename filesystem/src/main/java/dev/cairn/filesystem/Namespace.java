@@ -14,6 +14,10 @@ import static dev.cairn.transaction.Errno.EPERM;
 import static dev.cairn.transaction.Errno.ESTALE;
 import static dev.cairn.transaction.Errno.EXDEV;
 
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Flags;
+import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
 
@@ -63,7 +67,7 @@ final class Namespace {
     }
 
     /// Any kind of new inode. What goes beside it (a symlink's target) is the caller's.
-    static Inode create(Tx tx, long dirIno, byte[] name, int mode, Caller caller, Time now) {
+    static Inode create(Tx tx, long dirIno, byte[] name, int mode, Creator caller, Time now) {
         checkNew(name);
         int type = mode & Inode.S_IFMT;
         boolean directory = type == Inode.S_IFDIR;
@@ -83,7 +87,7 @@ final class Namespace {
     }
 
     /// A regular file that no directory names: an orphan from birth, which [#link] may give its first name.
-    static Inode tmpfile(Tx tx, long dirIno, int mode, Caller caller, Time now) {
+    static Inode tmpfile(Tx tx, long dirIno, int mode, Creator caller, Time now) {
         tx.lockInode(dirIno, LockMode.READ);
         var dir = Inodes.loadLiveDirectory(tx, dirIno);
         // The directory does not change, so it cannot remember a number.
@@ -97,14 +101,14 @@ final class Namespace {
     }
 
     private static void addSubdirectory(Inode dir) {
-        if (dir.nlink == FileSystem.LINKS_MAX) throw EMLINK.failure();
+        if (dir.nlink == Sizes.LINKS_MAX) throw EMLINK.failure();
         dir.nlink++;
     }
 
-    static Inode symlink(Tx tx, long dir, byte[] name, byte[] target, Caller caller, Time now) {
+    static Inode symlink(Tx tx, long dir, byte[] name, byte[] target, Creator caller, Time now) {
         if (target.length == 0) throw ENOENT.failure();
-        if (target.length > FileSystem.SYMLINK_BYTES_MAX) throw ENAMETOOLONG.failure();
-        var inode = create(tx, dir, name, Inode.S_IFLNK | 0777, new Caller(caller.uid(), caller.gid(), 0), now);
+        if (target.length > Sizes.SYMLINK_BYTES_MAX) throw ENAMETOOLONG.failure();
+        var inode = create(tx, dir, name, Inode.S_IFLNK | 0777, new Creator(caller.uid(), caller.gid(), 0), now);
         inode.size = target.length;
         tx.create(Keys.symlink(inode.ino), target.clone());
         Inodes.storeNew(tx, inode);
@@ -139,7 +143,7 @@ final class Namespace {
             inode.home = dirIno;
         }
         if (inode.project != dir.project) throw EXDEV.failure();
-        if (inode.nlink == FileSystem.LINKS_MAX) throw EMLINK.failure();
+        if (inode.nlink == Sizes.LINKS_MAX) throw EMLINK.failure();
         Retention.stays(tx, inode);
         Retention.inherit(tx, inode, dir);
         Directories.add(tx, dir, name, n, ino, inode.type());
@@ -184,10 +188,10 @@ final class Namespace {
         return inode;
     }
 
-    static Inode rename(Tx tx, long fromDirIno, byte[] fromName, long toDirIno, byte[] toName, int flags, Caller caller, Time now) {
-        if (flags != FileSystem.RENAME_EXCHANGE && (flags & ~(FileSystem.RENAME_NOREPLACE | FileSystem.RENAME_WHITEOUT)) != 0)
+    static Inode rename(Tx tx, long fromDirIno, byte[] fromName, long toDirIno, byte[] toName, int flags, Creator caller, Time now) {
+        if (flags != Flags.RENAME_EXCHANGE && (flags & ~(Flags.RENAME_NOREPLACE | Flags.RENAME_WHITEOUT)) != 0)
             throw EINVAL.failure();
-        boolean exchange = flags == FileSystem.RENAME_EXCHANGE;
+        boolean exchange = flags == Flags.RENAME_EXCHANGE;
         for (var name : new byte[][] {fromName, toName}) {
             if (Directories.isDot(name) || Directories.isDotDot(name)) throw EBUSY.failure();
             Directories.check(name);
@@ -204,7 +208,7 @@ final class Namespace {
         if (from == null) throw ENOENT.failure();
         var to = Directories.find(tx, toDirIno, toName);
         if (toDir.nlink == 0 || exchange && to == null) throw ENOENT.failure();
-        if ((flags & FileSystem.RENAME_NOREPLACE) != 0 && to != null) throw EEXIST.failure();
+        if ((flags & Flags.RENAME_NOREPLACE) != 0 && to != null) throw EEXIST.failure();
         // Two names of one inode: POSIX wants nothing done.
         if (to != null && to.ino() == from.ino()) return null;
 
@@ -234,7 +238,7 @@ final class Namespace {
             return null;
         }
         RemovedNames.leave(tx, fromDirIno, from, moved, true);
-        var whiteout = (flags & FileSystem.RENAME_WHITEOUT) == 0 ? null : whiteout(tx, fromDir, caller, now);
+        var whiteout = (flags & Flags.RENAME_WHITEOUT) == 0 ? null : whiteout(tx, fromDir, caller, now);
         if (other != null) {
             if (moved.isDirectory() && !other.isDirectory()) throw ENOTDIR.failure();
             if (!moved.isDirectory() && other.isDirectory()) throw EISDIR.failure();
@@ -269,7 +273,7 @@ final class Namespace {
         moved.project = to.project;
     }
 
-    private static Inode whiteout(Tx tx, Inode dir, Caller caller, Time now) {
+    private static Inode whiteout(Tx tx, Inode dir, Creator caller, Time now) {
         long ino = Inodes.numberOfFile(tx, dir);
         tx.lockInode(ino, LockMode.WRITE);
         var inode = Inodes.create(tx, dir, ino, Inode.S_IFCHR, caller, now);
@@ -309,7 +313,7 @@ final class Namespace {
     private static boolean isWithin(Tx tx, long dir, long ancestor) {
         for (int depth = 0; depth < DEPTH_MAX; depth++) {
             if (dir == ancestor) return true;
-            if (dir == FileSystem.ROOT_INO || dir == 0) return false;
+            if (dir == Inode.ROOT_INO || dir == 0) return false;
             tx.lockInode(dir, LockMode.READ);
             dir = Directories.parent(tx, dir);
         }

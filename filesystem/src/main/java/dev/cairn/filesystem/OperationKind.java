@@ -1,6 +1,7 @@
 package dev.cairn.filesystem;
 
-import dev.cairn.transaction.Operation.Hold;
+import dev.cairn.filesystem.values.Flags;
+import dev.cairn.transaction.mount.Operation.Hold;
 
 /// What each call of [FileSystem] does to space (section 6 of the map): the one table that says which calls an almost full
 /// volume refuses. What may free space must never fail for lack of it, and rename must not either: it is how programs
@@ -42,11 +43,11 @@ public enum OperationKind {
 
     /// What leaves a new inode behind needs room.
     public static OperationKind ofRename(int flags) {
-        return (flags & FileSystem.RENAME_WHITEOUT) != 0 ? RENAME_WHITEOUT : RENAME;
+        return (flags & Flags.RENAME_WHITEOUT) != 0 ? RENAME_WHITEOUT : RENAME;
     }
 
     /// PUNCH for the fallocate modes that free blocks and never allocate.
     public static OperationKind ofFallocate(int mode) {
-        return (mode & FileSystem.FALLOC_PUNCH_HOLE) != 0 ? PUNCH : FALLOCATE;
+        return (mode & Flags.FALLOC_PUNCH_HOLE) != 0 ? PUNCH : FALLOCATE;
     }
 }

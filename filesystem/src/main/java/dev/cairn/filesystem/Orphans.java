@@ -1,5 +1,6 @@
 package dev.cairn.filesystem;
 
+import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
 import java.util.Arrays;
@@ -34,7 +35,7 @@ final class Orphans {
     static long deleteStep(Tx tx, long ino, long from) {
         tx.lockInode(ino, LockMode.WRITE);
         var inode = Inodes.loadOrNull(tx, ino);
-        return inode == null || inode.nlink > 0 ? FileSystem.STEPS_DONE : deleteStep(tx, inode, from);
+        return inode == null || inode.nlink > 0 ? Outcome.STEPS_DONE : deleteStep(tx, inode, from);
     }
 
     static boolean isNamed(Tx tx, long ino) {
@@ -51,7 +52,7 @@ final class Orphans {
             var inode = Inodes.loadOrNull(tx, ino);
             if (inode == null || inode.nlink > 0) continue;
             if (inode.extents <= SMALL_EXTENTS_MAX && inode.onlineBlocks <= SMALL_EXTENTS_MAX * Checksums.GROUP_BLOCKS
-                    && Xattrs.areFew(tx, inode, SMALL_XATTR_ITEMS_MAX) && deleteStep(tx, inode, 0) == FileSystem.STEPS_DONE) continue;
+                    && Xattrs.areFew(tx, inode, SMALL_XATTR_ITEMS_MAX) && deleteStep(tx, inode, 0) == Outcome.STEPS_DONE) continue;
             left = Arrays.copyOf(left, left.length + 1);
             left[left.length - 1] = ino;
         }
@@ -68,15 +69,15 @@ final class Orphans {
                 return all ? 0 : done;
             }
         }
-        if (!atXattrs && DeletedFiles.keep(tx, inode)) return FileSystem.STEPS_DONE;
+        if (!atXattrs && DeletedFiles.keep(tx, inode)) return Outcome.STEPS_DONE;
         long next = Xattrs.deleteStep(tx, inode, atXattrs ? from : 0);
-        if (next != FileSystem.STEPS_DONE) {
+        if (next != Outcome.STEPS_DONE) {
             storeHalf(tx, inode);
             return next;
         }
         if (inode.isSymlink()) tx.delete(Keys.symlink(inode.ino));
         Inodes.remove(tx, inode);
-        return FileSystem.STEPS_DONE;
+        return Outcome.STEPS_DONE;
     }
 
     // Half deleted it is an empty file: nothing that is left may lead to what has been freed.

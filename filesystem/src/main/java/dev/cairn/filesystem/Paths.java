@@ -1,6 +1,6 @@
 package dev.cairn.filesystem;
 
-import dev.cairn.transaction.Items;
+import dev.cairn.transaction.items.Items;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -8,7 +8,7 @@ import java.util.Map;
 import java.util.function.LongConsumer;
 
 /// Where directories are, from one of them down. Remembers those that it was asked for: what is asked next is often in the same one.
-final class Paths {
+public final class Paths {
     private static final byte[] NONE = {};
 
     private final Items items;
@@ -17,7 +17,7 @@ final class Paths {
     private final Map<Long, byte[]> known = new HashMap<>();
 
     /// @param before told of each directory that is about to be looked at, to lock it
-    Paths(Items items, long top, LongConsumer before) {
+    public Paths(Items items, long top, LongConsumer before) {
         this.items = items;
         this.top = top;
         this.before = before;
@@ -25,7 +25,7 @@ final class Paths {
 
     /// The path of a directory, or the last one of a removed directory. Null when it does not lead through the top, or is not known any
     /// more.
-    byte[] of(long dir) {
+    public byte[] of(long dir) {
         if (dir == top) return NONE;
         if (known.containsKey(dir)) return known.get(dir);
         var names = new ArrayList<byte[]>();
@@ -54,12 +54,12 @@ final class Paths {
     }
 
     /// @return null when the directory has no path
-    byte[] of(long dir, byte[] name) {
+    public byte[] of(long dir, byte[] name) {
         byte[] path = of(dir);
         return path == null ? null : join(path, List.of(name));
     }
 
-    static byte[] join(byte[] first, List<byte[]> more) {
+    public static byte[] join(byte[] first, List<byte[]> more) {
         int bytes = first.length;
         for (var name : more) bytes += (bytes > 0 ? 1 : 0) + name.length;
         var path = new byte[bytes];

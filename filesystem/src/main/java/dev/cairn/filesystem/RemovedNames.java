@@ -1,9 +1,9 @@
 package dev.cairn.filesystem;
 
-import dev.cairn.transaction.Cursor;
-import dev.cairn.transaction.Items;
-import dev.cairn.transaction.Key;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Cursor;
+import dev.cairn.transaction.items.Items;
+import dev.cairn.transaction.items.Key;
 import java.util.ArrayList;
 
 /// Names that have gone, kept for some time so that [Changes] can tell of them. By the seq of the transaction that took them away:
@@ -15,9 +15,9 @@ import java.util.ArrayList;
 /// * GAP: names that were removed up to here are missing.
 /// * LASTING: the directory is forgotten, but for its last name. Files that were deleted before it was can be brought back ([DeletedFiles]),
 ///   and are found by their paths.
-final class RemovedNames {
+public final class RemovedNames {
     /// In the type of a removed entry: its inode has got another name instead.
-    static final int MOVED = 64;
+    public static final int MOVED = 64;
     private static final int PER_STEP = 1000;
 
     /// An entry is about to name something else, or nothing, or to be named otherwise. All that it concerns is locked.

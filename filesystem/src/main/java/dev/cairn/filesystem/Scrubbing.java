@@ -2,15 +2,16 @@ package dev.cairn.filesystem;
 
 import static dev.cairn.transaction.Errno.ESTALE;
 
-import dev.cairn.transaction.Items;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Items;
 import java.lang.foreign.MemorySegment;
 import java.util.List;
 
 /// The operations of a scrub. None of them changes a file's contents, version or times.
 public final class Scrubbing {
-    private static final long BLOCK = FileSystem.BLOCK_BYTES;
+    private static final long BLOCK = Sizes.BLOCK_BYTES;
 
     private Scrubbing() {}
 

@@ -1,9 +1,12 @@
 package dev.cairn.filesystem;
 
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Restored;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Items;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Items;
 import java.util.List;
 
 /// A stand-in is a nameless offline file that refers to the copies which a file had in a snapshot. Agents stage it like any other file.
@@ -33,7 +36,7 @@ public final class StandIns {
 
     /// Returns the stand-in's inode number. It is an orphan, so a crash leaves nothing behind.
     public static long create(Tx tx, Contents contents, Time now) {
-        var inode = Namespace.tmpfile(tx, FileSystem.ROOT_INO, 0, new Caller(0, 0, 0), now);
+        var inode = Namespace.tmpfile(tx, Inode.ROOT_INO, 0, new Creator(0, 0, 0), now);
         Inodes.storeNew(tx, inode);
         Archive.restore(tx, inode.ino, new Restored(contents.version, contents.size, true, null, null, 0L, null));
         for (var note : contents.notes) Xattrs.set(tx, inode.ino, note.name(), note.value(), 0, false, now);

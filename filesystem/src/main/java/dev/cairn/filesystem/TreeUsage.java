@@ -2,10 +2,10 @@ package dev.cairn.filesystem;
 
 import static dev.cairn.transaction.Errno.ESTALE;
 
-import dev.cairn.transaction.Items;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Items;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.VarHandle;
 import java.nio.ByteOrder;

@@ -4,9 +4,9 @@ import dev.cairn.block.Extent;
 import dev.cairn.proto.TreeCounts;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Key;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Totals;
+import dev.cairn.transaction.items.Key;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -351,7 +351,7 @@ public final class VolumeCheck {
     /// Goes up from a directory. A parent that is missing is not said here: its names have said so.
     private void goUp(long from) {
         var way = new LinkedHashSet<Long>();
-        for (long dir = from; dir != FileSystem.ROOT_INO && !reached.contains(dir); dir = parent(dir)) {
+        for (long dir = from; dir != Inode.ROOT_INO && !reached.contains(dir); dir = parent(dir)) {
             if (dir == 0 || unreached.contains(dir)) {
                 unreached.addAll(way);
                 return;
@@ -395,7 +395,7 @@ public final class VolumeCheck {
                 count("readdir positions", positions, inode.entries);
                 count("bytes of names", nameBytes, inode.size);
                 if (inode.nlink > 0) count("links", 2 + subdirectories, inode.nlink);
-                count("names", backrefs, inode.nlink > 0 && ino != FileSystem.ROOT_INO ? 1 : 0);
+                count("names", backrefs, inode.nlink > 0 && ino != Inode.ROOT_INO ? 1 : 0);
                 if (inode.nlink > 0) goUp(ino);
             } else {
                 count("names", backrefs, inode.nlink);

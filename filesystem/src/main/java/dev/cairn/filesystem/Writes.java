@@ -10,6 +10,10 @@ import dev.cairn.filesystem.DataPlan.Kind;
 import dev.cairn.filesystem.DataPlan.Piece;
 import dev.cairn.filesystem.DataPlan.Target;
 import dev.cairn.filesystem.Extents.Mapping;
+import dev.cairn.filesystem.values.KillPriv;
+import dev.cairn.filesystem.values.Outcome;
+import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
 
@@ -22,7 +26,7 @@ final class Writes {
     static final long AT_END = -1;
     /// A plan with more pieces, or over more extents, is cut short. The caller plans the rest.
     private static final int PIECES_PER_PLAN = 256;
-    private static final long BLOCK = FileSystem.BLOCK_BYTES;
+    private static final long BLOCK = Sizes.BLOCK_BYTES;
 
     private Writes() {}
 
@@ -38,10 +42,10 @@ final class Writes {
         if (length == 0) {
             return Outcome.DONE;
         }
-        if (offset >= FileSystem.FILE_BYTES_MAX) {
+        if (offset >= Sizes.FILE_BYTES_MAX) {
             throw EFBIG.failure();
         }
-        plan.bytes = Math.min(Math.min(length, FileData.BYTES_PER_PLAN), FileSystem.FILE_BYTES_MAX - offset);
+        plan.bytes = Math.min(Math.min(length, FileData.BYTES_PER_PLAN), Sizes.FILE_BYTES_MAX - offset);
         if (inode.truncating() && plan.end() > inode.size) {
             Attributes.step(tx, inode);
             return Outcome.AGAIN;

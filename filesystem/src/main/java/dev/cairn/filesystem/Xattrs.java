@@ -8,13 +8,17 @@ import static dev.cairn.transaction.Errno.ENOSPC;
 import static dev.cairn.transaction.Errno.EOPNOTSUPP;
 import static dev.cairn.transaction.Errno.ERANGE;
 
-import dev.cairn.transaction.Cursor;
-import dev.cairn.transaction.Item;
-import dev.cairn.transaction.Items;
-import dev.cairn.transaction.Key;
+import dev.cairn.filesystem.values.Flags;
+import dev.cairn.filesystem.values.Outcome;
+import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.LockMode;
-import dev.cairn.transaction.Selection;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Cursor;
+import dev.cairn.transaction.items.Item;
+import dev.cairn.transaction.items.Items;
+import dev.cairn.transaction.items.Key;
+import dev.cairn.transaction.items.Selection;
 import java.io.ByteArrayOutputStream;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.VarHandle;
@@ -40,9 +44,9 @@ final class Xattrs {
     /// Deleted by one operation.
     private static final int ITEMS_PER_STEP = 1000;
     /// Attributes that fit into one step, however large they are.
-    static final int PER_STEP = ITEMS_PER_STEP / parts(NAME_AT + NAME_BYTES_MAX + FileSystem.XATTR_BYTES_MAX);
+    static final int PER_STEP = ITEMS_PER_STEP / parts(NAME_AT + NAME_BYTES_MAX + Sizes.XATTR_BYTES_MAX);
     /// More names than a list has room for: the shortest one takes seven bytes.
-    private static final int NAMES_MAX = FileSystem.XATTR_LIST_BYTES_MAX / 7 + 1;
+    private static final int NAMES_MAX = Sizes.XATTR_LIST_BYTES_MAX / 7 + 1;
     /// A copy is one operation, and so is in memory at once.
     private static final int COPY_BYTES_MAX = 32 << 20;
     private static final Function<Cursor, byte[]> KEYS = _ -> Inodes.EMPTY, NAMES = names(_ -> true),
@@ -92,7 +96,7 @@ final class Xattrs {
 
     private static void checkHead(long ino, byte[] head) {
         if (head.length < NAME_AT || head[VERSION_AT] != VERSION
-                || (int) U32.get(head, VALUE_LENGTH_AT) > FileSystem.XATTR_BYTES_MAX || head.length != Math.min(bytes(head), PART_BYTES) || head[NAME_LENGTH_AT] == 0)
+                || (int) U32.get(head, VALUE_LENGTH_AT) > Sizes.XATTR_BYTES_MAX || head.length != Math.min(bytes(head), PART_BYTES) || head[NAME_LENGTH_AT] == 0)
             throw Inode.damaged(ino, "an xattr's first part of %d bytes is not plausible".formatted(head.length));
     }
 
@@ -141,10 +145,10 @@ final class Xattrs {
     }
 
     static void set(Tx tx, long ino, byte[] name, byte[] value, int flags, boolean killSgid, Time now) {
-        boolean create = (flags & FileSystem.XATTR_CREATE) != 0, replace = (flags & FileSystem.XATTR_REPLACE) != 0;
-        if ((flags & ~(FileSystem.XATTR_CREATE | FileSystem.XATTR_REPLACE)) != 0) throw EINVAL.failure();
+        boolean create = (flags & Flags.XATTR_CREATE) != 0, replace = (flags & Flags.XATTR_REPLACE) != 0;
+        if ((flags & ~(Flags.XATTR_CREATE | Flags.XATTR_REPLACE)) != 0) throw EINVAL.failure();
         check(name);
-        if (value.length > FileSystem.XATTR_BYTES_MAX) throw E2BIG.failure();
+        if (value.length > Sizes.XATTR_BYTES_MAX) throw E2BIG.failure();
         tx.lockInode(ino, LockMode.WRITE);
         var inode = loadToChange(tx, ino, name);
         var old = inode.xattrs == 0 ? null : find(tx, ino, name);
@@ -287,7 +291,7 @@ final class Xattrs {
         for (var row : select(tx, Inodes.load(tx, ino), 0, NAMES_MAX, hidden ? HIDDEN_NAMES : VISIBLE_NAMES)) {
             names.writeBytes(row.picked());
             names.write(0);
-            if (names.size() > FileSystem.XATTR_LIST_BYTES_MAX) throw E2BIG.failure();
+            if (names.size() > Sizes.XATTR_LIST_BYTES_MAX) throw E2BIG.failure();
         }
         return names.toByteArray();
     }
@@ -295,7 +299,7 @@ final class Xattrs {
     /// Deletes attributes of an inode that is about to go, up to a number of items.
     ///
     /// @param from 0, or what the step before returned
-    /// @return where the next step goes on, a number below [FileSystem#STEPS_DONE]; or that
+    /// @return where the next step goes on, a number below [Outcome#STEPS_DONE]; or that
     static long deleteStep(Tx tx, Inode inode, long from) {
         var rows = select(tx, inode, from, ITEMS_PER_STEP, KEYS);
         for (var row : rows) if (isHead(row.key())) tx.want(row.key());
@@ -316,7 +320,7 @@ final class Xattrs {
 
     // The upper 62 bits of the last hash, as a negative number: the steps of a deletion use the positive ones for blocks.
     private static long nextStep(List<Selection.Row> rows, int limit) {
-        return rows.size() < limit ? FileSystem.STEPS_DONE : Long.MIN_VALUE | rows.getLast().key().second() >>> 2;
+        return rows.size() < limit ? Outcome.STEPS_DONE : Long.MIN_VALUE | rows.getLast().key().second() >>> 2;
     }
 
     /// Whether an inode's attributes are no more than so many items.

@@ -4,6 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.SetAttr;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import java.nio.ByteBuffer;
@@ -29,11 +32,11 @@ class AclTest {
     }
 
     private long make(long dir, String name, int mode, int umask) {
-        return volume.calling(tx -> fs.create(tx, dir, CallsTest.n(name), mode, new Caller(0, 0, umask), volume.now())).ino;
+        return volume.calling(tx -> fs.create(tx, dir, CallsTest.n(name), mode, new Creator(0, 0, umask), volume.now())).ino;
     }
 
     private long makeDirectory(String name) {
-        return volume.calling(tx -> fs.mkdir(tx, 1, CallsTest.n(name), 0755, Caller.ROOT, volume.now())).ino;
+        return volume.calling(tx -> fs.mkdir(tx, 1, CallsTest.n(name), 0755, Creator.ROOT, volume.now())).ino;
     }
 
     private void set(long ino, byte[] name, byte[] value) {
@@ -96,13 +99,13 @@ class AclTest {
         assertEquals(0640, mode(file));
         assertThat(get(file, Acls.ACCESS)).isEqualTo(named(6, 7, 5, 4, 0));
         assertThat(get(file, Acls.DEFAULT)).isNull();
-        var sub = volume.calling(tx -> fs.mkdir(tx, dir, CallsTest.n("s"), 0777, new Caller(0, 0, 022), volume.now()));
+        var sub = volume.calling(tx -> fs.mkdir(tx, dir, CallsTest.n("s"), 0777, new Creator(0, 0, 022), volume.now()));
         assertEquals(0775, sub.mode & 0777);
         assertThat(get(sub.ino, Acls.DEFAULT)).isEqualTo(inherited);
         assertThat(get(sub.ino, Acls.ACCESS)).isEqualTo(inherited);
-        var unnamed = volume.calling(tx -> fs.tmpfile(tx, dir, 0660, new Caller(0, 0, 077), volume.now()));
+        var unnamed = volume.calling(tx -> fs.tmpfile(tx, dir, 0660, new Creator(0, 0, 077), volume.now()));
         assertEquals(0660, unnamed.mode & 0777);
-        var link = volume.calling(tx -> fs.symlink(tx, dir, CallsTest.n("l"), CallsTest.n("x"), Caller.ROOT, volume.now()));
+        var link = volume.calling(tx -> fs.symlink(tx, dir, CallsTest.n("l"), CallsTest.n("x"), Creator.ROOT, volume.now()));
         assertEquals(0, link.xattrs);
         set(dir, Acls.DEFAULT, acl(1, 7, -1, 4, 5, -1, 32, 0, -1));
         long plain = make(dir, "g", 0666, 077);

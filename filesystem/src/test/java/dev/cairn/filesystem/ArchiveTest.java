@@ -5,6 +5,11 @@ import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Flags;
+import dev.cairn.filesystem.values.Restored;
+import dev.cairn.filesystem.values.SetAttr;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.Errno;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -20,7 +25,7 @@ class ArchiveTest {
     private final List<String> wanted = new ArrayList<>();
 
     private long file(String name, int size) {
-        long ino = volume.calling(tx -> fs.create(tx, 1, CallsTest.n(name), 0644, Caller.ROOT, volume.now())).ino;
+        long ino = volume.calling(tx -> fs.create(tx, 1, CallsTest.n(name), 0644, Creator.ROOT, volume.now())).ino;
         for (int done = 0; done < size; ) done += (int) volume.write(ino, done, contents(done, size));
         return ino;
     }
@@ -69,7 +74,7 @@ class ArchiveTest {
         assertEquals(0, inode.onlineBlocks);
         assertEquals(88, inode.sectors());
         assertEquals(1, inode.extents);
-        assertEquals(0L, (long) volume.calling(tx -> fs.lseek(tx, file, 0, FileSystem.SEEK_DATA)), "archived data is data");
+        assertEquals(0L, (long) volume.calling(tx -> fs.lseek(tx, file, 0, Flags.SEEK_DATA)), "archived data is data");
         Checker.check(volume);
     }
 
@@ -92,9 +97,9 @@ class ArchiveTest {
         wants();
         volume.setattr(file, SetAttr.NONE.size(95 * BLOCK));
         wants("90+1@" + version);
-        volume.fallocate(file, FileSystem.FALLOC_PUNCH_HOLE | FileSystem.FALLOC_KEEP_SIZE, 30 * BLOCK - 1, 10 * BLOCK + 1);
+        volume.fallocate(file, Flags.FALLOC_PUNCH_HOLE | Flags.FALLOC_KEEP_SIZE, 30 * BLOCK - 1, 10 * BLOCK + 1);
         wants("29+1@" + version);
-        volume.fallocate(file, FileSystem.FALLOC_ZERO_RANGE, 50 * BLOCK, 10 * BLOCK + 1);
+        volume.fallocate(file, Flags.FALLOC_ZERO_RANGE, 50 * BLOCK, 10 * BLOCK + 1);
         wants("60+1@" + version);
         volume.fallocate(file, 0, 70 * BLOCK, 10 * BLOCK);
         wants();
@@ -137,7 +142,7 @@ class ArchiveTest {
         long version = volume.inode(file).dataVersion;
         volume.release(file, version, 0, 8 * BLOCK);
         volume.write(file, 3 * BLOCK, new byte[BLOCK]);
-        volume.fallocate(file, FileSystem.FALLOC_PUNCH_HOLE | FileSystem.FALLOC_KEEP_SIZE, 5 * BLOCK, BLOCK);
+        volume.fallocate(file, Flags.FALLOC_PUNCH_HOLE | Flags.FALLOC_KEEP_SIZE, 5 * BLOCK, BLOCK);
         volume.stage(file, version, 0, contents(0, 8 * BLOCK));
         var expected = contents(0, 8 * BLOCK);
         Arrays.fill(expected, 3 * BLOCK, 4 * BLOCK, (byte) 0);
@@ -183,7 +188,7 @@ class ArchiveTest {
 
         long other = file("g", size);
         times[0] = 0;
-        volume.fallocateHooked(other, FileSystem.FALLOC_PUNCH_HOLE | FileSystem.FALLOC_KEEP_SIZE, 100, 2 * BLOCK, () -> {
+        volume.fallocateHooked(other, Flags.FALLOC_PUNCH_HOLE | Flags.FALLOC_KEEP_SIZE, 100, 2 * BLOCK, () -> {
             long version = volume.inode(other).dataVersion;
             volume.release(other, version, 0, size);
             volume.stage(other, version, 0, contents(0, size));
@@ -198,7 +203,7 @@ class ArchiveTest {
     void what_was_only_allocated_becomes_a_hole() {
         long file = file("f", BLOCK);
         volume.fallocate(file, 0, 0, 10 * BLOCK);
-        volume.fallocate(file, FileSystem.FALLOC_KEEP_SIZE, 10 * BLOCK, 10 * BLOCK);
+        volume.fallocate(file, Flags.FALLOC_KEEP_SIZE, 10 * BLOCK, 10 * BLOCK);
         volume.release(file, volume.inode(file).dataVersion, 0, 10 * BLOCK);
         assertEquals(1, volume.inode(file).offlineBlocks);
         assertEquals(1, volume.inode(file).extents);
@@ -215,7 +220,7 @@ class ArchiveTest {
         volume.metadataLow = volume.metadataScarce = true;
         fails(Errno.ENOSPC, () -> volume.release(file, version, 3 * BLOCK, BLOCK));
         volume.release(file, version, 0, 32 * BLOCK);
-        fails(Errno.ENOSPC, () -> volume.fallocate(file, FileSystem.FALLOC_PUNCH_HOLE | FileSystem.FALLOC_KEEP_SIZE, 3 * BLOCK, BLOCK));
+        fails(Errno.ENOSPC, () -> volume.fallocate(file, Flags.FALLOC_PUNCH_HOLE | Flags.FALLOC_KEEP_SIZE, 3 * BLOCK, BLOCK));
         assertEquals(1, volume.inode(file).extents);
         Checker.check(volume);
     }

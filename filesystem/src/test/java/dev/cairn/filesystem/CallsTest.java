@@ -5,11 +5,18 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Flags;
+import dev.cairn.filesystem.values.KillPriv;
+import dev.cairn.filesystem.values.Outcome;
+import dev.cairn.filesystem.values.SetAttr;
+import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Operation.Hold;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.mount.Operation.Hold;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.function.Consumer;
@@ -25,11 +32,11 @@ class CallsTest {
     }
 
     private long file(long dir, String name) {
-        return volume.calling(tx -> fs.create(tx, dir, n(name), 0644, Caller.ROOT, volume.now())).ino;
+        return volume.calling(tx -> fs.create(tx, dir, n(name), 0644, Creator.ROOT, volume.now())).ino;
     }
 
     private long dir(long dir, String name) {
-        return volume.calling(tx -> fs.mkdir(tx, dir, n(name), 0755, Caller.ROOT, volume.now())).ino;
+        return volume.calling(tx -> fs.mkdir(tx, dir, n(name), 0755, Creator.ROOT, volume.now())).ino;
     }
 
     private Errno errno(Consumer<Tx> call) {
@@ -48,17 +55,17 @@ class CallsTest {
 
     @Test
     void names_that_cannot_be_are_refused() {
-        assertEquals(Errno.ENAMETOOLONG, errno(tx -> fs.create(tx, 1, new byte[256], 0, Caller.ROOT, Time.ZERO)));
-        assertEquals(Errno.EINVAL, errno(tx -> fs.create(tx, 1, n("a/b"), 0, Caller.ROOT, Time.ZERO)));
-        assertEquals(Errno.EINVAL, errno(tx -> fs.create(tx, 1, n("a\0b"), 0, Caller.ROOT, Time.ZERO)));
-        assertEquals(Errno.ENOENT, errno(tx -> fs.create(tx, 1, n(""), 0, Caller.ROOT, Time.ZERO)));
-        assertEquals(Errno.EEXIST, errno(tx -> fs.mkdir(tx, 1, n("."), 0, Caller.ROOT, Time.ZERO)));
+        assertEquals(Errno.ENAMETOOLONG, errno(tx -> fs.create(tx, 1, new byte[256], 0, Creator.ROOT, Time.ZERO)));
+        assertEquals(Errno.EINVAL, errno(tx -> fs.create(tx, 1, n("a/b"), 0, Creator.ROOT, Time.ZERO)));
+        assertEquals(Errno.EINVAL, errno(tx -> fs.create(tx, 1, n("a\0b"), 0, Creator.ROOT, Time.ZERO)));
+        assertEquals(Errno.ENOENT, errno(tx -> fs.create(tx, 1, n(""), 0, Creator.ROOT, Time.ZERO)));
+        assertEquals(Errno.EEXIST, errno(tx -> fs.mkdir(tx, 1, n("."), 0, Creator.ROOT, Time.ZERO)));
         assertEquals(Errno.EINVAL, errno(tx -> fs.rmdir(tx, 1, n("."), Time.ZERO)));
         assertEquals(Errno.ENOTEMPTY, errno(tx -> fs.rmdir(tx, 1, n(".."), Time.ZERO)));
-        assertEquals(Errno.EBUSY, errno(tx -> fs.rename(tx, 1, n(".."), 1, n("x"), 0, Caller.ROOT, Time.ZERO)));
+        assertEquals(Errno.EBUSY, errno(tx -> fs.rename(tx, 1, n(".."), 1, n("x"), 0, Creator.ROOT, Time.ZERO)));
         var longest = new byte[255];
         Arrays.fill(longest, (byte) 'x');
-        volume.doing(tx -> fs.create(tx, 1, longest, 0, Caller.ROOT, volume.now()));
+        volume.doing(tx -> fs.create(tx, 1, longest, 0, Creator.ROOT, volume.now()));
         volume.doing(tx -> assertThat(fs.lookup(tx, 1, longest).isRegular()).isTrue());
         assertEquals(255, volume.inode(1).size);
     }
@@ -72,8 +79,8 @@ class CallsTest {
         assertEquals(Errno.ENOTDIR, errno(tx -> fs.lookup(tx, file, n(".."))));
         assertEquals(Errno.ESTALE, errno(tx -> fs.lookup(tx, 5000, n("x"))));
         assertEquals(Errno.ESTALE, errno(tx -> fs.getattr(tx, 5000)));
-        assertEquals(Errno.ENOTDIR, errno(tx -> fs.create(tx, file, n("x"), 0, Caller.ROOT, Time.ZERO)));
-        assertEquals(Errno.EEXIST, errno(tx -> fs.create(tx, 1, n("f"), 0, Caller.ROOT, Time.ZERO)));
+        assertEquals(Errno.ENOTDIR, errno(tx -> fs.create(tx, file, n("x"), 0, Creator.ROOT, Time.ZERO)));
+        assertEquals(Errno.EEXIST, errno(tx -> fs.create(tx, 1, n("f"), 0, Creator.ROOT, Time.ZERO)));
         assertEquals(Errno.EISDIR, errno(tx -> fs.unlink(tx, 1, n("d"), Time.ZERO)));
         assertEquals(Errno.ENOTDIR, errno(tx -> fs.rmdir(tx, 1, n("f"), Time.ZERO)));
         assertEquals(Errno.ENOTEMPTY, errno(tx -> fs.rmdir(tx, 1, n("d"), Time.ZERO)));
@@ -81,26 +88,26 @@ class CallsTest {
         assertEquals(Errno.EPERM, errno(tx -> fs.link(tx, dir, 1, n("x"), Time.ZERO)));
         assertEquals(Errno.EINVAL, errno(tx -> fs.readlink(tx, file)));
         assertEquals(Errno.ENOTDIR, errno(tx -> fs.readdir(tx, file, 0, false, 10, (i, t, c, m, o) -> true)));
-        assertEquals(Errno.EINVAL, errno(tx -> fs.mknod(tx, 1, n("x"), Inode.S_IFLNK, 0, Caller.ROOT, Time.ZERO)));
+        assertEquals(Errno.EINVAL, errno(tx -> fs.mknod(tx, 1, n("x"), Inode.S_IFLNK, 0, Creator.ROOT, Time.ZERO)));
         var plan = new DataPlan();
         assertEquals(Errno.EISDIR, errno(tx -> fs.planRead(tx, dir, 0, 1, plan)));
         assertEquals(Errno.EISDIR, errno(tx -> fs.setattr(tx, dir, SetAttr.NONE.size(0), Time.ZERO)));
         assertEquals(Errno.EINVAL, errno(tx -> fs.setattr(tx, file, SetAttr.NONE.size(-1), Time.ZERO)));
         assertEquals(Errno.EFBIG, errno(tx -> fs.setattr(tx, file, SetAttr.NONE.size(Long.MAX_VALUE), Time.ZERO)));
-        assertEquals(Errno.EFBIG, errno(tx -> fs.planWrite(tx, file, FileSystem.FILE_BYTES_MAX, 1, plan)));
+        assertEquals(Errno.EFBIG, errno(tx -> fs.planWrite(tx, file, Sizes.FILE_BYTES_MAX, 1, plan)));
         assertEquals(Errno.EINVAL, errno(tx -> fs.planWrite(tx, file, -1, 1, plan)));
-        assertEquals(Errno.EOPNOTSUPP, errno(tx -> fs.fallocate(tx, file, FileSystem.FALLOC_PUNCH_HOLE, 0, 1, Time.ZERO)));
+        assertEquals(Errno.EOPNOTSUPP, errno(tx -> fs.fallocate(tx, file, Flags.FALLOC_PUNCH_HOLE, 0, 1, Time.ZERO)));
         assertEquals(Errno.EOPNOTSUPP, errno(tx -> fs.fallocate(tx, file, 8, 0, 1, Time.ZERO)));
         assertEquals(Errno.EINVAL, errno(tx -> fs.fallocate(tx, file, 0, 0, 0, Time.ZERO)));
         assertEquals(Errno.EFBIG, errno(tx -> fs.fallocate(tx, file, 0, Long.MAX_VALUE, 1, Time.ZERO)));
-        assertEquals(Errno.ENXIO, errno(tx -> fs.lseek(tx, file, 0, FileSystem.SEEK_DATA)));
+        assertEquals(Errno.ENXIO, errno(tx -> fs.lseek(tx, file, 0, Flags.SEEK_DATA)));
     }
 
     @Test
     void a_removed_directory_takes_no_new_names_and_has_no_parent() {
         long dir = dir(1, "d");
         volume.doing(tx -> assertEquals(0, fs.rmdir(tx, 1, n("d"), volume.now()).nlink));
-        assertEquals(Errno.ENOENT, errno(tx -> fs.create(tx, dir, n("x"), 0, Caller.ROOT, Time.ZERO)));
+        assertEquals(Errno.ENOENT, errno(tx -> fs.create(tx, dir, n("x"), 0, Creator.ROOT, Time.ZERO)));
         assertEquals(Errno.ENOENT, errno(tx -> fs.lookup(tx, dir, n(".."))));
         assertEquals(Errno.ESTALE, errno(tx -> fs.lookup(tx, dir, n("."))));
         volume.doing(tx -> assertEquals(dir, fs.nextOrphan(tx, 0)));
@@ -110,20 +117,20 @@ class CallsTest {
     void links_are_limited() {
         long file = file(1, "f");
         var inode = volume.inode(file);
-        inode.nlink = FileSystem.LINKS_MAX;
+        inode.nlink = Sizes.LINKS_MAX;
         volume.items.put(Keys.inode(file), inode.encode());
         assertEquals(Errno.EMLINK, errno(tx -> fs.link(tx, file, 1, n("g"), Time.ZERO)));
         var root = volume.inode(1);
-        root.nlink = FileSystem.LINKS_MAX;
+        root.nlink = Sizes.LINKS_MAX;
         volume.items.put(Keys.inode(1), root.encode());
-        assertEquals(Errno.EMLINK, errno(tx -> fs.mkdir(tx, 1, n("d"), 0, Caller.ROOT, Time.ZERO)));
+        assertEquals(Errno.EMLINK, errno(tx -> fs.mkdir(tx, 1, n("d"), 0, Creator.ROOT, Time.ZERO)));
     }
 
     @Test
     void a_setgid_directory_gives_its_group_and_the_bit_to_what_is_made_in_it() {
         long dir = dir(1, "d");
         volume.setattr(dir, SetAttr.NONE.mode(02775).gid(77));
-        var caller = new Caller(5, 6, 022);
+        var caller = new Creator(5, 6, 022);
         var file = volume.calling(tx -> fs.create(tx, dir, n("f"), 0666, caller, volume.now()));
         var sub = volume.calling(tx -> fs.mkdir(tx, dir, n("s"), 0777, caller, volume.now()));
         assertEquals(77, file.gid);
@@ -134,9 +141,9 @@ class CallsTest {
 
     @Test
     void devices_keep_their_numbers_and_fifos_have_none() {
-        var device = volume.calling(tx -> fs.mknod(tx, 1, n("c"), Inode.S_IFCHR | 0600, 0x105, Caller.ROOT, volume.now()));
+        var device = volume.calling(tx -> fs.mknod(tx, 1, n("c"), Inode.S_IFCHR | 0600, 0x105, Creator.ROOT, volume.now()));
         assertEquals(0x105, volume.inode(device.ino).rdev);
-        var fifo = volume.calling(tx -> fs.mknod(tx, 1, n("p"), Inode.S_IFIFO | 0600, 7, Caller.ROOT, volume.now()));
+        var fifo = volume.calling(tx -> fs.mknod(tx, 1, n("p"), Inode.S_IFIFO | 0600, 7, Creator.ROOT, volume.now()));
         assertEquals(0, volume.inode(fifo.ino).rdev);
         assertEquals(1, fifo.type());
         Checker.check(volume);
@@ -151,7 +158,7 @@ class CallsTest {
         volume.setattr(file, SetAttr.NONE.mode(06744));
         volume.setattr(file, SetAttr.NONE.uid(9).killPriv(KillPriv.BY_MEMBER));
         assertEquals(02744, volume.inode(file).mode & 07777);
-        var fifo = volume.calling(tx -> fs.mknod(tx, 1, n("fifo"), Inode.S_IFIFO, 0, Caller.ROOT, volume.now()));
+        var fifo = volume.calling(tx -> fs.mknod(tx, 1, n("fifo"), Inode.S_IFIFO, 0, Creator.ROOT, volume.now()));
         volume.setattr(fifo.ino, SetAttr.NONE.mode(06755));
         volume.setattr(fifo.ino, SetAttr.NONE.uid(9).killPriv(KillPriv.BY_MEMBER));
         assertEquals(0755, volume.inode(fifo.ino).mode & 07777);
@@ -193,11 +200,11 @@ class CallsTest {
         volume.setattr(file, SetAttr.NONE.size(1));
         assertEquals(1, volume.inode(file).dataVersion);
         volume.commit();
-        volume.fallocate(file, FileSystem.FALLOC_KEEP_SIZE, 0, 100_000);
+        volume.fallocate(file, Flags.FALLOC_KEEP_SIZE, 0, 100_000);
         assertEquals(volume.seq, volume.inode(file).metaSeq);
         assertThat(volume.inode(file).dataSeq).isLessThan(volume.seq);
         assertEquals(1, volume.inode(file).dataVersion);
-        volume.doing(tx -> fs.rename(tx, 1, n("f"), 1, n("g"), 0, Caller.ROOT, volume.now()));
+        volume.doing(tx -> fs.rename(tx, 1, n("f"), 1, n("g"), 0, Creator.ROOT, volume.now()));
         assertThat(volume.inode(file).dataSeq).isLessThan(volume.seq);
         Checker.check(volume);
     }
@@ -230,7 +237,7 @@ class CallsTest {
         volume.doing(tx -> fs.readdir(tx, 1, 0, false, 100, sink));
         assertEquals(java.util.List.of(".", "..", "f0", "f1"), seen);
         volume.doing(tx -> fs.unlink(tx, 1, n("f1"), volume.now()));
-        volume.doing(tx -> fs.rename(tx, 1, n("f2"), 1, n("moved"), 0, Caller.ROOT, volume.now()));
+        volume.doing(tx -> fs.rename(tx, 1, n("f2"), 1, n("moved"), 0, Creator.ROOT, volume.now()));
         file(1, "f1");
         seen.clear();
         volume.doing(tx -> fs.readdir(tx, 1, cookies.get(3), false, 100, sink));
@@ -283,13 +290,13 @@ class CallsTest {
     @Test
     void a_directory_does_not_move_below_itself_and_takes_the_way_up_along() {
         long a = dir(1, "a"), b = dir(a, "b"), c = dir(b, "c");
-        assertEquals(Errno.EINVAL, errno(tx -> fs.rename(tx, 1, n("a"), c, n("x"), 0, Caller.ROOT, Time.ZERO)));
-        assertEquals(Errno.EINVAL, errno(tx -> fs.rename(tx, 1, n("a"), a, n("x"), 0, Caller.ROOT, Time.ZERO)));
-        assertEquals(Errno.ENOTEMPTY, errno(tx -> fs.rename(tx, b, n("c"), 1, n("a"), 0, Caller.ROOT, Time.ZERO)));
-        assertEquals(Errno.EINVAL, errno(tx -> fs.rename(tx, b, n("c"), 1, n("a"), FileSystem.RENAME_EXCHANGE, Caller.ROOT, Time.ZERO)));
-        assertEquals(Errno.EINVAL, errno(tx -> fs.rename(tx, 1, n("a"), 1, n("x"), 8, Caller.ROOT, Time.ZERO)));
-        assertEquals(Errno.EINVAL, errno(tx -> fs.rename(tx, b, n("c"), 1, n("a"), FileSystem.RENAME_EXCHANGE | FileSystem.RENAME_WHITEOUT, Caller.ROOT, Time.ZERO)));
-        volume.doing(tx -> fs.rename(tx, b, n("c"), 1, n("c"), 0, Caller.ROOT, volume.now()));
+        assertEquals(Errno.EINVAL, errno(tx -> fs.rename(tx, 1, n("a"), c, n("x"), 0, Creator.ROOT, Time.ZERO)));
+        assertEquals(Errno.EINVAL, errno(tx -> fs.rename(tx, 1, n("a"), a, n("x"), 0, Creator.ROOT, Time.ZERO)));
+        assertEquals(Errno.ENOTEMPTY, errno(tx -> fs.rename(tx, b, n("c"), 1, n("a"), 0, Creator.ROOT, Time.ZERO)));
+        assertEquals(Errno.EINVAL, errno(tx -> fs.rename(tx, b, n("c"), 1, n("a"), Flags.RENAME_EXCHANGE, Creator.ROOT, Time.ZERO)));
+        assertEquals(Errno.EINVAL, errno(tx -> fs.rename(tx, 1, n("a"), 1, n("x"), 8, Creator.ROOT, Time.ZERO)));
+        assertEquals(Errno.EINVAL, errno(tx -> fs.rename(tx, b, n("c"), 1, n("a"), Flags.RENAME_EXCHANGE | Flags.RENAME_WHITEOUT, Creator.ROOT, Time.ZERO)));
+        volume.doing(tx -> fs.rename(tx, b, n("c"), 1, n("c"), 0, Creator.ROOT, volume.now()));
         assertEquals(1, volume.calling(tx -> fs.lookup(tx, c, n(".."))).ino);
         assertEquals(4, volume.inode(1).nlink);
         assertEquals(2, volume.inode(b).nlink);
@@ -301,11 +308,11 @@ class CallsTest {
         long old = file(1, "old"), fresh = file(1, "new");
         volume.write(old, 0, n("still read"));
         volume.doing(tx -> fs.link(tx, fresh, 1, n("new2"), volume.now()));
-        assertNull(volume.calling(tx -> fs.rename(tx, 1, n("new"), 1, n("new2"), 0, Caller.ROOT, volume.now())));
+        assertNull(volume.calling(tx -> fs.rename(tx, 1, n("new"), 1, n("new2"), 0, Creator.ROOT, volume.now())));
         assertEquals(2, volume.inode(fresh).nlink);
         assertEquals(Errno.EEXIST,
-                errno(tx -> fs.rename(tx, 1, n("new"), 1, n("old"), FileSystem.RENAME_NOREPLACE, Caller.ROOT, Time.ZERO)));
-        var replaced = volume.calling(tx -> fs.rename(tx, 1, n("new"), 1, n("old"), 0, Caller.ROOT, volume.now()));
+                errno(tx -> fs.rename(tx, 1, n("new"), 1, n("old"), Flags.RENAME_NOREPLACE, Creator.ROOT, Time.ZERO)));
+        var replaced = volume.calling(tx -> fs.rename(tx, 1, n("new"), 1, n("old"), 0, Creator.ROOT, volume.now()));
         assertEquals(old, replaced.ino);
         assertEquals(0, replaced.nlink);
         assertEquals("still read", new String(volume.read(old, 0, 100)));
@@ -316,7 +323,7 @@ class CallsTest {
     void what_is_made_without_a_name_is_an_orphan_until_it_gets_one() {
         long dir = dir(1, "d");
         volume.setattr(dir, SetAttr.NONE.mode(02775).gid(77));
-        var made = volume.calling(tx -> fs.tmpfile(tx, dir, 0666, new Caller(5, 6, 022), volume.now()));
+        var made = volume.calling(tx -> fs.tmpfile(tx, dir, 0666, new Creator(5, 6, 022), volume.now()));
         assertEquals(0, made.nlink);
         assertEquals(Inode.S_IFREG | 0644, made.mode);
         assertEquals(77, made.gid);
@@ -329,10 +336,10 @@ class CallsTest {
         Checker.check(volume);
         volume.doing(tx -> fs.unlink(tx, 1, n("f"), volume.now()));
         assertEquals(Errno.ENOENT, errno(tx -> fs.link(tx, made.ino, 1, n("f"), Time.ZERO)), "unlinked is not nameless");
-        var never = volume.calling(tx -> fs.tmpfile(tx, dir, 0600, Caller.ROOT, volume.now()));
-        volume.doing(tx -> assertEquals(FileSystem.STEPS_DONE, fs.deleteOrphanStep(tx, never.ino, 0)));
+        var never = volume.calling(tx -> fs.tmpfile(tx, dir, 0600, Creator.ROOT, volume.now()));
+        volume.doing(tx -> assertEquals(Outcome.STEPS_DONE, fs.deleteOrphanStep(tx, never.ino, 0)));
         assertEquals(Errno.ESTALE, errno(tx -> fs.link(tx, never.ino, 1, n("f"), Time.ZERO)));
-        assertEquals(Errno.ENOTDIR, errno(tx -> fs.tmpfile(tx, made.ino, 0600, Caller.ROOT, Time.ZERO)));
+        assertEquals(Errno.ENOTDIR, errno(tx -> fs.tmpfile(tx, made.ino, 0600, Creator.ROOT, Time.ZERO)));
         Checker.check(volume);
     }
 
@@ -355,12 +362,12 @@ class CallsTest {
 
     @Test
     void symlinks_have_bounds() {
-        assertEquals(Errno.ENOENT, errno(tx -> fs.symlink(tx, 1, n("l"), n(""), Caller.ROOT, Time.ZERO)));
+        assertEquals(Errno.ENOENT, errno(tx -> fs.symlink(tx, 1, n("l"), n(""), Creator.ROOT, Time.ZERO)));
         assertEquals(Errno.ENAMETOOLONG,
-                errno(tx -> fs.symlink(tx, 1, n("l"), new byte[4096], Caller.ROOT, Time.ZERO)));
+                errno(tx -> fs.symlink(tx, 1, n("l"), new byte[4096], Creator.ROOT, Time.ZERO)));
         var target = new byte[4095];
         Arrays.fill(target, (byte) 't');
-        var link = volume.calling(tx -> fs.symlink(tx, 1, n("l"), target, new Caller(0, 0, 077), volume.now()));
+        var link = volume.calling(tx -> fs.symlink(tx, 1, n("l"), target, new Creator(0, 0, 077), volume.now()));
         assertEquals(4095, link.size);
         assertEquals(Inode.S_IFLNK | 0777, link.mode);
         volume.doing(tx -> assertThat(fs.readlink(tx, link.ino)).isEqualTo(target));

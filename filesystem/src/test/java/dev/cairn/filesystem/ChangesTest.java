@@ -3,6 +3,9 @@ package dev.cairn.filesystem;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Outcome;
+import dev.cairn.filesystem.values.SetAttr;
 import dev.cairn.proto.ChangesPlace;
 import dev.cairn.proto.ListChanges;
 import dev.cairn.proto.ListChangesReply;
@@ -47,7 +50,7 @@ class ChangesTest {
             var items = volume.committed();
             var asked = ListChanges.newBuilder().setSince(since).setFrom(from);
             if (at != null) asked.setAt(at);
-            var reply = fs.changes(items, asked.build(), horizon, FileSystem.ROOT_INO, bytes);
+            var reply = fs.changes(items, asked.build(), horizon, Inode.ROOT_INO, bytes);
             if (reply.getGap() != 0) {
                 names.clear();
                 contents.clear();
@@ -158,11 +161,11 @@ class ChangesTest {
         long dir = any(true), other = any(true), file = any(false);
         byte[] name = bytes("n" + random.nextInt(5)), newName = bytes("n" + random.nextInt(5));
         switch (file == 0 ? 0 : random.nextInt(14)) {
-            case 0, 1, 2 -> volume.doing(tx -> fs.create(tx, dir, name, 0644, Caller.ROOT, volume.now()));
-            case 3 -> volume.doing(tx -> fs.mkdir(tx, dir, name, 0755, Caller.ROOT, volume.now()));
+            case 0, 1, 2 -> volume.doing(tx -> fs.create(tx, dir, name, 0644, Creator.ROOT, volume.now()));
+            case 3 -> volume.doing(tx -> fs.mkdir(tx, dir, name, 0755, Creator.ROOT, volume.now()));
             case 4 -> volume.doing(tx -> fs.unlink(tx, dir, name, volume.now()));
             case 5 -> volume.doing(tx -> fs.rmdir(tx, dir, name, volume.now()));
-            case 6, 7, 8 -> volume.doing(tx -> fs.rename(tx, dir, name, other, newName, new int[] {0, 0, 0, 2, 4}[random.nextInt(5)], Caller.ROOT, volume.now()));
+            case 6, 7, 8 -> volume.doing(tx -> fs.rename(tx, dir, name, other, newName, new int[] {0, 0, 0, 2, 4}[random.nextInt(5)], Creator.ROOT, volume.now()));
             case 9 -> volume.doing(tx -> fs.link(tx, file, dir, name, volume.now()));
             case 10, 11 -> volume.write(file, 0, new byte[10]);
             case 12 -> volume.setattr(random.nextBoolean() ? file : dir, SetAttr.NONE.mode(random.nextInt(512)));
@@ -178,7 +181,7 @@ class ChangesTest {
     }
 
     private void delete(long ino) {
-        for (long[] from = {0}; from[0] != FileSystem.STEPS_DONE; ) from[0] = volume.calling(tx -> fs.deleteOrphanStep(tx, ino, from[0]));
+        for (long[] from = {0}; from[0] != Outcome.STEPS_DONE; ) from[0] = volume.calling(tx -> fs.deleteOrphanStep(tx, ino, from[0]));
     }
 
     // ---- what is told, by example
@@ -196,12 +199,12 @@ class ChangesTest {
     }
 
     private long make(long dir, String name, boolean directory) {
-        return volume.calling(tx -> directory ? fs.mkdir(tx, dir, bytes(name), 0755, Caller.ROOT, volume.now())
-                : fs.create(tx, dir, bytes(name), 0644, Caller.ROOT, volume.now())).ino;
+        return volume.calling(tx -> directory ? fs.mkdir(tx, dir, bytes(name), 0755, Creator.ROOT, volume.now())
+                : fs.create(tx, dir, bytes(name), 0644, Creator.ROOT, volume.now())).ino;
     }
 
     private void rename(long from, String name, long to, String newName) {
-        volume.doing(tx -> fs.rename(tx, from, bytes(name), to, bytes(newName), 0, Caller.ROOT, volume.now()));
+        volume.doing(tx -> fs.rename(tx, from, bytes(name), to, bytes(newName), 0, Creator.ROOT, volume.now()));
     }
 
     @Test

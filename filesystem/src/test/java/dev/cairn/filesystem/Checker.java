@@ -6,9 +6,9 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.cairn.block.Formats;
 import dev.cairn.proto.TotalCounts.Kind;
-import dev.cairn.transaction.Key;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Totals;
+import dev.cairn.transaction.items.Key;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.BitSet;
@@ -159,7 +159,7 @@ final class Checker {
         assertEquals(metaExpected, meta);
         var treesExpected = new TreeMap<Key, long[]>();
         for (var inode : inodes.values()) {
-            if (inode.nlink == 0 || inode.ino == FileSystem.ROOT_INO) continue;
+            if (inode.nlink == 0 || inode.ino == Inode.ROOT_INO) continue;
             assertTrue(volume.range(Keys.backref(inode.ino, inode.home, 0), Keys.backref(inode.ino, inode.home, -1)).size() > 0, () -> inode.ino + " is not at home");
             TreeUsage.add(treesExpected.computeIfAbsent(Keys.tree(inode.home, inode.ino >>> 10), _ -> TreeUsage.none()), new long[] {1, inode.isRegular() ? inode.size : 0,
                 inode.onlineBlocks + unwritten.getOrDefault(inode.ino, 0L), inode.offlineBlocks, inode.isDirectory() ? 1 : 0});

@@ -8,6 +8,8 @@ import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.proto.ListDeleted;
 import dev.cairn.proto.ListDeletedReply.Row;
 import dev.cairn.transaction.Errno;
@@ -29,7 +31,7 @@ class DeletedFilesTest {
     }
 
     private long file(long dir, String name, String... copies) {
-        long ino = volume.calling(tx -> fs.create(tx, dir, bytes(name), 0640, new Caller(7, 8, 0), volume.now())).ino;
+        long ino = volume.calling(tx -> fs.create(tx, dir, bytes(name), 0640, new Creator(7, 8, 0), volume.now())).ino;
         volume.write(ino, 0, bytes("x".repeat(2 * BLOCK + 5)));
         for (var copy : copies) set(ino, copy, "%d %d object 0 sum".formatted(volume.inode(ino).dataVersion, 2 * BLOCK + 5));
         return ino;
@@ -49,7 +51,7 @@ class DeletedFilesTest {
 
     /// When its last user has gone.
     private void free(long ino) {
-        for (long from = 0; from != FileSystem.STEPS_DONE; ) {
+        for (long from = 0; from != Outcome.STEPS_DONE; ) {
             long at = from;
             from = volume.calling(tx -> fs.deleteOrphanStep(tx, ino, at));
         }
@@ -87,10 +89,10 @@ class DeletedFilesTest {
 
     @Test
     void a_file_with_many_attributes_is_forgotten_in_steps() {
-        long ino = file(FileSystem.ROOT_INO, "file", COPY);
+        long ino = file(Inode.ROOT_INO, "file", COPY);
         for (int i = 0; i < 200; i++) set(ino, "user." + i, "x".repeat(5000));
-        unlink(FileSystem.ROOT_INO, "file");
-        assertEquals(FileSystem.STEPS_DONE, (long) volume.calling(tx -> fs.shedDeletedStep(tx, ino, List.of(), false, 0)), "its copy stays");
+        unlink(Inode.ROOT_INO, "file");
+        assertEquals(Outcome.STEPS_DONE, (long) volume.calling(tx -> fs.shedDeletedStep(tx, ino, List.of(), false, 0)), "its copy stays");
         long next = volume.calling(tx -> fs.shedDeletedStep(tx, ino, List.of(bytes(COPY)), false, 0));
         volume.doing(tx -> fs.shedDeletedStep(tx, ino, List.of(bytes(COPY)), false, next));
         for (int gone : new int[] {-1, 1, 0}) {
@@ -103,7 +105,7 @@ class DeletedFilesTest {
     @Test
     void a_file_with_a_copy_comes_back_with_all_that_it_had() {
         volume.notReady = 20;
-        long dir = volume.calling(tx -> fs.mkdir(tx, 1, bytes("dir"), 0755, Caller.ROOT, volume.now())).ino;
+        long dir = volume.calling(tx -> fs.mkdir(tx, 1, bytes("dir"), 0755, Creator.ROOT, volume.now())).ino;
         int free = volume.free();
         long ino = file(dir, "f", COPY);
         set(ino, "user.long", "long ".repeat(2000));
@@ -145,12 +147,12 @@ class DeletedFilesTest {
         unlink(1, "a");
         assertEquals(List.of(), paths(1, ""));
         file(1, "new");
-        free(volume.calling(tx -> fs.rename(tx, 1, bytes("new"), 1, bytes("b"), 0, Caller.ROOT, volume.now())).ino);
+        free(volume.calling(tx -> fs.rename(tx, 1, bytes("new"), 1, bytes("b"), 0, Creator.ROOT, volume.now())).ino);
         assertEquals(List.of("b"), paths(1, ""));
         fails(Errno.EEXIST, () -> volume.doing(tx -> fs.undelete(tx, ino, 1, bytes("b"), volume.now())));
         unlink(1, "b");
         assertEquals(List.of("b"), paths(1, ""), "the new one has no copy");
-        long nameless = volume.calling(tx -> fs.tmpfile(tx, 1, 0600, Caller.ROOT, volume.now())).ino;
+        long nameless = volume.calling(tx -> fs.tmpfile(tx, 1, 0600, Creator.ROOT, volume.now())).ino;
         set(nameless, COPY, "1 5 object 0 sum");
         free(nameless);
         assertEquals(List.of("b"), paths(1, ""));
@@ -158,8 +160,8 @@ class DeletedFilesTest {
 
     @Test
     void what_was_below_a_directory_is_found_when_that_is_gone_too() {
-        long dir = volume.calling(tx -> fs.mkdir(tx, 1, bytes("dir"), 0755, Caller.ROOT, volume.now())).ino;
-        long below = volume.calling(tx -> fs.mkdir(tx, dir, bytes("below"), 0755, Caller.ROOT, volume.now())).ino;
+        long dir = volume.calling(tx -> fs.mkdir(tx, 1, bytes("dir"), 0755, Creator.ROOT, volume.now())).ino;
+        long below = volume.calling(tx -> fs.mkdir(tx, dir, bytes("below"), 0755, Creator.ROOT, volume.now())).ino;
         file(dir, "f", COPY);
         file(below, "g", COPY);
         file(1, "dirt", COPY);
@@ -171,7 +173,7 @@ class DeletedFilesTest {
         assertEquals(List.of("f", "below/g"), paths(dir, ""));
         free(volume.calling(tx -> fs.rmdir(tx, 1, bytes("dir"), volume.now())).ino);
         assertEquals(List.of("dir/f", "dir/below/g"), paths(1, "dir"));
-        long again = volume.calling(tx -> fs.mkdir(tx, 1, bytes("dir"), 0755, Caller.ROOT, volume.now())).ino;
+        long again = volume.calling(tx -> fs.mkdir(tx, 1, bytes("dir"), 0755, Creator.ROOT, volume.now())).ino;
         volume.commit();
         assertEquals(List.of("f", "below/g"), paths(again, ""), "another directory of this name");
         assertEquals(List.of("below/g"), paths(again, "below"));
@@ -239,8 +241,8 @@ class DeletedFilesTest {
 
     @Test
     void a_marked_directory_comes_back_once_even_while_it_is_still_in_use() {
-        long root = FileSystem.ROOT_INO;
-        long first = volume.calling(tx -> fs.mkdir(tx, root, bytes("d"), 0710, new Caller(7, 8, 0), volume.now())).ino;
+        long root = Inode.ROOT_INO;
+        long first = volume.calling(tx -> fs.mkdir(tx, root, bytes("d"), 0710, new Creator(7, 8, 0), volume.now())).ino;
         set(first, "cairn.hide.srch.kept.tape", "0");
         volume.commit();
         volume.doing(tx -> fs.rmdir(tx, root, bytes("d"), volume.now()));
@@ -259,9 +261,9 @@ class DeletedFilesTest {
 
     @Test
     void a_file_that_was_deleted_in_a_short_lived_directory_is_found_by_its_former_name() {
-        long root = FileSystem.ROOT_INO, ino = file(root, "f", COPY);
+        long root = Inode.ROOT_INO, ino = file(root, "f", COPY);
         volume.commit();
-        var caller = new Caller(7, 8, 0);
+        var caller = new Creator(7, 8, 0);
         long trash = volume.calling(tx -> fs.mkdir(tx, root, bytes("trash"), 0700, caller, volume.now())).ino;
         volume.doing(tx -> Namespace.rename(tx, root, bytes("f"), trash, bytes("f"), 0, caller, volume.now()));
         volume.doing(tx -> fs.unlink(tx, trash, bytes("f"), volume.now()));

@@ -6,6 +6,11 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import dev.cairn.block.Formats;
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Flags;
+import dev.cairn.filesystem.values.Offline;
+import dev.cairn.filesystem.values.Outcome;
+import dev.cairn.filesystem.values.SetAttr;
 import dev.cairn.transaction.Errno;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -170,9 +175,9 @@ class DifferentialTest {
         var expected = livingDirectory(dir);
         if (expected == null && dir.names.containsKey(name)) expected = Errno.EEXIST;
         var inode = same(expected, () -> volume.calling(tx -> switch (type) {
-            case Inode.S_IFREG -> fs.create(tx, dir.ino, bytes(name), 0644, Caller.ROOT, volume.now());
-            case Inode.S_IFDIR -> fs.mkdir(tx, dir.ino, bytes(name), 0755, Caller.ROOT, volume.now());
-            default -> fs.symlink(tx, dir.ino, bytes(name), bytes("to " + name), Caller.ROOT, volume.now());
+            case Inode.S_IFREG -> fs.create(tx, dir.ino, bytes(name), 0644, Creator.ROOT, volume.now());
+            case Inode.S_IFDIR -> fs.mkdir(tx, dir.ino, bytes(name), 0755, Creator.ROOT, volume.now());
+            default -> fs.symlink(tx, dir.ino, bytes(name), bytes("to " + name), Creator.ROOT, volume.now());
         }));
         if (inode == null) return;
         var node = new Node(inode.ino, type);
@@ -230,12 +235,12 @@ class DifferentialTest {
         var to = random.nextBoolean() ? from : directory();
         String fromName = name(), toName = name();
         int flags = random.nextInt(4) == 0 ? new int[] {1, 2, 4, 5}[random.nextInt(4)] : 0;
-        boolean exchange = flags == FileSystem.RENAME_EXCHANGE, whiteout = (flags & FileSystem.RENAME_WHITEOUT) != 0;
+        boolean exchange = flags == Flags.RENAME_EXCHANGE, whiteout = (flags & Flags.RENAME_WHITEOUT) != 0;
         var moved = from.names.get(fromName);
         var other = to.names.get(toName);
         Errno expected = null;
         if (moved == null || to != root && to.links == 0 || exchange && other == null) expected = Errno.ENOENT;
-        else if ((flags & FileSystem.RENAME_NOREPLACE) != 0 && other != null) expected = Errno.EEXIST;
+        else if ((flags & Flags.RENAME_NOREPLACE) != 0 && other != null) expected = Errno.EEXIST;
         else if (moved != other) {
             if (from != to && moved.directory() && within(to, moved)) expected = Errno.EINVAL;
             else if (from != to && exchange && other.directory() && within(from, other)) expected = Errno.EINVAL;
@@ -247,7 +252,7 @@ class DifferentialTest {
             }
         }
         same(expected, () -> volume.calling(tx -> fs.rename(tx, from.ino, bytes(fromName), to.ino, bytes(toName), flags,
-                Caller.ROOT, volume.now())));
+                Creator.ROOT, volume.now())));
         if (expected != null || moved == other) return;
         // A name that is there keeps its place whatever it comes to name, and so does an entry whatever it comes to be named.
         if (from == to && other == null && !whiteout) {
@@ -328,10 +333,10 @@ class DifferentialTest {
         int offset = random.nextInt(FILE_MAX), length = 1 + random.nextInt(40_000);
         int mode = switch (random.nextInt(5)) {
             case 0 -> 0;
-            case 1 -> FileSystem.FALLOC_KEEP_SIZE;
-            case 2 -> FileSystem.FALLOC_ZERO_RANGE;
-            case 3 -> FileSystem.FALLOC_ZERO_RANGE | FileSystem.FALLOC_KEEP_SIZE;
-            default -> FileSystem.FALLOC_PUNCH_HOLE | FileSystem.FALLOC_KEEP_SIZE;
+            case 1 -> Flags.FALLOC_KEEP_SIZE;
+            case 2 -> Flags.FALLOC_ZERO_RANGE;
+            case 3 -> Flags.FALLOC_ZERO_RANGE | Flags.FALLOC_KEEP_SIZE;
+            default -> Flags.FALLOC_PUNCH_HOLE | Flags.FALLOC_KEEP_SIZE;
         };
         try {
             volume.fallocate(node.ino, mode, offset, length);
@@ -343,9 +348,9 @@ class DifferentialTest {
             return;
         }
         int end = offset + length;
-        if ((mode & FileSystem.FALLOC_KEEP_SIZE) == 0 && end > node.contents.length)
+        if ((mode & Flags.FALLOC_KEEP_SIZE) == 0 && end > node.contents.length)
             node.contents = Arrays.copyOf(node.contents, end);
-        if ((mode & ~FileSystem.FALLOC_KEEP_SIZE) != 0 && offset < node.contents.length)
+        if ((mode & ~Flags.FALLOC_KEEP_SIZE) != 0 && offset < node.contents.length)
             Arrays.fill(node.contents, offset, Math.min(end, node.contents.length), (byte) 0);
     }
 
@@ -444,7 +449,7 @@ class DifferentialTest {
         }
         for (long ino = 0; (ino = next(ino)) != 0; ) {
             long orphan = ino;
-            for (long from = 0; from != FileSystem.STEPS_DONE; ) {
+            for (long from = 0; from != Outcome.STEPS_DONE; ) {
                 long at = from;
                 from = volume.calling(tx -> fs.deleteOrphanStep(tx, orphan, at));
             }
@@ -525,7 +530,7 @@ class DifferentialTest {
             long from = at;
             long data;
             try {
-                data = volume.calling(tx -> fs.lseek(tx, node.ino, from, FileSystem.SEEK_DATA));
+                data = volume.calling(tx -> fs.lseek(tx, node.ino, from, Flags.SEEK_DATA));
             } catch (Errno.Failure failure) {
                 assertEquals(Errno.ENXIO, failure.errno());
                 data = node.contents.length;
@@ -533,7 +538,7 @@ class DifferentialTest {
             for (long i = at; i < data; i++) assertEquals(0, node.contents[(int) i], "data in a hole");
             if (data == node.contents.length) break;
             long dataAt = data;
-            at = volume.calling(tx -> fs.lseek(tx, node.ino, dataAt, FileSystem.SEEK_HOLE));
+            at = volume.calling(tx -> fs.lseek(tx, node.ino, dataAt, Flags.SEEK_HOLE));
             assertEquals(true, at > data);
         }
     }

@@ -7,6 +7,11 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Flags;
+import dev.cairn.filesystem.values.Outcome;
+import dev.cairn.filesystem.values.SetAttr;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.Errno;
 import java.util.Arrays;
 import org.junit.jupiter.api.Test;
@@ -17,7 +22,7 @@ class FileDataTest {
     private final FileSystem fs = volume.fs;
 
     private long file(String name) {
-        return volume.calling(tx -> fs.create(tx, 1, CallsTest.n(name), 0644, Caller.ROOT, volume.now())).ino;
+        return volume.calling(tx -> fs.create(tx, 1, CallsTest.n(name), 0644, Creator.ROOT, volume.now())).ino;
     }
 
     private static byte[] of(int length, int value) {
@@ -74,7 +79,7 @@ class FileDataTest {
 
         hooks[0] = 0;
         volume.writeHooked(file, 100_000, of(100, 3), () -> {
-            if (hooks[0]++ == 0) volume.fallocate(file, FileSystem.FALLOC_KEEP_SIZE, 100_000, 1);
+            if (hooks[0]++ == 0) volume.fallocate(file, Flags.FALLOC_KEEP_SIZE, 100_000, 1);
         });
         assertEquals(1, hooks[0], "the write replaces the unwritten block");
         assertArrayEquals(of(100, 3), volume.read(file, 100_000, 1000));
@@ -142,7 +147,7 @@ class FileDataTest {
     @Test
     void a_full_volume_gives_a_short_write_and_then_ENOSPC() {
         var small = new MemoryVolume(11, 3);
-        long file = small.calling(tx -> small.fs.create(tx, 1, CallsTest.n("f"), 0644, Caller.ROOT, small.now())).ino;
+        long file = small.calling(tx -> small.fs.create(tx, 1, CallsTest.n("f"), 0644, Creator.ROOT, small.now())).ino;
         assertEquals(40_960 - 10, small.write(file, 10, of(50_000, 1)));
         assertEquals(Errno.ENOSPC, assertThrows(Errno.Failure.class, () -> small.write(file, 40_960, of(1, 1))).errno());
         small.setattr(file, SetAttr.NONE.size(0));
@@ -185,9 +190,9 @@ class FileDataTest {
         Checker.check(volume);
         volume.doing(tx -> assertEquals(file, fs.nextOrphan(tx, 0)));
         volume.doing(tx -> assertTrue(fs.isNamed(tx, file)));
-        volume.doing(tx -> assertEquals(FileSystem.STEPS_DONE, fs.deleteOrphanStep(tx, file, 0)));
+        volume.doing(tx -> assertEquals(Outcome.STEPS_DONE, fs.deleteOrphanStep(tx, file, 0)));
         assertTrue(volume.inode(file).truncating());
-        for (long from = 0; from != FileSystem.STEPS_DONE; ) {
+        for (long from = 0; from != Outcome.STEPS_DONE; ) {
             long at = from;
             from = volume.calling(tx -> fs.truncateStep(tx, file, at));
         }
@@ -249,7 +254,7 @@ class FileDataTest {
         assertEquals(1, volume.read(file, 0, 1)[0]);
         int steps = 1;
         var from = new long[1];
-        while ((from[0] = volume.calling(tx -> fs.deleteOrphanStep(tx, file, from[0]))) != FileSystem.STEPS_DONE) {
+        while ((from[0] = volume.calling(tx -> fs.deleteOrphanStep(tx, file, from[0]))) != Outcome.STEPS_DONE) {
             // After a crash nobody knows how far it was.
             if (steps++ % 2 == 0) from[0] = 0;
             volume.commit();
@@ -261,7 +266,7 @@ class FileDataTest {
         assertEquals(7999, volume.free());
         Checker.check(volume);
         volume.doing(tx -> assertEquals(0, fs.nextOrphan(tx, 0)));
-        volume.doing(tx -> assertEquals(FileSystem.STEPS_DONE, fs.deleteOrphanStep(tx, file, 0)));
+        volume.doing(tx -> assertEquals(Outcome.STEPS_DONE, fs.deleteOrphanStep(tx, file, 0)));
     }
 
     @Test
@@ -273,13 +278,13 @@ class FileDataTest {
             volume.setattr(file, SetAttr.NONE.size(1));
             if (round == 1) break;
             // Others carry out the first one.
-            for (long from = 0; from != FileSystem.STEPS_DONE; ) {
+            for (long from = 0; from != Outcome.STEPS_DONE; ) {
                 long at = from;
                 from = volume.calling(tx -> fs.truncateStep(tx, file, at));
             }
         }
         assertTrue(volume.inode(file).truncating());
-        for (long from = 2400 * 2; from != FileSystem.STEPS_DONE; ) {
+        for (long from = 2400 * 2; from != Outcome.STEPS_DONE; ) {
             long at = from;
             from = volume.calling(tx -> fs.truncateStep(tx, file, at));
         }
@@ -312,13 +317,13 @@ class FileDataTest {
         assertEquals(0, volume.inode(file).onlineBlocks);
         assertArrayEquals(new byte[100_000], volume.read(file, 0, 1 << 20));
         volume.setattr(file, SetAttr.NONE.mtime(Time.ZERO));
-        volume.fallocate(file, FileSystem.FALLOC_KEEP_SIZE, 0, 100_000);
+        volume.fallocate(file, Flags.FALLOC_KEEP_SIZE, 0, 100_000);
         assertThat(volume.inode(file).mtimeSec).isPositive();
         volume.write(file, 50_001, of(10, 1));
         assertEquals(1, volume.inode(file).onlineBlocks);
-        assertEquals(49_152L, (long) volume.calling(tx -> fs.lseek(tx, file, 0, FileSystem.SEEK_DATA)));
-        assertEquals(53_248L, (long) volume.calling(tx -> fs.lseek(tx, file, 50_000, FileSystem.SEEK_HOLE)));
-        volume.fallocate(file, FileSystem.FALLOC_ZERO_RANGE, 0, 200_000);
+        assertEquals(49_152L, (long) volume.calling(tx -> fs.lseek(tx, file, 0, Flags.SEEK_DATA)));
+        assertEquals(53_248L, (long) volume.calling(tx -> fs.lseek(tx, file, 50_000, Flags.SEEK_HOLE)));
+        volume.fallocate(file, Flags.FALLOC_ZERO_RANGE, 0, 200_000);
         assertEquals(0, volume.inode(file).onlineBlocks);
         assertArrayEquals(new byte[200_000], volume.read(file, 0, 1 << 20));
         Checker.check(volume);
@@ -328,7 +333,7 @@ class FileDataTest {
     void with_low_metadata_what_is_there_is_overwritten_and_nothing_is_added() {
         long file = file("f");
         volume.write(file, 0, of(20_000, 1));
-        volume.fallocate(file, FileSystem.FALLOC_KEEP_SIZE, 10 * 4096, 8 * 4096);
+        volume.fallocate(file, Flags.FALLOC_KEEP_SIZE, 10 * 4096, 8 * 4096);
         volume.metadataLow = true;
         assertEquals(20_000, volume.write(file, 0, of(20_000, 2)));
         assertEquals(5 * 4096 - 16_000, volume.write(file, 16_000, of(20_000, 3)), "short, where a hole begins");
@@ -350,7 +355,7 @@ class FileDataTest {
         volume.fragmentMax = 1 << 20;
         long file = file("f");
         volume.write(file, 0, of(32 * 4096, 1));
-        volume.fallocate(file, FileSystem.FALLOC_KEEP_SIZE, 40 * 4096, 8 * 4096);
+        volume.fallocate(file, Flags.FALLOC_KEEP_SIZE, 40 * 4096, 8 * 4096);
         long extents = volume.inode(file).extents;
         volume.metadataLow = volume.metadataScarce = true;
         for (long offset : new long[] {4000, 4096, 42 * 4096})
@@ -370,9 +375,9 @@ class FileDataTest {
         file("other");
         volume.metadataLow = volume.metadataScarce = true;
         assertEquals(Errno.ENOSPC, assertThrows(Errno.Failure.class, () -> volume.doing(tx ->
-                fs.rename(tx, 1, CallsTest.n("f"), 1, CallsTest.n("longer"), 0, Caller.ROOT, volume.now()))).errno());
-        volume.doing(tx -> fs.rename(tx, 1, CallsTest.n("f"), 1, CallsTest.n("g"), 0, Caller.ROOT, volume.now()));
-        volume.doing(tx -> fs.rename(tx, 1, CallsTest.n("g"), 1, CallsTest.n("other"), 0, Caller.ROOT, volume.now()));
+                fs.rename(tx, 1, CallsTest.n("f"), 1, CallsTest.n("longer"), 0, Creator.ROOT, volume.now()))).errno());
+        volume.doing(tx -> fs.rename(tx, 1, CallsTest.n("f"), 1, CallsTest.n("g"), 0, Creator.ROOT, volume.now()));
+        volume.doing(tx -> fs.rename(tx, 1, CallsTest.n("g"), 1, CallsTest.n("other"), 0, Creator.ROOT, volume.now()));
         Checker.check(volume);
     }
 }

@@ -7,6 +7,13 @@ import dev.cairn.block.BlockDevice;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.block.simulated.SimulatedDevice;
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Flags;
+import dev.cairn.filesystem.values.KillPriv;
+import dev.cairn.filesystem.values.Offline;
+import dev.cairn.filesystem.values.Outcome;
+import dev.cairn.filesystem.values.SetAttr;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.proto.Limits;
 import dev.cairn.proto.Manifest;
 import dev.cairn.proto.ServerReply;
@@ -15,16 +22,16 @@ import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.transaction.CommittedItems;
-import dev.cairn.transaction.Cursor;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Item;
-import dev.cairn.transaction.Key;
 import dev.cairn.transaction.LockMode;
-import dev.cairn.transaction.NotReady;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Totals;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Cursor;
+import dev.cairn.transaction.items.Item;
+import dev.cairn.transaction.items.Key;
+import dev.cairn.transaction.items.NotReady;
 import dev.cairn.transaction.run.InlineRun;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -223,8 +230,8 @@ public final class MemoryVolume {
     }
 
     void fallocateHooked(long ino, int mode, long offset, long length, Runnable afterZeros) {
-        if ((mode & (FileSystem.FALLOC_PUNCH_HOLE | FileSystem.FALLOC_ZERO_RANGE)) != 0)
-            zeroEnds(ino, offset, length, (mode & FileSystem.FALLOC_PUNCH_HOLE) != 0, afterZeros);
+        if ((mode & (Flags.FALLOC_PUNCH_HOLE | Flags.FALLOC_ZERO_RANGE)) != 0)
+            zeroEnds(ino, offset, length, (mode & Flags.FALLOC_PUNCH_HOLE) != 0, afterZeros);
         inSteps(length, (tx, at) -> fs.fallocate(tx, ino, mode, offset + at, length - at, now(), KillPriv.BY_MEMBER));
     }
 
@@ -279,13 +286,13 @@ public final class MemoryVolume {
 
     /// As an agent does it: the bytes are written to a file without a name, and handed over.
     void stage(long ino, long version, long offset, byte[] data) {
-        long scratch = calling(tx -> fs.tmpfile(tx, 1, 0600, Caller.ROOT, now())).ino;
+        long scratch = calling(tx -> fs.tmpfile(tx, 1, 0600, Creator.ROOT, now())).ino;
         try {
             for (int done = 0; done < data.length; )
                 done += (int) write(scratch, done, Arrays.copyOfRange(data, done, data.length));
             inSteps(data.length, (tx, done) -> fs.stage(tx, scratch, done, ino, offset + done, data.length - done, version, now()));
         } finally {
-            for (long from = 0; from != FileSystem.STEPS_DONE; ) {
+            for (long from = 0; from != Outcome.STEPS_DONE; ) {
                 long at = from;
                 from = calling(tx -> fs.deleteOrphanStep(tx, scratch, at));
             }

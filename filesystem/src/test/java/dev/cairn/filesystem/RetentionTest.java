@@ -6,6 +6,11 @@ import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Flags;
+import dev.cairn.filesystem.values.Restored;
+import dev.cairn.filesystem.values.SetAttr;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import java.util.function.Consumer;
@@ -20,13 +25,13 @@ class RetentionTest {
     private final FileSystem fs = volume.fs;
 
     private long file(long dir, String name) {
-        long ino = volume.calling(tx -> fs.create(tx, dir, n(name), 0644, Caller.ROOT, volume.now())).ino;
+        long ino = volume.calling(tx -> fs.create(tx, dir, n(name), 0644, Creator.ROOT, volume.now())).ino;
         volume.write(ino, 0, new byte[3 * BLOCK]);
         return ino;
     }
 
     private long dir(long dir, String name) {
-        return volume.calling(tx -> fs.mkdir(tx, dir, n(name), 0755, Caller.ROOT, volume.now())).ino;
+        return volume.calling(tx -> fs.mkdir(tx, dir, n(name), 0755, Creator.ROOT, volume.now())).ino;
     }
 
     private void retain(long ino, long until) {
@@ -58,7 +63,7 @@ class RetentionTest {
         passes(YEAR - 1000);
         var plan = new DataPlan();
         var now = volume.now();
-        int punch = FileSystem.FALLOC_PUNCH_HOLE | FileSystem.FALLOC_KEEP_SIZE;
+        int punch = Flags.FALLOC_PUNCH_HOLE | Flags.FALLOC_KEEP_SIZE;
         refused(tx -> fs.planWrite(tx, file, 0, 1, plan));
         refused(tx -> fs.planAppend(tx, file, 1, plan));
         refused(tx -> fs.planZero(tx, file, 1, 10, true, plan));
@@ -72,10 +77,10 @@ class RetentionTest {
         refused(tx -> fs.setxattr(tx, file, n("user.a"), n("2"), 0, now));
         refused(tx -> fs.removexattr(tx, file, n("user.a"), now));
         refused(tx -> fs.unlink(tx, 1, n("f"), now));
-        refused(tx -> fs.rename(tx, 1, n("f"), 1, n("g"), 0, Caller.ROOT, now));
-        refused(tx -> fs.rename(tx, 1, n("other"), 1, n("f"), 0, Caller.ROOT, now));
-        refused(tx -> fs.rename(tx, 1, n("f"), dir, n("f"), FileSystem.RENAME_NOREPLACE, Caller.ROOT, now));
-        refused(tx -> fs.rename(tx, 1, n("other"), 1, n("f"), FileSystem.RENAME_EXCHANGE, Caller.ROOT, now));
+        refused(tx -> fs.rename(tx, 1, n("f"), 1, n("g"), 0, Creator.ROOT, now));
+        refused(tx -> fs.rename(tx, 1, n("other"), 1, n("f"), 0, Creator.ROOT, now));
+        refused(tx -> fs.rename(tx, 1, n("f"), dir, n("f"), Flags.RENAME_NOREPLACE, Creator.ROOT, now));
+        refused(tx -> fs.rename(tx, 1, n("other"), 1, n("f"), Flags.RENAME_EXCHANGE, Creator.ROOT, now));
         refused(tx -> fs.moveBlocks(tx, file, 0, other, 4 * BLOCK, BLOCK, now));
         refused(tx -> fs.moveBlocks(tx, other, 0, file, 4 * BLOCK, BLOCK, now));
         refused(tx -> fs.restore(tx, file, new Restored(null, null, false, now, null, null, null)));
@@ -152,7 +157,7 @@ class RetentionTest {
         long until = volume.seconds() + YEAR;
         retain(dir, until);
         refused(tx -> fs.rmdir(tx, 1, n("2024"), volume.now()));
-        refused(tx -> fs.rename(tx, 1, n("2024"), 1, n("2025"), 0, Caller.ROOT, volume.now()));
+        refused(tx -> fs.rename(tx, 1, n("2024"), 1, n("2025"), 0, Creator.ROOT, volume.now()));
         volume.setattr(dir, SetAttr.NONE.mode(0700));
 
         long sub = dir(dir, "sub"), file = file(sub, ".tmp");
@@ -160,16 +165,16 @@ class RetentionTest {
         volume.write(file, 0, new byte[1]);
         volume.setattr(file, SetAttr.NONE.mtime(Time.ZERO));
         passes(HOUR / 2);
-        volume.doing(tx -> fs.rename(tx, sub, n(".tmp"), sub, n("final"), 0, Caller.ROOT, volume.now()));
-        volume.doing(tx -> fs.rename(tx, 1, n("outside"), dir, n("moved"), 0, Caller.ROOT, volume.now()));
-        refused(Errno.EXDEV, tx -> fs.rename(tx, 1, n("full"), dir, n("full"), 0, Caller.ROOT, volume.now()));
+        volume.doing(tx -> fs.rename(tx, sub, n(".tmp"), sub, n("final"), 0, Creator.ROOT, volume.now()));
+        volume.doing(tx -> fs.rename(tx, 1, n("outside"), dir, n("moved"), 0, Creator.ROOT, volume.now()));
+        refused(Errno.EXDEV, tx -> fs.rename(tx, 1, n("full"), dir, n("full"), 0, Creator.ROOT, volume.now()));
         assertThat(retained(file)).isFalse();
         assertThat(retained(sub)).isTrue();
 
         passes(HOUR);
         refused(tx -> fs.unlink(tx, sub, n("final"), volume.now()));
         refused(tx -> fs.unlink(tx, dir, n("moved"), volume.now()));
-        refused(tx -> fs.rename(tx, dir, n("sub"), 1, n("sub"), 0, Caller.ROOT, volume.now()));
+        refused(tx -> fs.rename(tx, dir, n("sub"), 1, n("sub"), 0, Creator.ROOT, volume.now()));
         assertEquals(until, volume.inode(outside).retainedUntil);
         // What is still allowed does not open it again.
         volume.doing(tx -> fs.link(tx, file, 1, n("link"), volume.now()));

@@ -5,6 +5,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Total;
@@ -49,7 +51,7 @@ class TagsTest {
             var inos = new ArrayList<>(expected.keySet());
             if (inos.size() < 5) {
                 var name = bytes("f" + step);
-                expected.put(volume.calling(tx -> fs.create(tx, 1, name, 0644, Caller.ROOT, volume.now())).ino, new TreeMap<>());
+                expected.put(volume.calling(tx -> fs.create(tx, 1, name, 0644, Creator.ROOT, volume.now())).ino, new TreeMap<>());
                 continue;
             }
             long ino = inos.get(random.nextInt(inos.size()));
@@ -59,7 +61,7 @@ class TagsTest {
                 case 0 -> {
                     var path = volume.calling(tx -> fs.inoPath(tx, ino, 0, 0)).bytes();
                     volume.doing(tx -> fs.unlink(tx, 1, path, volume.now()));
-                    while (volume.calling(tx -> fs.deleteOrphanStep(tx, ino, 0)) != FileSystem.STEPS_DONE) {}
+                    while (volume.calling(tx -> fs.deleteOrphanStep(tx, ino, 0)) != Outcome.STEPS_DONE) {}
                     expected.remove(ino);
                 }
                 case 1, 2, 3 -> {
@@ -110,7 +112,7 @@ class TagsTest {
     void a_hidden_attribute_is_no_change_of_the_file() {
         var volume = new MemoryVolume(1000, 1);
         var fs = volume.fs;
-        long ino = volume.calling(tx -> fs.create(tx, 1, bytes("f"), 0644, Caller.ROOT, volume.now())).ino;
+        long ino = volume.calling(tx -> fs.create(tx, 1, bytes("f"), 0644, Creator.ROOT, volume.now())).ino;
         volume.commit();
         var before = volume.inode(ino);
         for (var name : List.of("cairn.hide.copy.a", "cairn.srch.a")) {

@@ -4,6 +4,7 @@ import static dev.cairn.filesystem.CallsTest.n;
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import dev.cairn.filesystem.values.Creator;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
@@ -18,17 +19,17 @@ class TreeUsageTest {
     private final FileSystem fs = volume.fs;
 
     private long file(long dir, String name, int size) {
-        long ino = volume.calling(tx -> fs.create(tx, dir, n(name), 0644, Caller.ROOT, volume.now())).ino;
+        long ino = volume.calling(tx -> fs.create(tx, dir, n(name), 0644, Creator.ROOT, volume.now())).ino;
         volume.write(ino, 0, new byte[size]);
         return ino;
     }
 
     private long dir(long dir, String name) {
-        return volume.calling(tx -> fs.mkdir(tx, dir, n(name), 0755, Caller.ROOT, volume.now())).ino;
+        return volume.calling(tx -> fs.mkdir(tx, dir, n(name), 0755, Creator.ROOT, volume.now())).ino;
     }
 
     private void rename(long from, String name, long to, String newName) {
-        volume.doing(tx -> fs.rename(tx, from, n(name), to, n(newName), 0, Caller.ROOT, volume.now()));
+        volume.doing(tx -> fs.rename(tx, from, n(name), to, n(newName), 0, Creator.ROOT, volume.now()));
     }
 
     /// @param counts files, bytes, blocks online and offline, directories
@@ -65,7 +66,7 @@ class TreeUsageTest {
             long parent = dirs.get(random.nextInt(random.nextBoolean() ? dirs.size() : Math.min(5, dirs.size())));
             boolean directory = random.nextBoolean();
             var name = "n" + i;
-            long made = directory ? dir(parent, name) : volume.calling(tx -> fs.create(tx, parent, n(name), 0644, Caller.ROOT, volume.now())).ino;
+            long made = directory ? dir(parent, name) : volume.calling(tx -> fs.create(tx, parent, n(name), 0644, Creator.ROOT, volume.now())).ino;
             if (directory) {
                 dirs.add(made);
                 parents.put(made, parent);

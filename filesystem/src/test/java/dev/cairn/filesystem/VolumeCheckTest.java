@@ -4,11 +4,12 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.cairn.block.Extent;
+import dev.cairn.filesystem.values.Creator;
 import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.proto.TreeCounts;
-import dev.cairn.transaction.Key;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Totals;
+import dev.cairn.transaction.items.Key;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
@@ -32,13 +33,13 @@ class VolumeCheckTest {
     @BeforeEach
     void make() {
         volume = new MemoryVolume(BLOCKS, 7);
-        dir = directory(FileSystem.ROOT_INO, "dir");
+        dir = directory(Inode.ROOT_INO, "dir");
         below = directory(dir, "below");
         file = regular(below, "file", 20_000);
         other = regular(dir, "other", 9_000);
         volume.doing(tx -> volume.fs.setxattr(tx, file, bytes("user.a"), new byte[5000], 0, volume.now()));
         volume.doing(tx -> volume.fs.link(tx, other, below, bytes("again"), volume.now()));
-        link = volume.calling(tx -> volume.fs.symlink(tx, dir, bytes("link"), bytes("other"), Caller.ROOT, volume.now())).ino;
+        link = volume.calling(tx -> volume.fs.symlink(tx, dir, bytes("link"), bytes("other"), Creator.ROOT, volume.now())).ino;
         volume.doing(tx -> volume.fs.setxattr(tx, below, bytes("cairn.srch.a"), new byte[0], 0, volume.now()));
         volume.doing(tx -> volume.fs.setxattr(tx, below, bytes("cairn.indx.5.6"), new byte[0], 0, volume.now()));
         volume.doing(tx -> volume.fs.setxattr(tx, below, bytes("cairn.totl.5.6.7"), bytes("8"), 0, volume.now()));
@@ -53,11 +54,11 @@ class VolumeCheckTest {
     }
 
     private long directory(long in, String name) {
-        return volume.calling(tx -> volume.fs.mkdir(tx, in, bytes(name), 0755, Caller.ROOT, volume.now())).ino;
+        return volume.calling(tx -> volume.fs.mkdir(tx, in, bytes(name), 0755, Creator.ROOT, volume.now())).ino;
     }
 
     private long regular(long in, String name, int size) {
-        long ino = volume.calling(tx -> volume.fs.create(tx, in, bytes(name), 0644, Caller.ROOT, volume.now())).ino;
+        long ino = volume.calling(tx -> volume.fs.create(tx, in, bytes(name), 0644, Creator.ROOT, volume.now())).ino;
         volume.write(ino, 0, new byte[size]);
         return ino;
     }
@@ -191,8 +192,8 @@ class VolumeCheckTest {
     @Test
     void files_that_count_in_the_wrong_directory() {
         long group = file / 1024;
-        volume.items.put(Keys.tree(FileSystem.ROOT_INO, group), volume.items.remove(Keys.tree(dir, group)));
-        var wrong = new long[] {dir, FileSystem.ROOT_INO};
+        volume.items.put(Keys.tree(Inode.ROOT_INO, group), volume.items.remove(Keys.tree(dir, group)));
+        var wrong = new long[] {dir, Inode.ROOT_INO};
         for (long in : wrong) reports("the usage of directory " + in + " is wrong about the inodes from " + group * 1024 + " on");
         for (long in : wrong) volume.doing(tx -> volume.fs.recountTree(tx, TreeCounts.newBuilder().setDir(in).setGroup(group).build()));
         assertEquals(List.of(), check());
@@ -226,7 +227,7 @@ class VolumeCheckTest {
     @Test
     void directories_that_are_each_others_parents() {
         var items = new TreeMap<>(volume.items);
-        var root = Inode.decode(FileSystem.ROOT_INO, items.get(Keys.inode(FileSystem.ROOT_INO)));
+        var root = Inode.decode(Inode.ROOT_INO, items.get(Keys.inode(Inode.ROOT_INO)));
         var lowest = Inode.decode(below, items.get(Keys.inode(below)));
         volume.doing(tx -> {
             for (long ino : new long[] {root.ino, below, dir}) tx.lockInode(ino, dev.cairn.transaction.LockMode.WRITE);

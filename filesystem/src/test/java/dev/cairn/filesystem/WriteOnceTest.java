@@ -6,6 +6,11 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 
 import dev.cairn.block.Formats;
+import dev.cairn.filesystem.values.ChecksumException;
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Flags;
+import dev.cairn.filesystem.values.SetAttr;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Errno;
 import java.util.Arrays;
 import java.util.SplittableRandom;
@@ -13,12 +18,12 @@ import org.junit.jupiter.api.Test;
 
 /// No change reaches a byte that the last commit refers to, and no damaged byte gets a valid checksum.
 class WriteOnceTest {
-    private static final int BLOCK = FileSystem.BLOCK_BYTES;
+    private static final int BLOCK = Sizes.BLOCK_BYTES;
     private static final int FILE_BYTES = 5 * BLOCK;
 
     private final SplittableRandom random = new SplittableRandom(1);
     private final MemoryVolume volume = new MemoryVolume(2000, 1);
-    private final long file = volume.calling(tx -> volume.fs.create(tx, 1, CallsTest.n("f"), 0644, Caller.ROOT, volume.now())).ino;
+    private final long file = volume.calling(tx -> volume.fs.create(tx, 1, CallsTest.n("f"), 0644, Creator.ROOT, volume.now())).ino;
     private byte[] model = {};
 
     private void write(int offset, int length, Runnable beforeFinish) {
@@ -51,8 +56,8 @@ class WriteOnceTest {
                 });
             }
             default -> {
-                int mode = random.nextBoolean() ? FileSystem.FALLOC_PUNCH_HOLE : FileSystem.FALLOC_ZERO_RANGE;
-                volume.fallocate(file, mode | FileSystem.FALLOC_KEEP_SIZE, offset, length);
+                int mode = random.nextBoolean() ? Flags.FALLOC_PUNCH_HOLE : Flags.FALLOC_ZERO_RANGE;
+                volume.fallocate(file, mode | Flags.FALLOC_KEEP_SIZE, offset, length);
                 Arrays.fill(model, Math.min(offset, model.length), Math.min(offset + length, model.length), (byte) 0);
             }
         }

@@ -11,22 +11,23 @@ import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.simulated.SimulatedDevice;
-import dev.cairn.filesystem.ChecksumException;
 import dev.cairn.filesystem.DataIo;
 import dev.cairn.filesystem.DataPlan;
-import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Inode;
-import dev.cairn.filesystem.SetAttr;
+import dev.cairn.filesystem.values.ChecksumException;
+import dev.cairn.filesystem.values.Flags;
+import dev.cairn.filesystem.values.SetAttr;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.proto.Manifest;
 import dev.cairn.quorum.ServerState;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Item;
-import dev.cairn.transaction.Items;
-import dev.cairn.transaction.Key;
-import dev.cairn.transaction.Operation.Hold;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Item;
+import dev.cairn.transaction.items.Items;
+import dev.cairn.transaction.items.Key;
+import dev.cairn.transaction.mount.Operation.Hold;
 import dev.cairn.transaction.run.BlockCache;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -50,12 +51,12 @@ import org.slf4j.LoggerFactory;
 /// What docs/integrity.md promises, on the real mount, server and runs over simulated devices.
 @Timeout(120)
 class DataIntegrityTest {
-    private static final int BLOCK = FileSystem.BLOCK_BYTES;
+    private static final int BLOCK = Sizes.BLOCK_BYTES;
     private static final int METADATA_BLOCK = 65_536;
 
     private final SplittableRandom random = new SplittableRandom(1);
     private final SimulatedVolume volume = SimulatedVolume.fresh(1024, 8192);
-    private final long file = volume.create(FileSystem.ROOT_INO, "file");
+    private final long file = volume.create(Inode.ROOT_INO, "file");
     private final MemorySegment buffer = Arena.ofAuto().allocate(1 << 20);
     private final Logger cacheLog = (Logger) LoggerFactory.getLogger(BlockCache.class);
 
@@ -223,7 +224,7 @@ class DataIntegrityTest {
         var late = volume.idleMount();
         volume.write(late, file, 7, Arrays.copyOf(bytes, 10 * BLOCK));
         assertThat(late.stop().toCompletableFuture().get(20, TimeUnit.SECONDS)).isNull();
-        volume.unlink(FileSystem.ROOT_INO, "file");
+        volume.unlink(Inode.ROOT_INO, "file");
         volume.commit();
         Awaitility.await().atMost(Duration.ofSeconds(20)).until(this::free, now -> now == before);
     }
@@ -235,7 +236,7 @@ class DataIntegrityTest {
             long sieve = allocateAll(large, "sieve");
             for (long block = 0; block < 20_000; block += 2) {
                 long offset = block * BLOCK;
-                large.run(Hold.MODIFY, tx -> large.files.fallocate(tx, sieve, FileSystem.FALLOC_PUNCH_HOLE | FileSystem.FALLOC_KEEP_SIZE,
+                large.run(Hold.MODIFY, tx -> large.files.fallocate(tx, sieve, Flags.FALLOC_PUNCH_HOLE | Flags.FALLOC_KEEP_SIZE,
                         offset, BLOCK, SimulatedVolume.now()));
             }
             large.commit();
@@ -247,7 +248,7 @@ class DataIntegrityTest {
     }
 
     private static long allocateAll(SimulatedVolume on, String name) {
-        long ino = on.create(FileSystem.ROOT_INO, name);
+        long ino = on.create(Inode.ROOT_INO, name);
         assertThatThrownBy(() -> {
             for (int step = 0; step < 10_000; step++) {
                 on.run(Hold.ALLOCATE, tx -> on.files.fallocate(tx, ino, 0, on.files.getattr(tx, ino).size, 1 << 30, SimulatedVolume.now()));

@@ -4,10 +4,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.block.Extent;
-import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.Inode;
 import dev.cairn.proto.RunRef;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Operation;
+import dev.cairn.transaction.mount.Operation;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Comparator;
@@ -20,7 +20,7 @@ import org.junit.jupiter.api.Timeout;
 /// Devices that fail do no harm beyond what they hold: an error that is told, no hang, nothing readable lost.
 @Timeout(value = 60, unit = TimeUnit.SECONDS)
 class DeviceFaultTest {
-    private static final long ROOT = FileSystem.ROOT_INO;
+    private static final long ROOT = Inode.ROOT_INO;
 
     // Large enough that the commit is written as a run on the device.
     private static void fill(SimulatedVolume volume, long dir, String prefix) {
@@ -56,7 +56,7 @@ class DeviceFaultTest {
 
     private static boolean readable(SimulatedVolume volume, String name) {
         try {
-            volume.run(dev.cairn.transaction.Operation.Hold.READ, tx -> volume.files.lookup(tx, ROOT, name.getBytes()));
+            volume.run(dev.cairn.transaction.mount.Operation.Hold.READ, tx -> volume.files.lookup(tx, ROOT, name.getBytes()));
             return true;
         } catch (Errno.Failure failure) {
             assertThat(failure.errno()).isEqualTo(Errno.EIO);
@@ -173,7 +173,7 @@ class DeviceFaultTest {
             volume.create(ROOT, "kept");
             volume.commit();
             volume.create(ROOT, "lost");
-            assertThatThrownBy(() -> volume.run(dev.cairn.transaction.Operation.Hold.MODIFY, tx -> {
+            assertThatThrownBy(() -> volume.run(dev.cairn.transaction.mount.Operation.Hold.MODIFY, tx -> {
                 tx.freeData(new Extent(1000, 1));
                 tx.freeData(new Extent(1000, 1));
                 return null;
@@ -203,6 +203,6 @@ class DeviceFaultTest {
     }
 
     private static long dataFree(SimulatedVolume volume) {
-        return volume.run(dev.cairn.transaction.Operation.Hold.READ, tx -> tx.space().getData().getFree());
+        return volume.run(dev.cairn.transaction.mount.Operation.Hold.READ, tx -> tx.space().getData().getFree());
     }
 }

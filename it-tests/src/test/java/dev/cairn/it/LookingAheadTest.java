@@ -2,8 +2,8 @@ package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.transaction.Key;
-import dev.cairn.transaction.Operation;
+import dev.cairn.transaction.items.Key;
+import dev.cairn.transaction.mount.Operation;
 import java.util.SplittableRandom;
 import org.junit.jupiter.api.Test;
 

@@ -59,4 +59,31 @@ class ModuleMapTest {
         ArchRuleDefinition.noClasses().that().resideOutsideOfPackage("dev.cairn.node.cli.*").and().doNotHaveSimpleName("Cairn")
                 .should().dependOnClassesThat().resideInAPackage("dev.cairn.node.cli.*").check(classes);
     }
+
+    @Test
+    void packages_of_transactions_know_only_those_below_them() {
+        var classes = new ClassFileImporter().withImportOption(new ImportOption.DoNotIncludeTests())
+                .importPackages("dev.cairn.transaction");
+        Architectures.layeredArchitecture().consideringOnlyDependenciesInLayers()
+                .layer("items").definedBy("dev.cairn.transaction.items")
+                .layer("run").definedBy("dev.cairn.transaction.run")
+                .layer("table").definedBy("dev.cairn.transaction.table")
+                .layer("shared").definedBy("dev.cairn.transaction")
+                .layer("mount").definedBy("dev.cairn.transaction.mount")
+                .whereLayer("items").mayNotAccessAnyLayer()
+                .whereLayer("run").mayOnlyAccessLayers("items")
+                .whereLayer("table").mayOnlyAccessLayers("items", "run")
+                .whereLayer("shared").mayOnlyAccessLayers("items", "run")
+                .check(classes);
+    }
+
+    @Test
+    void values_are_the_bottom_of_the_file_system_and_only_its_front_door_calls_the_feeds() {
+        var classes = new ClassFileImporter().withImportOption(new ImportOption.DoNotIncludeTests())
+                .importPackages("dev.cairn.filesystem");
+        ArchRuleDefinition.noClasses().that().resideInAPackage("dev.cairn.filesystem.values")
+                .should().dependOnClassesThat().resideInAnyPackage("dev.cairn.filesystem", "dev.cairn.filesystem.feed").check(classes);
+        ArchRuleDefinition.noClasses().that().resideInAPackage("dev.cairn.filesystem").and().doNotHaveSimpleName("FileSystem")
+                .should().dependOnClassesThat().resideInAPackage("dev.cairn.filesystem.feed").check(classes);
+    }
 }

@@ -3,7 +3,7 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.simulated.SimulatedDevice;
-import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.Inode;
 import dev.cairn.proto.ServerEvent;
 import java.util.ArrayList;
 import java.util.HashMap;
@@ -92,19 +92,19 @@ class PowerLossTest {
                 switch (random.nextInt(4)) {
                     case 0, 1 -> {
                         var content = new Content(random.nextLong(), random.nextInt(random.nextInt(6) == 0 ? 200_000 : 6_000));
-                        long ino = volume.create(FileSystem.ROOT_INO, "new");
+                        long ino = volume.create(Inode.ROOT_INO, "new");
                         if (content.size() > 0) volume.write(ino, 0, content.bytes());
-                        volume.rename(FileSystem.ROOT_INO, "new", name);
+                        volume.rename(Inode.ROOT_INO, "new", name);
                         files.put(name, content);
                         inodes.put(name, ino);
                     }
                     case 2 -> {
-                        if (files.remove(name) != null) volume.unlink(FileSystem.ROOT_INO, name);
+                        if (files.remove(name) != null) volume.unlink(Inode.ROOT_INO, name);
                     }
                     default -> {
                         var content = files.remove(name);
                         if (content == null) break;
-                        volume.rename(FileSystem.ROOT_INO, name, "moved" + name);
+                        volume.rename(Inode.ROOT_INO, name, "moved" + name);
                         files.put("moved" + name, content);
                     }
                 }
@@ -119,7 +119,7 @@ class PowerLossTest {
             List<Map<String, Content>> possible, String what) {
         try (var volume = SimulatedVolume.after(metadata, data, past)) {
             volume.deleteOrphans();
-            var found = volume.list(FileSystem.ROOT_INO);
+            var found = volume.list(Inode.ROOT_INO);
             // Half made, when the mount committed by itself: it has no final name and promises nothing.
             if (possible.size() > 1) found.remove("new");
             var bytes = new HashMap<String, byte[]>();
@@ -129,7 +129,7 @@ class PowerLossTest {
                 bytes.forEach((name, content) -> assertThat(content).as(name).isEqualTo(expected.get(name).bytes()));
             });
             // And it works on.
-            volume.create(FileSystem.ROOT_INO, "after");
+            volume.create(Inode.ROOT_INO, "after");
             volume.commit();
         }
     }

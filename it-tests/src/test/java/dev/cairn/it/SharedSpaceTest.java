@@ -3,7 +3,7 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.Inode;
 import dev.cairn.transaction.Errno;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
@@ -14,7 +14,7 @@ import org.junit.jupiter.api.Timeout;
 /// Two mounts of one volume, with all that lies between them and the server: actors, messages, commits.
 @Timeout(value = 60, unit = TimeUnit.SECONDS)
 class SharedSpaceTest {
-    private static final long ROOT = FileSystem.ROOT_INO;
+    private static final long ROOT = Inode.ROOT_INO;
     private static final int BLOCK = 4096;
     /// Of a data device of 16384 blocks.
     private static final int TARGET = 1024, LOW_MARK = 256, FIRST = 64;

@@ -4,12 +4,12 @@ import dev.cairn.block.DeviceGate;
 import dev.cairn.block.Formats;
 import dev.cairn.block.simulated.Recording;
 import dev.cairn.block.simulated.SimulatedDevice;
-import dev.cairn.filesystem.Caller;
 import dev.cairn.filesystem.DataIo;
 import dev.cairn.filesystem.DataPlan;
 import dev.cairn.filesystem.FileSystem;
-import dev.cairn.filesystem.Outcome;
-import dev.cairn.filesystem.Time;
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Outcome;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerRequest;
@@ -18,15 +18,15 @@ import dev.cairn.quorum.Decision;
 import dev.cairn.quorum.ServerCore;
 import dev.cairn.quorum.ServerSettings;
 import dev.cairn.quorum.ServerState;
-import dev.cairn.transaction.Coordinator;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Key;
-import dev.cairn.transaction.MountClient;
-import dev.cairn.transaction.MountListener;
-import dev.cairn.transaction.Operation;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Key;
+import dev.cairn.transaction.mount.Coordinator;
+import dev.cairn.transaction.mount.MountClient;
+import dev.cairn.transaction.mount.MountListener;
+import dev.cairn.transaction.mount.Operation;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.lang.foreign.Arena;
@@ -256,7 +256,7 @@ final class SimulatedVolume implements AutoCloseable {
     }
 
     long create(long dir, String name) {
-        return run(Operation.Hold.ALLOCATE, tx -> files.create(tx, dir, name.getBytes(), 0100644, Caller.ROOT, now())).ino;
+        return run(Operation.Hold.ALLOCATE, tx -> files.create(tx, dir, name.getBytes(), 0100644, Creator.ROOT, now())).ino;
     }
 
     boolean exists(long ino) {
@@ -269,7 +269,7 @@ final class SimulatedVolume implements AutoCloseable {
     }
 
     long mkdir(long dir, String name) {
-        return run(Operation.Hold.ALLOCATE, tx -> files.mkdir(tx, dir, name.getBytes(), 0755, Caller.ROOT, now())).ino;
+        return run(Operation.Hold.ALLOCATE, tx -> files.mkdir(tx, dir, name.getBytes(), 0755, Creator.ROOT, now())).ino;
     }
 
     /// Removes a name, and the inode when that was its last.
@@ -280,12 +280,12 @@ final class SimulatedVolume implements AutoCloseable {
 
     void rename(long dir, String from, String to) {
         var replaced = run(Operation.Hold.MODIFY,
-                tx -> files.rename(tx, dir, from.getBytes(), dir, to.getBytes(), 0, Caller.ROOT, now()));
+                tx -> files.rename(tx, dir, from.getBytes(), dir, to.getBytes(), 0, Creator.ROOT, now()));
         if (replaced != null && replaced.nlink == 0) deleteOrphan(replaced.ino);
     }
 
     private void deleteOrphan(long ino) {
-        for (long from = 0; from != FileSystem.STEPS_DONE; ) {
+        for (long from = 0; from != Outcome.STEPS_DONE; ) {
             long at = from;
             from = run(Operation.Hold.MODIFY, tx -> files.deleteOrphanStep(tx, ino, at));
         }

@@ -6,7 +6,7 @@ import dev.cairn.fuse.mount.KernelListener;
 import dev.cairn.fuse.mount.MountOptions;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.Transport;
-import dev.cairn.transaction.MountClient;
+import dev.cairn.transaction.mount.MountClient;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.nio.file.Path;

@@ -1,7 +1,7 @@
 package dev.cairn.node;
 
 import com.google.protobuf.ByteString;
-import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.fuse.calls.AdminIoctl;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.AdminRequest;
@@ -31,7 +31,7 @@ public final class FileDigest {
 
     /// Whether background work should compute the digest. It recalls nothing, and does not spend hours on the holes of a sparse file.
     public static boolean isWorthReading(long size, long onlineBlocks, long offlineBlocks) {
-        return offlineBlocks == 0 && size <= HOLE_BYTES_FREE + 4 * onlineBlocks * FileSystem.BLOCK_BYTES;
+        return offlineBlocks == 0 && size <= HOLE_BYTES_FREE + 4 * onlineBlocks * Sizes.BLOCK_BYTES;
     }
 
     /// Reads the first `size` bytes. Empty when the file ends earlier: it has become shorter, or a write that extends it has not returned.
@@ -40,7 +40,7 @@ public final class FileDigest {
     public static Optional<ByteString> compute(int fd, long size, Runnable progress) throws IOException {
         var digest = sha256();
         try (var arena = Arena.ofConfined()) {
-            var buffer = arena.allocate(Math.min(size, READ_BYTES), FileSystem.BLOCK_BYTES);
+            var buffer = arena.allocate(Math.min(size, READ_BYTES), Sizes.BLOCK_BYTES);
             long offset = 0;
             while (offset < size) {
                 long count = Libc.pread(fd, buffer, Math.min(buffer.byteSize(), size - offset), offset);

@@ -7,7 +7,7 @@ import dev.cairn.filesystem.Format1Items;
 import dev.cairn.quorum.RecordedState;
 import dev.cairn.quorum.journal.Format1Journal;
 import dev.cairn.transaction.CommittedItems;
-import dev.cairn.transaction.Operation;
+import dev.cairn.transaction.mount.Operation;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;

@@ -1,13 +1,13 @@
 package dev.cairn.node;
 
-import dev.cairn.filesystem.Caller;
-import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Preallocation;
+import dev.cairn.filesystem.values.Creator;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.quorum.journal.FileTree;
-import dev.cairn.transaction.Operation;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.mount.Operation;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.File;
 import java.io.IOException;
@@ -183,14 +183,14 @@ final class Training {
     private static void useClient(LocalVolume volume) throws IOException {
         var client = volume.client("training", Preallocation.DEFAULT);
         var files = client.fileSystem();
-        var caller = new Caller(ThisUser.uid(), ThisUser.gid(), 0);
+        var caller = new Creator(ThisUser.uid(), ThisUser.gid(), 0);
         for (long end = System.nanoTime() + WORK.toNanos(); System.nanoTime() < end; ) {
             byte[] name = "new".getBytes(StandardCharsets.UTF_8), other = "old".getBytes(StandardCharsets.UTF_8);
             var now = VolumeClient.now();
-            call(client, tx -> files.create(tx, FileSystem.ROOT_INO, name, 0644, caller, now));
-            call(client, tx -> files.lookup(tx, FileSystem.ROOT_INO, name));
-            call(client, tx -> files.rename(tx, FileSystem.ROOT_INO, name, FileSystem.ROOT_INO, other, 0, caller, now));
-            call(client, tx -> files.unlink(tx, FileSystem.ROOT_INO, other, now));
+            call(client, tx -> files.create(tx, Inode.ROOT_INO, name, 0644, caller, now));
+            call(client, tx -> files.lookup(tx, Inode.ROOT_INO, name));
+            call(client, tx -> files.rename(tx, Inode.ROOT_INO, name, Inode.ROOT_INO, other, 0, caller, now));
+            call(client, tx -> files.unlink(tx, Inode.ROOT_INO, other, now));
         }
         client.commit(WORK, () -> "the training's changes");
         client.mount().stop().toCompletableFuture().join();

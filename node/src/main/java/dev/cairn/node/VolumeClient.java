@@ -2,20 +2,21 @@ package dev.cairn.node;
 
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Format1Items;
+import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Preallocation;
-import dev.cairn.filesystem.Time;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.mount.KernelListener;
 import dev.cairn.proto.Resize;
 import dev.cairn.quorum.NodeIdentity;
 import dev.cairn.quorum.ServerAccess;
 import dev.cairn.quorum.ServerQuestion;
 import dev.cairn.quorum.ServerStatus;
-import dev.cairn.transaction.Coordinator;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
-import dev.cairn.transaction.MountClient;
-import dev.cairn.transaction.Operation;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.mount.Coordinator;
+import dev.cairn.transaction.mount.MountClient;
+import dev.cairn.transaction.mount.Operation;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.time.Duration;
@@ -77,7 +78,7 @@ record VolumeClient(MountClient mount, FileSystem fileSystem, KernelListener lis
             var now = now();
             var old = new AtomicBoolean();
             client.run("make-root", Operation.Hold.MODIFY, tx -> {
-                tx.lockInode(FileSystem.ROOT_INO, LockMode.WRITE);
+                tx.lockInode(Inode.ROOT_INO, LockMode.WRITE);
                 old.set(Format1Items.remain(tx));
                 if (!old.get()) client.fileSystem.format(tx, now, ThisUser.uid(), ThisUser.gid());
             }, REGISTERED_WITHIN,

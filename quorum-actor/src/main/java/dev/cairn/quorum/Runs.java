@@ -3,7 +3,7 @@ package dev.cairn.quorum;
 import com.google.protobuf.ByteString;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.RunRef;
-import dev.cairn.transaction.Key;
+import dev.cairn.transaction.items.Key;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.Comparator;

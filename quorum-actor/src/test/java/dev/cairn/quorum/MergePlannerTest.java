@@ -11,7 +11,7 @@ import dev.cairn.proto.RunRef;
 import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.MergePlanner.Zeal;
-import dev.cairn.transaction.Key;
+import dev.cairn.transaction.items.Key;
 import org.junit.jupiter.api.Test;
 
 /// What is worth a merge while nothing presses.

@@ -44,7 +44,7 @@ public final class CallingThread {
     }
 
     /// Whether the calling thread is within [#tell], or one of an executor's own.
-    static boolean isInside() {
+    public static boolean isInside() {
         return TRAMPOLINE.get().inside;
     }
 

@@ -2,6 +2,10 @@ package dev.cairn.transaction;
 
 import dev.cairn.block.BlockDevice;
 import dev.cairn.proto.Manifest;
+import dev.cairn.transaction.items.Cursor;
+import dev.cairn.transaction.items.Items;
+import dev.cairn.transaction.items.Key;
+import dev.cairn.transaction.items.NotReady;
 import dev.cairn.transaction.run.BlockCache;
 import dev.cairn.transaction.run.LoadResult;
 import dev.cairn.transaction.run.Needs;
@@ -38,7 +42,7 @@ public final class CommittedItems implements Items {
         this(RunSet.of(manifest), new BlockCache(metadata, fsid, cacheBytes, new SimpleMeterRegistry(), Tags.empty()));
     }
 
-    CommittedItems(RunSet runs, BlockCache cache) {
+    public CommittedItems(RunSet runs, BlockCache cache) {
         this.runs = runs;
         this.cache = cache;
     }

@@ -6,12 +6,15 @@ import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.TotalCounts;
+import dev.cairn.transaction.items.Cursor;
+import dev.cairn.transaction.items.Key;
 
 /// Shows a snapshot to the code that reads the live volume. It is for one thread that may wait: it reads missing blocks itself, and
 /// throws [CommittedItems.Unreadable] when it cannot. Every change gets EROFS.
 ///
 /// Nothing pins a snapshot. After reading file data, the caller makes sure that the snapshot still exists.
-record SnapshotTx(CommittedItems committed, long seq, BlockDevice device, SpaceReport space, long volumeSeconds) implements Tx, DataPin {
+public record SnapshotTx(CommittedItems committed, long seq, BlockDevice device, SpaceReport space, long volumeSeconds)
+        implements Tx, DataPin {
     @Override
     public byte[] get(Key key) {
         return committed.get(key);

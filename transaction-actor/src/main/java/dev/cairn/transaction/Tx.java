@@ -5,6 +5,8 @@ import dev.cairn.block.Formats;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.TotalCounts;
+import dev.cairn.transaction.items.Items;
+import dev.cairn.transaction.items.Key;
 import dev.cairn.transaction.run.RunSet;
 
 /// What an [Operation] sees of the volume while it runs: the newest state of every item, its own changes included.

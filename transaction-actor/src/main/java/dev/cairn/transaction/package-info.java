@@ -1,9 +1,6 @@
-/// Items, transactions and commit logs of one mount.
+/// What operations, mounts and the server share: the view of a volume that an operation gets ([dev.cairn.transaction.Tx]), totals,
+/// errors, and the envelopes of `cairn/server.proto`.
 ///
-/// Start at [dev.cairn.transaction.MountClient], the front door, and [dev.cairn.transaction.MountCore], where every event arrives.
-/// [dev.cairn.transaction.Transactions] holds
-/// what is dirty (an [dev.cairn.transaction.ItemTable] for each transaction) and what is committed,
-/// [dev.cairn.transaction.Commits] carries a transaction to durability, and
-/// [dev.cairn.transaction.LockClient] and [dev.cairn.transaction.ServerSession] are the mount's side of the protocol in
-/// `cairn/server.proto`. How runs look on the device, and how they are read and merged, is `dev.cairn.transaction.run`.
+/// The packages of this module, each knowing only those before it: `items` (keys and cursors), `run` (committed items on the device),
+/// `table` (uncommitted items in memory), this one, and `mount`, which runs operations and commits them.
 package dev.cairn.transaction;

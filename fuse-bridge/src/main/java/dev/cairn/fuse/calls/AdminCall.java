@@ -8,8 +8,8 @@ import dev.cairn.linux.Libc;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Operation;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.mount.Operation;
 import java.util.function.Consumer;
 import java.util.function.Function;
 

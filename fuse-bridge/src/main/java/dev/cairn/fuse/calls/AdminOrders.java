@@ -7,8 +7,10 @@ import dev.cairn.filesystem.DataIo;
 import dev.cairn.filesystem.Digests;
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.OperationKind;
-import dev.cairn.filesystem.Restored;
-import dev.cairn.filesystem.Time;
+import dev.cairn.filesystem.values.Outcome;
+import dev.cairn.filesystem.values.Restored;
+import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.Note;
 import dev.cairn.proto.ServerRequest;
@@ -112,7 +114,7 @@ final class AdminOrders {
 
     static void readBlock(AdminCall call, AdminReply.Builder reply) {
         var plan = call.request.plan;
-        call.apply(OperationKind.READ, tx -> call.files.planRead(tx, call.ino(), call.asked.getReadBlock(), FileSystem.BLOCK_BYTES, plan));
+        call.apply(OperationKind.READ, tx -> call.files.planRead(tx, call.ino(), call.asked.getReadBlock(), Sizes.BLOCK_BYTES, plan));
         var block = call.request.buffer.payload();
         try {
             DataIo.read(plan, block);
@@ -168,11 +170,11 @@ final class AdminOrders {
             long from = next;
             next = call.run(OperationKind.FORGET_DELETED, tx -> {
                 long step = call.files.shedDeletedStep(tx, forget.getIno(), notes, forget.getForce(), from);
-                if (step == FileSystem.STEPS_DONE)
+                if (step == Outcome.STEPS_DONE)
                     reply.getForgetDeletedBuilder().setGone(call.files.forgetDeleted(tx, forget.getIno(), notes, forget.getForce()));
                 return step;
             });
-        } while (next != FileSystem.STEPS_DONE);
+        } while (next != Outcome.STEPS_DONE);
     }
 
     /// The server has the queue of the calls that wait for the archive.

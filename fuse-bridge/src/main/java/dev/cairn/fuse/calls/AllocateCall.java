@@ -2,8 +2,8 @@ package dev.cairn.fuse.calls;
 
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
-import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.values.Flags;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 
@@ -29,9 +29,9 @@ final class AllocateCall implements Call {
     @Override
     public void serve() {
         request.mayWait();
-        boolean punch = (mode & FileSystem.FALLOC_PUNCH_HOLE) != 0;
+        boolean punch = (mode & Flags.FALLOC_PUNCH_HOLE) != 0;
         var ends = new Writing(request, ino, offset, length, punch ? Writing.Mode.ENDS_OF_HOLE : Writing.Mode.ENDS_OF_ZEROS, request.killPriv());
-        if (punch || (mode & FileSystem.FALLOC_ZERO_RANGE) != 0) {
+        if (punch || (mode & Flags.FALLOC_ZERO_RANGE) != 0) {
             request.enterGateAlone(ino);
             ends.write();
         }
@@ -42,7 +42,7 @@ final class AllocateCall implements Call {
         } catch (Errno.Failure e) {
             // The part that is done stays, but after an error the kernel believes that nothing has changed.
             if (done == 0 && ends.written == 0) throw e;
-            if ((mode & ~FileSystem.FALLOC_KEEP_SIZE) == 0) calls.kernelCache.attributesChanged(ino);
+            if ((mode & ~Flags.FALLOC_KEEP_SIZE) == 0) calls.kernelCache.attributesChanged(ino);
             else request.dropPages(ino, offset, length);
             throw e;
         }
@@ -53,7 +53,7 @@ final class AllocateCall implements Call {
     }
 
     private void grew(long stepBytes) {
-        if (stepBytes > 0 && (mode & FileSystem.FALLOC_KEEP_SIZE) == 0) request.grew(ino, offset + Math.min(length, done + stepBytes));
+        if (stepBytes > 0 && (mode & Flags.FALLOC_KEEP_SIZE) == 0) request.grew(ino, offset + Math.min(length, done + stepBytes));
     }
 
     @Override

@@ -1,6 +1,6 @@
 package dev.cairn.fuse.calls;
 
-import dev.cairn.filesystem.Offline;
+import dev.cairn.filesystem.values.Offline;
 import dev.cairn.proto.AwaitContents;
 import dev.cairn.proto.BlockRange;
 import dev.cairn.proto.ContentsWait;

@@ -1,10 +1,10 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.block.DeviceException;
-import dev.cairn.filesystem.ChecksumException;
 import dev.cairn.filesystem.DataPlan;
 import dev.cairn.filesystem.FileSystem;
-import dev.cairn.filesystem.Time;
+import dev.cairn.filesystem.values.ChecksumException;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.KernelCache;
 import dev.cairn.fuse.transport.ReplyLine;
@@ -15,8 +15,8 @@ import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
-import dev.cairn.transaction.Coordinator;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.mount.Coordinator;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.time.Duration;

@@ -2,7 +2,7 @@ package dev.cairn.fuse.calls;
 
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.fuse.transport.KernelCache;
-import dev.cairn.transaction.Key;
+import dev.cairn.transaction.items.Key;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.HashMap;
@@ -24,7 +24,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// Keeps what the kernel remembers true while other machines use the volume: what is cached under a lock is dropped before the lock
-/// goes. See [dev.cairn.transaction.MountListener], whose calls arrive here on the mount's thread.
+/// goes. See [dev.cairn.transaction.mount.MountListener], whose calls arrive here on the mount's thread.
 ///
 /// The kernel is told on threads of their own, since dropping pages waits for whoever reads them.
 ///

@@ -3,7 +3,7 @@ package dev.cairn.fuse.calls;
 import dev.cairn.proto.FileGrew;
 import dev.cairn.proto.FindUsers;
 import dev.cairn.proto.ServerRequest;
-import dev.cairn.transaction.Coordinator;
+import dev.cairn.transaction.mount.Coordinator;
 import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;

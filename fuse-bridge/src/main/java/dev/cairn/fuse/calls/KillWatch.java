@@ -1,8 +1,8 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.fuse.transport.ReplyLine;
-import dev.cairn.transaction.Coordinator;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.mount.Coordinator;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.Set;

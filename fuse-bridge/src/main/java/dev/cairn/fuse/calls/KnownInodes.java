@@ -3,7 +3,7 @@ package dev.cairn.fuse.calls;
 import static dev.cairn.fuse.calls.InodeTable.ABSENT;
 import static dev.cairn.fuse.calls.InodeTable.INO;
 
-import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.Inode;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
 import java.util.stream.LongStream;
@@ -129,7 +129,7 @@ final class KnownInodes {
             long row = table.find(ino);
             if (row == ABSENT) {
                 // The root it knows without having been told.
-                if (ino == FileSystem.ROOT_INO) table.set(table.add(ino), STATE, ONE | what);
+                if (ino == Inode.ROOT_INO) table.set(table.add(ino), STATE, ONE | what);
                 return;
             }
             table.set(row, STATE, table.get(row, STATE) | what | (size < 0 ? 0 : resized(table, row, size)));
@@ -304,7 +304,7 @@ final class KnownInodes {
 
     /// Without the root.
     long size() {
-        long size = known(FileSystem.ROOT_INO) ? -1 : 0;
+        long size = known(Inode.ROOT_INO) ? -1 : 0;
         for (var table : tables)
             synchronized (table) {
                 size += table.size();

@@ -7,8 +7,8 @@ import dev.cairn.proto.FileLock;
 import dev.cairn.proto.FileLockAnswer;
 import dev.cairn.proto.FileLockAnswer.Outcome;
 import dev.cairn.proto.LockFile;
-import dev.cairn.transaction.Coordinator;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.mount.Coordinator;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 

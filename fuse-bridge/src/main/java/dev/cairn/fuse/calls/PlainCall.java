@@ -2,17 +2,18 @@ package dev.cairn.fuse.calls;
 
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
-import dev.cairn.filesystem.Caller;
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.OperationKind;
-import dev.cairn.filesystem.Outcome;
-import dev.cairn.filesystem.SetAttr;
-import dev.cairn.filesystem.Time;
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Flags;
+import dev.cairn.filesystem.values.Outcome;
+import dev.cairn.filesystem.values.SetAttr;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Operation.Hold;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.mount.Operation.Hold;
 
 /// What one call of [FileSystem] answers: names, attributes, listings. The table from opcode to that call is [#kindOf] and [#attempt].
 final class PlainCall implements Call {
@@ -129,7 +130,7 @@ final class PlainCall implements Call {
             case READLINK -> buffer.replyBytes(fs.readlink(tx, node));
             case SYMLINK -> {
                 var name = buffer.name(0);
-                buffer.replyEntry(fs.symlink(tx, node, name, buffer.name(name.length + 1), new Caller(buffer.uid(), buffer.gid(), 0), now));
+                buffer.replyEntry(fs.symlink(tx, node, name, buffer.name(name.length + 1), new Creator(buffer.uid(), buffer.gid(), 0), now));
             }
             case MKNOD -> {
                 buffer.need(MKNOD_BYTES);
@@ -184,9 +185,9 @@ final class PlainCall implements Call {
     }
 
     /// The kernel has applied the umask unless it was told not to.
-    private Caller caller(int umaskAt) {
+    private Creator caller(int umaskAt) {
         int umask = calls.has(DONT_MASK) ? buffer.argU32(umaskAt) & 0777 : 0;
-        return new Caller(buffer.uid(), buffer.gid(), umask, calls.has(POSIX_ACL));
+        return new Creator(buffer.uid(), buffer.gid(), umask, calls.has(POSIX_ACL));
     }
 
     private void create(Tx tx) {
@@ -268,11 +269,11 @@ final class PlainCall implements Call {
         var from = buffer.name(namesAt);
         var to = buffer.name(namesAt + from.length + 1);
         long fromDir = buffer.node(), toDir = buffer.argU64(RENAME_NEW_DIR);
-        var replaced = fs.rename(tx, fromDir, from, toDir, to, flags, new Caller(buffer.uid(), buffer.gid(), 0, acls), now);
+        var replaced = fs.rename(tx, fromDir, from, toDir, to, flags, new Creator(buffer.uid(), buffer.gid(), 0, acls), now);
         if (replaced != null) lost(replaced);
         if (toDir == fromDir) return;
         moved = directoryNumber(fs.lookup(tx, toDir, to));
-        if ((flags & FileSystem.RENAME_EXCHANGE) != 0) movedBack = directoryNumber(fs.lookup(tx, fromDir, from));
+        if ((flags & Flags.RENAME_EXCHANGE) != 0) movedBack = directoryNumber(fs.lookup(tx, fromDir, from));
         // Telling the kernel of a new parent may wait.
         if (moved != 0 || movedBack != 0) request.mayWait();
     }

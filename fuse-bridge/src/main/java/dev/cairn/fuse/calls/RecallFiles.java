@@ -2,8 +2,8 @@ package dev.cairn.fuse.calls;
 
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.StandIns;
-import dev.cairn.transaction.Operation.Hold;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.mount.Operation.Hold;
 import java.util.LinkedHashMap;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;

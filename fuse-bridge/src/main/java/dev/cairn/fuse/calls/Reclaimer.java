@@ -2,12 +2,13 @@ package dev.cairn.fuse.calls;
 
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.transaction.CommittedItems;
-import dev.cairn.transaction.Coordinator;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Operation;
-import dev.cairn.transaction.Operation.Hold;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.mount.Coordinator;
+import dev.cairn.transaction.mount.Operation;
+import dev.cairn.transaction.mount.Operation.Hold;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Locale;
@@ -240,7 +241,7 @@ final class Reclaimer {
         public void done() {
             steps.ended();
             from = next;
-            if (from != FileSystem.STEPS_DONE && !stopped()) background.execute(this);
+            if (from != Outcome.STEPS_DONE && !stopped()) background.execute(this);
             else finish();
         }
 
@@ -372,7 +373,7 @@ final class Reclaimer {
 
         @Override
         long step(Tx tx, long from) {
-            if (through != 0) return fileSystem.forgetNames(tx, through) ? 0 : FileSystem.STEPS_DONE;
+            if (through != 0) return fileSystem.forgetNames(tx, through) ? 0 : Outcome.STEPS_DONE;
             items = tx.committed();
             keep = FileSystem.removedNamesKept(tx.space());
             return 0;
@@ -396,7 +397,7 @@ final class Reclaimer {
         @Override
         long step(Tx tx, long from) {
             found = tx.metadataLow() ? fileSystem.forgetOldestDeleted(tx, BATCH) : 0;
-            return found == 0 || gone + found >= MAKING_ROOM_FILES ? FileSystem.STEPS_DONE : 0;
+            return found == 0 || gone + found >= MAKING_ROOM_FILES ? Outcome.STEPS_DONE : 0;
         }
 
         @Override
@@ -430,7 +431,7 @@ final class Reclaimer {
         long step(Tx tx, long from) {
             found = fileSystem.nextOrphan(tx, after);
             named = found != 0 && fileSystem.isNamed(tx, found);
-            return FileSystem.STEPS_DONE;
+            return Outcome.STEPS_DONE;
         }
 
         @Override

@@ -3,10 +3,10 @@ package dev.cairn.fuse.calls;
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
 import dev.cairn.filesystem.DataPlan;
-import dev.cairn.filesystem.FileSystem;
-import dev.cairn.filesystem.KillPriv;
-import dev.cairn.filesystem.Offline;
 import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.values.KillPriv;
+import dev.cairn.filesystem.values.Offline;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.fuse.transport.ReplyLine;
 import dev.cairn.fuse.transport.Server;
 import dev.cairn.fuse.wire.FuseProtocol;
@@ -15,8 +15,8 @@ import dev.cairn.linux.Libc;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Operation.Hold;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.mount.Operation.Hold;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
@@ -149,7 +149,7 @@ final class Request implements Server.Exchange, KillPriv {
         plan.release();
         leaveGate();
         // The kernel takes a killed write for failed, but some of its bytes may have arrived.
-        if (watched.end() && changed != 0) calls.stalePages.dropLater(changed, 0, FileSystem.FILE_BYTES_MAX);
+        if (watched.end() && changed != 0) calls.stalePages.dropLater(changed, 0, Sizes.FILE_BYTES_MAX);
         calls.metrics.ended(buffer.opcode(), System.nanoTime() - beganAt);
         call = null;
         snapshot = null;

@@ -1,15 +1,15 @@
 package dev.cairn.fuse.calls;
 
-import dev.cairn.filesystem.Offline;
 import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.values.Offline;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.NotReady;
-import dev.cairn.transaction.Operation;
-import dev.cairn.transaction.Operation.Hold;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.NotReady;
+import dev.cairn.transaction.mount.Operation;
+import dev.cairn.transaction.mount.Operation.Hold;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.function.Function;

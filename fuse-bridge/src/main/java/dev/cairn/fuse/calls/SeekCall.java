@@ -1,7 +1,7 @@
 package dev.cairn.fuse.calls;
 
-import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.values.Flags;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
@@ -17,8 +17,8 @@ record SeekCall(Request request) implements Call {
         var buffer = request.buffer;
         buffer.need(FuseProtocol.LSEEK_BYTES);
         int whence = buffer.argU32(FuseProtocol.LSEEK_WHENCE);
-        if (whence != FileSystem.SEEK_DATA && whence != FileSystem.SEEK_HOLE) throw Errno.EINVAL.failure();
-        buffer.replyNumber(seek(buffer.node(), buffer.argU64(FuseProtocol.LSEEK_OFFSET), whence == FileSystem.SEEK_DATA));
+        if (whence != Flags.SEEK_DATA && whence != Flags.SEEK_HOLE) throw Errno.EINVAL.failure();
+        buffer.replyNumber(seek(buffer.node(), buffer.argU64(FuseProtocol.LSEEK_OFFSET), whence == Flags.SEEK_DATA));
     }
 
     private long seek(long ino, long offset, boolean data) {
@@ -40,9 +40,9 @@ record SeekCall(Request request) implements Call {
         var files = request.calls.fileSystem;
         long size = files.getattr(tx, ino).size;
         if (offset < 0 || offset >= size) throw Errno.ENXIO.failure();
-        long start = data ? offset : files.lseek(tx, ino, offset, FileSystem.SEEK_HOLE);
+        long start = data ? offset : files.lseek(tx, ino, offset, Flags.SEEK_HOLE);
         try {
-            return new Hole(start, start == size ? size : files.lseek(tx, ino, start, FileSystem.SEEK_DATA), size);
+            return new Hole(start, start == size ? size : files.lseek(tx, ino, start, Flags.SEEK_DATA), size);
         } catch (Errno.Failure e) {
             if (e.errno() != Errno.ENXIO) throw e;
             return new Hole(start, size, size);

@@ -57,14 +57,13 @@ import static dev.cairn.fuse.wire.FuseProtocol.TMPFILE;
 import static dev.cairn.fuse.wire.FuseProtocol.UNLINK;
 import static dev.cairn.fuse.wire.FuseProtocol.WRITE;
 
-import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Operation.Hold;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.mount.Operation.Hold;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 
@@ -106,7 +105,7 @@ final class SnapshotCall implements Call {
     }
 
     static boolean namesDirectory(RequestBuffer lookup) {
-        return lookup.node() == FileSystem.ROOT_INO && Arrays.equals(lookup.name(0), DIRECTORY);
+        return lookup.node() == Inode.ROOT_INO && Arrays.equals(lookup.name(0), DIRECTORY);
     }
 
     @Override
@@ -133,7 +132,7 @@ final class SnapshotCall implements Call {
     private Inode directory(boolean onlyWithSnapshots) {
         var list = calls.snapshots.list(GetSnapshots.newBuilder());
         if (onlyWithSnapshots && list.getSnapshotsCount() == 0) throw Errno.ENOENT.failure();
-        var inode = calls.snapshots.operate(Hold.READ, tx -> calls.fileSystem.getattr(tx, FileSystem.ROOT_INO));
+        var inode = calls.snapshots.operate(Hold.READ, tx -> calls.fileSystem.getattr(tx, Inode.ROOT_INO));
         inode.mode = Inode.S_IFDIR | 0555;
         inode.nlink = 1;
         inode.size = 0;
@@ -153,7 +152,7 @@ final class SnapshotCall implements Call {
                 if (found.getSnapshotsCount() == 0) throw Errno.ENOENT.failure();
                 int nr = found.getSnapshots(0).getNr();
                 buffer.inSnapshot(nr, false);
-                buffer.replyEntry(calls.fileSystem.getattr(calls.snapshots.open(nr), FileSystem.ROOT_INO));
+                buffer.replyEntry(calls.fileSystem.getattr(calls.snapshots.open(nr), Inode.ROOT_INO));
             }
             case READDIR, READDIRPLUS -> list();
             case GETXATTR -> throw Errno.ENODATA.failure();
@@ -169,9 +168,9 @@ final class SnapshotCall implements Call {
         buffer.need(IO_BYTES);
         long after = buffer.argU64(IO_OFFSET);
         buffer.beginListing(buffer.opcode() == READDIRPLUS, buffer.argU32(IO_SIZE));
-        boolean room = entry(after, 1, node, ".") && entry(after, DOTS, FileSystem.ROOT_INO, "..");
+        boolean room = entry(after, 1, node, ".") && entry(after, DOTS, Inode.ROOT_INO, "..");
         for (var snapshot : calls.snapshots.all()) {
-            long root = SnapshotNodes.prefix(snapshot.getNr()) | FileSystem.ROOT_INO;
+            long root = SnapshotNodes.prefix(snapshot.getNr()) | Inode.ROOT_INO;
             room = room && entry(after, DOTS + snapshot.getNr(), root, snapshot.getName());
         }
     }

@@ -5,13 +5,13 @@ import static dev.cairn.fuse.wire.FuseProtocol.IO_OFFSET;
 import static dev.cairn.fuse.wire.FuseProtocol.IO_SIZE;
 
 import dev.cairn.block.DeviceException;
-import dev.cairn.filesystem.ChecksumException;
 import dev.cairn.filesystem.DataIo;
 import dev.cairn.filesystem.DataPlan;
-import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Inode;
-import dev.cairn.filesystem.Offline;
 import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.values.ChecksumException;
+import dev.cairn.filesystem.values.Offline;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.Tx;
@@ -23,7 +23,7 @@ import org.slf4j.LoggerFactory;
 /// from a live file with the same contents ([RecallFiles]), and waits there like any other reader.
 final class SnapshotRead {
     private static final Logger log = LoggerFactory.getLogger(SnapshotRead.class);
-    private static final int BLOCK = FileSystem.BLOCK_BYTES;
+    private static final int BLOCK = Sizes.BLOCK_BYTES;
     /// The live file may change or go while the read waits.
     private static final int SOURCES_MAX = 4;
 

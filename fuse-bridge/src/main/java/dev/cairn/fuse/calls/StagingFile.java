@@ -1,6 +1,6 @@
 package dev.cairn.fuse.calls;
 
-import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.AdminReply;
@@ -87,7 +87,7 @@ public final class StagingFile implements AutoCloseable {
         end += bytes;
         try (var arena = Arena.ofConfined()) {
             // The hole has to lie within this file's size.
-            write(arena.allocate(FileSystem.BLOCK_BYTES, FileSystem.BLOCK_BYTES));
+            write(arena.allocate(Sizes.BLOCK_BYTES, Sizes.BLOCK_BYTES));
         }
         return handOver(from, bytes, file, dataVersion, offset);
     }
@@ -104,7 +104,7 @@ public final class StagingFile implements AutoCloseable {
         free();
         long bytes = contents.byteSize(), from = end;
         // Also if the write fails: what it leaves must never be taken for a hole.
-        end = Math.ceilDiv(from + bytes, FileSystem.BLOCK_BYTES) * FileSystem.BLOCK_BYTES;
+        end = Math.ceilDiv(from + bytes, Sizes.BLOCK_BYTES) * Sizes.BLOCK_BYTES;
         for (long done = 0; done < bytes; ) {
             long written = Libc.pwrite(fd, contents.asSlice(done), bytes - done, from + done);
             if (written <= 0) throw new IOException("cannot write to " + dir + ": " + Libc.reason((int) -written));

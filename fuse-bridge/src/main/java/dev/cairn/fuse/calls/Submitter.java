@@ -1,11 +1,11 @@
 package dev.cairn.fuse.calls;
 
-import dev.cairn.transaction.Coordinator;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Operation;
-import dev.cairn.transaction.Operation.Hold;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.mount.Coordinator;
+import dev.cairn.transaction.mount.Operation;
+import dev.cairn.transaction.mount.Operation.Hold;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.function.Function;

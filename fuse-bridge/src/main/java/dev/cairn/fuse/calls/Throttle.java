@@ -1,6 +1,6 @@
 package dev.cairn.fuse.calls;
 
-import dev.cairn.transaction.Operation;
+import dev.cairn.transaction.mount.Operation;
 import java.util.ArrayDeque;
 import java.util.concurrent.Executor;
 

@@ -2,7 +2,7 @@ package dev.cairn.fuse.calls;
 
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
-import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.transaction.Errno;
 
@@ -55,7 +55,7 @@ final class WriteCall implements Call {
         if (writing.offset != offset) {
             // The bytes are not where the kernel believes, so its pages are wrong in both places.
             long from = Math.min(writing.offset, offset);
-            calls.stalePages.dropLater(ino, from, FileSystem.FILE_BYTES_MAX - from);
+            calls.stalePages.dropLater(ino, from, Sizes.FILE_BYTES_MAX - from);
         } else if (direct) {
             // After an asynchronous direct write the kernel keeps the old pages and attributes that somebody has read meanwhile.
             if (calls.known.mayHavePages(ino)) request.dropPages(ino, offset, writing.written);

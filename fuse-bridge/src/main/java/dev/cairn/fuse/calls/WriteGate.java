@@ -1,6 +1,6 @@
 package dev.cairn.fuse.calls;
 
-import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.values.Sizes;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
@@ -36,8 +36,8 @@ final class WriteGate {
     Turn enter(long ino, long offset, long bytes) {
         long end = offset + bytes;
         // The plan refuses a range that makes no sense.
-        if (offset < 0 || bytes < 0 || end < 0 || end > Long.MAX_VALUE - FileSystem.BLOCK_BYTES) return enterAlone(ino);
-        return add(new Turn(ino, offset / FileSystem.BLOCK_BYTES, Math.ceilDiv(end, FileSystem.BLOCK_BYTES)));
+        if (offset < 0 || bytes < 0 || end < 0 || end > Long.MAX_VALUE - Sizes.BLOCK_BYTES) return enterAlone(ino);
+        return add(new Turn(ino, offset / Sizes.BLOCK_BYTES, Math.ceilDiv(end, Sizes.BLOCK_BYTES)));
     }
 
     Turn enterAlone(long ino) {

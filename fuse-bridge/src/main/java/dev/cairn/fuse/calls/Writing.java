@@ -3,10 +3,10 @@ package dev.cairn.fuse.calls;
 import dev.cairn.block.DeviceException;
 import dev.cairn.filesystem.DataIo;
 import dev.cairn.filesystem.DataPlan;
-import dev.cairn.filesystem.FileSystem;
-import dev.cairn.filesystem.KillPriv;
 import dev.cairn.filesystem.OperationKind;
-import dev.cairn.filesystem.Outcome;
+import dev.cairn.filesystem.values.KillPriv;
+import dev.cairn.filesystem.values.Outcome;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Tx;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -93,7 +93,7 @@ final class Writing {
         long end = plan.offset() + plan.bytes();
         if (zeros || end <= plan.fileBytes()) return;
         // A log that is read elsewhere costs a message for each page, not for each line: page faults check whole pages.
-        boolean samePage = Math.ceilDiv(end, FileSystem.BLOCK_BYTES) == Math.ceilDiv(plan.fileBytes(), FileSystem.BLOCK_BYTES);
+        boolean samePage = Math.ceilDiv(end, Sizes.BLOCK_BYTES) == Math.ceilDiv(plan.fileBytes(), Sizes.BLOCK_BYTES);
         if (samePage && mode == Mode.AT_END) calls.known.grew(ino, end);
         else request.grew(ino, end);
     }

@@ -2,8 +2,8 @@ package dev.cairn.fuse.calls;
 
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
-import dev.cairn.filesystem.FileSystem;
-import dev.cairn.filesystem.Time;
+import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
@@ -24,7 +24,7 @@ final class Xattrs {
         buffer.need(nameAt);
         var name = nameToChange(buffer, calls, nameAt);
         int size = buffer.argU32(SETXATTR_SIZE);
-        if (size < 0 || size > FileSystem.XATTR_BYTES_MAX) throw Errno.E2BIG.failure();
+        if (size < 0 || size > Sizes.XATTR_BYTES_MAX) throw Errno.E2BIG.failure();
         boolean killSgid = nameAt == SETXATTR_BYTES && (buffer.argU32(SETXATTR_EXT_FLAGS) & SETXATTR_ACL_KILL_SGID) != 0;
         calls.fileSystem.setxattr(tx, buffer.node(), name, buffer.bytes(nameAt + name.length + 1, size), buffer.argU32(SETXATTR_FLAGS),
                 killSgid, now);

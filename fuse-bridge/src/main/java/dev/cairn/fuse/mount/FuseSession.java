@@ -2,8 +2,8 @@ package dev.cairn.fuse.mount;
 
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
-import dev.cairn.filesystem.ChecksumException;
 import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.fuse.calls.Calls;
 import dev.cairn.fuse.calls.Submitter;
 import dev.cairn.fuse.transport.CpuLatency;

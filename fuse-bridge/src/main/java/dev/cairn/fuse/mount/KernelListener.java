@@ -1,8 +1,8 @@
 package dev.cairn.fuse.mount;
 
 import dev.cairn.fuse.calls.Coherence;
-import dev.cairn.transaction.Key;
-import dev.cairn.transaction.MountListener;
+import dev.cairn.transaction.items.Key;
+import dev.cairn.transaction.mount.MountListener;
 import java.util.function.Consumer;
 
 /// What a mount says of its locks and lease, passed on to the kernel that it serves. Made before both: as long as no session has

@@ -2,8 +2,8 @@ package dev.cairn.fuse.wire;
 
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
-import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
 import java.lang.foreign.MemorySegment;
@@ -86,7 +86,7 @@ final class ReplyEncoder {
         out.set(U32, at + ATTR_UID, inode.uid);
         out.set(U32, at + ATTR_GID, inode.gid);
         out.set(U32, at + ATTR_RDEV, inode.rdev);
-        out.set(U32, at + ATTR_BLKSIZE, FileSystem.BLOCK_BYTES);
+        out.set(U32, at + ATTR_BLKSIZE, Sizes.BLOCK_BYTES);
         out.set(U32, at + ATTR_FLAGS, 0);
     }
 
@@ -95,7 +95,7 @@ final class ReplyEncoder {
         valid(out, at + STATX_OUT_VALID, at + STATX_OUT_VALID_NSEC, cache.attributeNanos());
         long to = at + STATX_OUT_STAT;
         out.set(U32, to + STX_MASK, STATX_BASIC_STATS_AND_BTIME);
-        out.set(U32, to + STX_BLKSIZE, FileSystem.BLOCK_BYTES);
+        out.set(U32, to + STX_BLKSIZE, Sizes.BLOCK_BYTES);
         out.set(U32, to + STX_NLINK, inode.nlink);
         out.set(U32, to + STX_UID, inode.uid);
         out.set(U32, to + STX_GID, inode.gid);
@@ -141,9 +141,9 @@ final class ReplyEncoder {
         out.set(U64, at + STATFS_BAVAIL, metadata.getFree() == 0 ? 0 : data.getFree());
         out.set(U64, at + STATFS_FILES, space.getInodeCount() + filesFree);
         out.set(U64, at + STATFS_FFREE, filesFree);
-        out.set(U32, at + STATFS_BSIZE, FileSystem.BLOCK_BYTES);
-        out.set(U32, at + STATFS_NAMELEN, FileSystem.NAME_BYTES_MAX);
-        out.set(U32, at + STATFS_FRSIZE, FileSystem.BLOCK_BYTES);
+        out.set(U32, at + STATFS_BSIZE, Sizes.BLOCK_BYTES);
+        out.set(U32, at + STATFS_NAMELEN, Sizes.NAME_BYTES_MAX);
+        out.set(U32, at + STATFS_FRSIZE, Sizes.BLOCK_BYTES);
         return STATFS_BYTES;
     }
 }

@@ -5,9 +5,9 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import dev.cairn.filesystem.Caller;
-import dev.cairn.filesystem.FileSystem;
-import dev.cairn.filesystem.Time;
+import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.calls.AdminIoctl;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.CpuLatencyTest;
@@ -407,8 +407,8 @@ class FuseMountTest {
         var now = new Time(1, 0);
         for (int i = 0; i < 20; i++) {
             var name = ("orphan" + i).getBytes();
-            volume.doing(tx -> volume.fileSystem.create(tx, FileSystem.ROOT_INO, name, 0100644, Caller.ROOT, now));
-            volume.doing(tx -> volume.fileSystem.unlink(tx, FileSystem.ROOT_INO, name, now));
+            volume.doing(tx -> volume.fileSystem.create(tx, Inode.ROOT_INO, name, 0100644, Creator.ROOT, now));
+            volume.doing(tx -> volume.fileSystem.unlink(tx, Inode.ROOT_INO, name, now));
         }
         assertThat(volume.items()).isGreaterThan(items);
         session = start();

@@ -4,7 +4,7 @@ import dev.cairn.block.Formats;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeGeometry;
-import dev.cairn.transaction.MountStatus;
+import dev.cairn.transaction.mount.MountStatus;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;

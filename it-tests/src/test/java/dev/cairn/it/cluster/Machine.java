@@ -4,28 +4,31 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.filesystem.FileSystem;
-import dev.cairn.filesystem.Time;
+import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.values.Outcome;
+import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.link.Link;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.quorum.Incarnations;
-import dev.cairn.transaction.CommitWriter;
 import dev.cairn.transaction.CommittedItems;
-import dev.cairn.transaction.Coordinator;
-import dev.cairn.transaction.CoordinatorMeters;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Key;
-import dev.cairn.transaction.MergeWorker;
-import dev.cairn.transaction.MountCore;
-import dev.cairn.transaction.MountEffect;
-import dev.cairn.transaction.MountEvent;
-import dev.cairn.transaction.MountListener;
-import dev.cairn.transaction.MountSettings;
-import dev.cairn.transaction.MountStatus;
-import dev.cairn.transaction.Operation;
-import dev.cairn.transaction.TrackedDevice;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Key;
+import dev.cairn.transaction.mount.CommitWriter;
+import dev.cairn.transaction.mount.Coordinator;
+import dev.cairn.transaction.mount.CoordinatorMeters;
+import dev.cairn.transaction.mount.MergeWorker;
+import dev.cairn.transaction.mount.MountCore;
+import dev.cairn.transaction.mount.MountEffect;
+import dev.cairn.transaction.mount.MountEvent;
+import dev.cairn.transaction.mount.MountListener;
+import dev.cairn.transaction.mount.MountSettings;
+import dev.cairn.transaction.mount.MountStatus;
+import dev.cairn.transaction.mount.Operation;
+import dev.cairn.transaction.mount.TrackedDevice;
 import dev.cairn.transaction.run.BlockCache;
 import io.micrometer.core.instrument.Tags;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
@@ -86,7 +89,7 @@ final class Machine extends Cluster.Process implements MountListener {
             files.format(tx, time());
             return "";
         }, _ -> {
-            kernel.given(FileSystem.ROOT_INO, true);
+            kernel.given(Inode.ROOT_INO, true);
             programs.start();
         }, _ -> {});
     }
@@ -383,7 +386,7 @@ final class Machine extends Cluster.Process implements MountListener {
             next[0] = files.deleteOrphanStep(tx, ino, from);
             return "";
         }, _ -> {
-            if (next[0] == FileSystem.STEPS_DONE) background--;
+            if (next[0] == Outcome.STEPS_DONE) background--;
             else delete(ino, next[0]);
         }, _ -> background--);
     }
@@ -473,7 +476,7 @@ final class Machine extends Cluster.Process implements MountListener {
         var tree = new TreeMap<String, String>();
         call("tree", Operation.Hold.READ, tx -> {
             tree.clear();
-            walk(tx, "", FileSystem.ROOT_INO, tree);
+            walk(tx, "", Inode.ROOT_INO, tree);
             return "";
         }, _ -> then.accept(tree), errno -> {
             throw new AssertionError("%x cannot list the tree: %s".formatted(rid, errno));
@@ -483,7 +486,7 @@ final class Machine extends Cluster.Process implements MountListener {
     private void walk(Tx tx, String path, long ino, TreeMap<String, String> tree) {
         var inode = files.getattr(tx, ino);
         if (!inode.isDirectory()) {
-            tree.put(path + "/", "file of %d blocks".formatted(inode.size / FileSystem.BLOCK_BYTES));
+            tree.put(path + "/", "file of %d blocks".formatted(inode.size / Sizes.BLOCK_BYTES));
             return;
         }
         tree.put(path + "/", "directory");

@@ -1,6 +1,7 @@
 package dev.cairn.it.cluster;
 
-import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Errno;
 import java.util.ArrayList;
 import java.util.List;
@@ -24,7 +25,7 @@ final class Model {
             for (long n = block; n < block + count; n++) {
                 node.blocks.put(n, number);
             }
-            node.size = Math.max(node.size, (block + count) * FileSystem.BLOCK_BYTES);
+            node.size = Math.max(node.size, (block + count) * Sizes.BLOCK_BYTES);
             return "written";
         }
     }
@@ -56,7 +57,7 @@ final class Model {
 
     private void clear() {
         nodes = new TreeMap<>();
-        var root = new Node(FileSystem.ROOT_INO, true);
+        var root = new Node(Inode.ROOT_INO, true);
         root.links = 1;
         nodes.put(root.ino, root);
     }
@@ -208,7 +209,7 @@ final class Model {
         return model -> {
             var node = model.node(ino);
             node.blocks.tailMap(blocks, true).clear();
-            node.size = blocks * FileSystem.BLOCK_BYTES;
+            node.size = blocks * Sizes.BLOCK_BYTES;
             return "truncated";
         };
     }
@@ -217,14 +218,14 @@ final class Model {
     List<Long> contents(long ino) {
         var node = node(ino);
         var contents = new ArrayList<Long>();
-        for (long n = 0; n < node.size / FileSystem.BLOCK_BYTES; n++) contents.add(node.blocks.getOrDefault(n, 0L));
+        for (long n = 0; n < node.size / Sizes.BLOCK_BYTES; n++) contents.add(node.blocks.getOrDefault(n, 0L));
         return contents;
     }
 
     /// All paths, with what is there.
     TreeMap<String, String> tree() {
         var tree = new TreeMap<String, String>();
-        walk("", nodes.get(FileSystem.ROOT_INO), tree);
+        walk("", nodes.get(Inode.ROOT_INO), tree);
         return tree;
     }
 
@@ -243,7 +244,7 @@ final class Model {
     }
 
     private void walk(String path, Node node, TreeMap<String, String> tree) {
-        tree.put(path + "/", node.directory ? "directory" : "file of %d blocks".formatted(node.size / FileSystem.BLOCK_BYTES));
+        tree.put(path + "/", node.directory ? "directory" : "file of %d blocks".formatted(node.size / Sizes.BLOCK_BYTES));
         node.names.forEach((name, child) -> walk(path + "/" + name, child, tree));
     }
 }

@@ -1,16 +1,18 @@
 package dev.cairn.it.cluster;
 
 import dev.cairn.block.DeviceException;
-import dev.cairn.filesystem.Caller;
 import dev.cairn.filesystem.DataIo;
 import dev.cairn.filesystem.DataPlan;
 import dev.cairn.filesystem.FileSystem;
-import dev.cairn.filesystem.Outcome;
-import dev.cairn.filesystem.SetAttr;
-import dev.cairn.transaction.Coordinator;
+import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Outcome;
+import dev.cairn.filesystem.values.SetAttr;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Operation;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.mount.Coordinator;
+import dev.cairn.transaction.mount.Operation;
 import java.lang.foreign.Arena;
 import java.lang.foreign.ValueLayout;
 import java.nio.ByteBuffer;
@@ -25,7 +27,7 @@ import java.util.function.Function;
 /// The programs that work on one machine: random calls, each checked against the [Model] when it takes effect. They end with the machine.
 final class Programs {
     private static final long MILLI = 1_000_000;
-    private static final int COUNT = 3, NAMES = 4, BLOCKS = 6, BLOCK = FileSystem.BLOCK_BYTES;
+    private static final int COUNT = 3, NAMES = 4, BLOCKS = 6, BLOCK = Sizes.BLOCK_BYTES;
 
     private final Machine machine;
     private final Cluster cluster;
@@ -109,7 +111,7 @@ final class Programs {
             case 19, 20 -> tag(program, random.nextBoolean() && file != 0 ? file : dir, random.nextInt(3) > 0);
             default -> {
                 long ino = random.nextBoolean() ? file : dir;
-                if (ino != 0 && ino != FileSystem.ROOT_INO && !dataInUse.contains(ino)
+                if (ino != 0 && ino != Inode.ROOT_INO && !dataInUse.contains(ino)
                         && calls.values().stream().noneMatch(call -> call.contains(String.valueOf(ino)))) machine.forget(ino);
                 work(program);
             }
@@ -158,8 +160,8 @@ final class Programs {
     private void make(int program, long dir, String name, boolean directory) {
         var made = new long[1];
         checked(program, "make %d/%s%s".formatted(dir, name, directory ? "/" : ""), Operation.Hold.ALLOCATE, tx -> {
-            made[0] = directory ? files.mkdir(tx, dir, name.getBytes(), 0755, Caller.ROOT, machine.time()).ino
-                    : files.create(tx, dir, name.getBytes(), 0100644, Caller.ROOT, machine.time()).ino;
+            made[0] = directory ? files.mkdir(tx, dir, name.getBytes(), 0755, Creator.ROOT, machine.time()).ino
+                    : files.create(tx, dir, name.getBytes(), 0100644, Creator.ROOT, machine.time()).ino;
             if (!directory && hasCopy(made[0])) files.setxattr(tx, made[0], "cairn.hide.copy.tape".getBytes(), "1 4096 object".getBytes(), 0, machine.time());
             return "made";
         }, model -> Model.make(dir, name, directory, made[0]).apply(model), _ -> kernel.given(made[0], directory));
@@ -179,7 +181,7 @@ final class Programs {
     private void rename(int program, long fromDir, String from, long toDir, String to) {
         var gone = new long[1];
         checked(program, "rename %d/%s to %d/%s".formatted(fromDir, from, toDir, to), Operation.Hold.MODIFY, tx -> {
-            var inode = files.rename(tx, fromDir, from.getBytes(), toDir, to.getBytes(), 0, Caller.ROOT, machine.time());
+            var inode = files.rename(tx, fromDir, from.getBytes(), toDir, to.getBytes(), 0, Creator.ROOT, machine.time());
             gone[0] = inode != null && inode.nlink == 0 ? inode.ino : 0;
             return inode == null ? "renamed" : "renamed over " + inode.ino + " " + inode.nlink;
         }, Model.rename(fromDir, from, toDir, to), _ -> {

@@ -4,9 +4,9 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.Formats;
 import dev.cairn.filesystem.DataPlan;
 import dev.cairn.filesystem.Digests;
-import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Scrubbing;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.node.FileDigest;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.ScrubProgress;
@@ -24,7 +24,7 @@ import java.util.function.Consumer;
 /// One pass over a volume: every block of every run, then every online block of every file. A step reads at most 1 MiB, and nothing is
 /// locked or pinned between two steps. The snapshots follow, from the newest on, each with the blocks that the one before lacks.
 final class Pass {
-    private static final int BLOCK = FileSystem.BLOCK_BYTES;
+    private static final int BLOCK = Sizes.BLOCK_BYTES;
     private static final int STEP_BYTES = 1 << 20;
     /// A step's data in so many extents is rewritten, if that leaves at most a quarter of them.
     private static final int FRAGMENTED_EXTENTS = 16;
@@ -144,7 +144,7 @@ final class Pass {
         for (int i = 0; i < STEP_BYTES / RunScrub.BLOCK_BYTES; i++) {
             var block = runs.verifyNext(progress.getRun(), progress.getRunBlock(), buffer);
             if (block == null || block.run() > progress.getLastRun()) {
-                progress.setIno(FileSystem.ROOT_INO);
+                progress.setIno(Inode.ROOT_INO);
                 return;
             }
             if (block.damage() != null) {

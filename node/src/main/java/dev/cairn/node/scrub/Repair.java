@@ -3,14 +3,14 @@ package dev.cairn.node.scrub;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import dev.cairn.filesystem.DataPlan;
-import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Scrubbing;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.node.tier.Copy;
 import dev.cairn.node.tier.CopyReader;
 import dev.cairn.proto.Damage;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Operation.Hold;
+import dev.cairn.transaction.mount.Operation.Hold;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -21,7 +21,7 @@ import java.util.Optional;
 
 /// Confirms that a block of a file is damaged, and replaces it from a tier. The damaged block stays until verified bytes are in hand.
 final class Repair {
-    private static final int BLOCK = FileSystem.BLOCK_BYTES;
+    private static final int BLOCK = Sizes.BLOCK_BYTES;
     private static final int POLICY_BYTES_MAX = 1 << 20;
 
     private final BlockingMount mount;
@@ -88,7 +88,7 @@ final class Repair {
         try (var arena = Arena.ofConfined()) {
             var text = arena.allocate(POLICY_BYTES_MAX, BLOCK);
             mount.run(Hold.READ, tx -> {
-                long ino = FileSystem.ROOT_INO;
+                long ino = Inode.ROOT_INO;
                 for (var name : List.of(".cairn", "tiers", tier, "policy.conf")) {
                     ino = mount.files.lookup(tx, ino, name.getBytes(UTF_8)).ino;
                 }

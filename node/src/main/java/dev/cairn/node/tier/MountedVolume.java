@@ -2,7 +2,7 @@ package dev.cairn.node.tier;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.block.Formats;
-import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.fuse.calls.AdminIoctl;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
@@ -99,7 +99,7 @@ final class MountedVolume implements AutoCloseable {
     }
 
     static long wholeBlocks(long bytes) {
-        return Math.ceilDiv(bytes, FileSystem.BLOCK_BYTES) * FileSystem.BLOCK_BYTES;
+        return Math.ceilDiv(bytes, Sizes.BLOCK_BYTES) * Sizes.BLOCK_BYTES;
     }
 
     /// Bytes of a file that have contents.
@@ -111,12 +111,12 @@ final class MountedVolume implements AutoCloseable {
     List<Extent> extents(long ino, long from, long to) throws IOException {
         var extents = new ArrayList<Extent>();
         for (long at = from; at < to; ) {
-            var reply = ask(ino, AdminRequest.newBuilder().setMapExtents(MapExtents.newBuilder().setFirstBlock(at / FileSystem.BLOCK_BYTES)));
+            var reply = ask(ino, AdminRequest.newBuilder().setMapExtents(MapExtents.newBuilder().setFirstBlock(at / Sizes.BLOCK_BYTES)));
             if (isGone(reply)) return List.of();
             if (reply.getErrno() != 0) throw new IOException("cannot list the extents of inode " + ino + ": " + reply.getWhy());
             for (var row : reply.getMapExtents().getRowsList()) {
-                long start = Math.max(at, row.getLogical() * FileSystem.BLOCK_BYTES);
-                at = Math.min(to, (row.getLogical() + row.getCount()) * FileSystem.BLOCK_BYTES);
+                long start = Math.max(at, row.getLogical() * Sizes.BLOCK_BYTES);
+                at = Math.min(to, (row.getLogical() + row.getCount()) * Sizes.BLOCK_BYTES);
                 if (start < at && !row.getUnwritten()) extents.add(new Extent(start, at, row.getOffline(), row.getDataVersion()));
             }
             if (!reply.getMapExtents().getMore()) break;

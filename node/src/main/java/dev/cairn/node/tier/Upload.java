@@ -1,6 +1,6 @@
 package dev.cairn.node.tier;
 
-import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.proto.StatMoreReply;
 import java.util.ArrayList;
 import java.util.List;
@@ -48,7 +48,7 @@ record Upload(List<StatMoreReply> files) {
 
     /// Packs store holes as zeros, so a file with many gets an object of its own.
     private static boolean isPacked(StatMoreReply file) {
-        long holeBytes = file.getSize() - (file.getOnlineBlocks() + file.getOfflineBlocks()) * FileSystem.BLOCK_BYTES;
+        long holeBytes = file.getSize() - (file.getOnlineBlocks() + file.getOfflineBlocks()) * Sizes.BLOCK_BYTES;
         return file.getSize() <= SMALL_BYTES && holeBytes < PACKED_HOLE_BYTES_MAX;
     }
 

@@ -2,7 +2,7 @@ package dev.cairn.transaction.run;
 
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceException;
-import dev.cairn.transaction.Key;
+import dev.cairn.transaction.items.Key;
 import dev.cairn.transaction.run.Needs.BlockId;
 import dev.cairn.transaction.run.Needs.Need;
 import io.micrometer.core.instrument.FunctionCounter;

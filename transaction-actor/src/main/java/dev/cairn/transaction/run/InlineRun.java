@@ -2,8 +2,8 @@ package dev.cairn.transaction.run;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.proto.RunRef;
-import dev.cairn.transaction.Item;
-import dev.cairn.transaction.Key;
+import dev.cairn.transaction.items.Item;
+import dev.cairn.transaction.items.Key;
 
 /// A run so small that it travels and lives inside its [RunRef]: no block of the device is written or read.
 public final class InlineRun {

@@ -2,8 +2,8 @@ package dev.cairn.transaction.run;
 
 import static java.nio.ByteOrder.BIG_ENDIAN;
 
-import dev.cairn.transaction.Item;
-import dev.cairn.transaction.Key;
+import dev.cairn.transaction.items.Item;
+import dev.cairn.transaction.items.Key;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.VarHandle;
 import java.util.Arrays;

@@ -1,7 +1,7 @@
 package dev.cairn.transaction.run;
 
-import dev.cairn.transaction.Item;
-import dev.cairn.transaction.Key;
+import dev.cairn.transaction.items.Item;
+import dev.cairn.transaction.items.Key;
 import java.util.Arrays;
 
 /// Items on their way into a data block: the columns of [RunFormat] while they grow. At their largest they take 300 KiB, which

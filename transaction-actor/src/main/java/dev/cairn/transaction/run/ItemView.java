@@ -1,7 +1,7 @@
 package dev.cairn.transaction.run;
 
-import dev.cairn.transaction.Item;
-import dev.cairn.transaction.Key;
+import dev.cairn.transaction.items.Item;
+import dev.cairn.transaction.items.Key;
 
 /// One item inside a decoded block, looked at in place. Reused: it shows something else after the next call on whatever
 /// handed it out.

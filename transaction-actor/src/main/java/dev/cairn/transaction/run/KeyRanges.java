@@ -1,7 +1,7 @@
 package dev.cairn.transaction.run;
 
 import dev.cairn.proto.RunRef;
-import dev.cairn.transaction.Key;
+import dev.cairn.transaction.items.Key;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;

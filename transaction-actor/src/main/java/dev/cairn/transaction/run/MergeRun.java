@@ -7,7 +7,7 @@ import dev.cairn.block.Extent;
 import dev.cairn.proto.CompleteMerge;
 import dev.cairn.proto.MergeJob;
 import dev.cairn.proto.MergedInput;
-import dev.cairn.transaction.Key;
+import dev.cairn.transaction.items.Key;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;
 

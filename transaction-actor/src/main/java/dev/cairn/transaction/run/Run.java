@@ -2,7 +2,7 @@ package dev.cairn.transaction.run;
 
 import dev.cairn.block.BlockDevice;
 import dev.cairn.proto.RunRef;
-import dev.cairn.transaction.Key;
+import dev.cairn.transaction.items.Key;
 
 /// A [RunRef] ready for use: checked, its keys parsed, its blocks addressable by ordinal.
 final class Run {

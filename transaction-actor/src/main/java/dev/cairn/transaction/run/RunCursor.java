@@ -1,7 +1,7 @@
 package dev.cairn.transaction.run;
 
-import dev.cairn.transaction.Key;
-import dev.cairn.transaction.NotReady;
+import dev.cairn.transaction.items.Key;
+import dev.cairn.transaction.items.NotReady;
 import java.util.List;
 
 /// A walk over all runs at once: the newest version of each key, in order, deletions included. Between two calls of

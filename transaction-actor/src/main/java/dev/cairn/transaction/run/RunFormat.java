@@ -1,8 +1,8 @@
 package dev.cairn.transaction.run;
 
 import dev.cairn.block.MetadataBlock;
-import dev.cairn.transaction.Item;
-import dev.cairn.transaction.Key;
+import dev.cairn.transaction.items.Item;
+import dev.cairn.transaction.items.Key;
 
 /// The bytes of a run. A run is written once, in ascending order of its keys, and never changed.
 ///

@@ -1,6 +1,6 @@
 package dev.cairn.transaction.run;
 
-import dev.cairn.transaction.Key;
+import dev.cairn.transaction.items.Key;
 
 /// The first key of each data block of a run: all index blocks of the run together.
 final class RunIndex implements Decoded {

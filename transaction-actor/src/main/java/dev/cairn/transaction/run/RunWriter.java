@@ -6,7 +6,7 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.Extent;
 import dev.cairn.block.MetadataBlock;
 import dev.cairn.proto.RunRef;
-import dev.cairn.transaction.Key;
+import dev.cairn.transaction.items.Key;
 import java.util.Arrays;
 import java.util.List;
 
@@ -41,7 +41,7 @@ public final class RunWriter implements AutoCloseable {
 
     /// A true upper bound of the blocks (index and filter included) that a run of these items takes.
     ///
-    /// @param rawBytes the sum of [dev.cairn.transaction.Item#bytesInRun] over the items
+    /// @param rawBytes the sum of [dev.cairn.transaction.items.Item#bytesInRun] over the items
     public static long blocksNeededAtMost(long items, long rawBytes) {
         return items == 0 ? 0 : blocks(RunFormat.dataBlocksAtMost(rawBytes), items);
     }
@@ -59,7 +59,7 @@ public final class RunWriter implements AutoCloseable {
 
     /// An item of the largest size might not fit any more.
     public boolean full() {
-        return !fits(dev.cairn.transaction.Item.VALUE_BYTES_MAX);
+        return !fits(dev.cairn.transaction.items.Item.VALUE_BYTES_MAX);
     }
 
     /// @throws IllegalStateException when the item does not [#fits]

@@ -2,8 +2,8 @@ package dev.cairn.transaction.run;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.transaction.Item;
-import dev.cairn.transaction.Key;
+import dev.cairn.transaction.items.Item;
+import dev.cairn.transaction.items.Key;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
 import org.junit.jupiter.api.RepeatedTest;

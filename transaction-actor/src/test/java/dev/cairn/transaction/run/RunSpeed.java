@@ -1,7 +1,7 @@
 package dev.cairn.transaction.run;
 
-import dev.cairn.transaction.Item;
-import dev.cairn.transaction.Key;
+import dev.cairn.transaction.items.Item;
+import dev.cairn.transaction.items.Key;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;

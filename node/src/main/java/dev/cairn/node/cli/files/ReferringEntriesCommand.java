@@ -1,7 +1,7 @@
 package dev.cairn.node.cli.files;
 
 import com.google.gson.JsonObject;
-import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.Inode;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.InoPath;
 import dev.cairn.proto.InoPathReply;
@@ -28,7 +28,7 @@ final class ReferringEntriesCommand extends VolumeCommand.AtPath {
         var mount = mount(dir);
         int mode = ask(mount, request -> request.setIno(ino).setStatMore(StatMore.getDefaultInstance())).getStatMore().getMode();
         return printPages(mount, request -> request.setInoPath(InoPath.newBuilder().setIno(ino).setOnlyName(true)), page -> {
-            if (page.getInoPath().getFound() && ino != FileSystem.ROOT_INO) show(page.getInoPath(), mode >>> MODE_TO_TYPE_BITS);
+            if (page.getInoPath().getFound() && ino != Inode.ROOT_INO) show(page.getInoPath(), mode >>> MODE_TO_TYPE_BITS);
         });
     }
 

@@ -1,0 +1,67 @@
+package dev.cairn.transaction.mount;
+
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.ShutOutException;
+import dev.cairn.transaction.mount.MountEffect.WriteCommit;
+import dev.cairn.transaction.mount.MountEvent.CommitWritten;
+import dev.cairn.transaction.run.InlineRun;
+import dev.cairn.transaction.run.RunWriter;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
+
+/// The I/O of a commit, on I/O threads: data flushed, run written and flushed, both at once. Only what it hands on has
+/// reached the devices' media; only then may the server journal it.
+///
+/// History that goes wrong with another order: the journal has the commit, the power goes, and the run's blocks or the file's
+/// data were still in a device's cache.
+public final class CommitWriter {
+    private CommitWriter() {}
+
+    /// @param then called once, on an I/O thread
+    public static void start(MountSettings settings, WriteCommit commit, Consumer<? super CommitWritten> then) {
+        var io = settings.io();
+        // One thread for all of it, and for what follows: waking another costs as much as a fast disk's flush.
+        if (commit.space() == null) {
+            io.execute(() -> then.accept(both(flushData(settings), inline(settings, commit))));
+            return;
+        }
+        CompletableFuture.supplyAsync(() -> flushData(settings), io)
+                .thenCombine(CompletableFuture.supplyAsync(() -> run(settings, commit), io), CommitWriter::both)
+                .thenAccept(then);
+    }
+
+    private static CommitWritten both(Exception dataError, CommitWritten run) {
+        // A node that is shut out has lost nothing in a cache. Its mount is given up, and the next one has to work.
+        return dataError == null ? run : new CommitWritten(null, dataError, !(dataError instanceof ShutOutException));
+    }
+
+    /// @return what went wrong, or null
+    private static Exception flushData(MountSettings settings) {
+        try {
+            settings.data().flushIfWritten();
+            return null;
+        } catch (DeviceException | RuntimeException e) {
+            return e;
+        }
+    }
+
+    private static CommitWritten inline(MountSettings settings, WriteCommit commit) {
+        try {
+            var run = commit.items().iterator().hasNext() ? InlineRun.of(commit.items(), commit.transactionSeq(), settings.rid()) : null;
+            return new CommitWritten(run, null, false);
+        } catch (RuntimeException e) {
+            return new CommitWritten(null, e, false);
+        }
+    }
+
+    private static CommitWritten run(MountSettings settings, WriteCommit commit) {
+        try (var writer = new RunWriter(settings.metadata(), settings.fsid(), commit.transactionSeq(), commit.space())) {
+            for (var item : commit.items()) writer.add(item.key(), item.seq(), item.value());
+            var run = writer.finish(settings.rid(), 0);
+            settings.metadata().flush();
+            return new CommitWritten(run, null, false);
+        } catch (DeviceException | RuntimeException e) {
+            return new CommitWritten(null, e, false);
+        }
+    }
+}

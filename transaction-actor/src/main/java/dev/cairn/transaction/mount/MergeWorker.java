@@ -1,0 +1,32 @@
+package dev.cairn.transaction.mount;
+
+import dev.cairn.block.DeviceException;
+import dev.cairn.proto.AbandonMerge;
+import dev.cairn.proto.MergeJob;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.transaction.run.MergeRun;
+import java.util.function.Consumer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// The I/O of a merge job that the server has cut.
+public final class MergeWorker {
+    private static final Logger log = LoggerFactory.getLogger(MergeWorker.class);
+
+    private MergeWorker() {}
+
+    /// @param then called once, on the background thread
+    public static void start(MountSettings settings, MergeJob job, Consumer<MountEvent> then) {
+        settings.background().execute(() -> then.accept(new MountEvent.MergeEnded(merge(settings, job))));
+    }
+
+    private static ServerRequest.Builder merge(MountSettings settings, MergeJob job) {
+        try {
+            return ServerRequest.newBuilder().setCompleteMerge(MergeRun.merge(job, settings.metadata(), settings.fsid()));
+        } catch (DeviceException | RuntimeException e) {
+            log.error("merge job {} is abandoned; its inputs stay as they are: {}", job.getJobId(), e.toString());
+            return ServerRequest.newBuilder().setAbandonMerge(
+                    AbandonMerge.newBuilder().setJobId(job.getJobId()).setWhy(e.toString()));
+        }
+    }
+}

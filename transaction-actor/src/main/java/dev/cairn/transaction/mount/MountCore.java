@@ -1,0 +1,331 @@
+package dev.cairn.transaction.mount;
+
+import dev.cairn.allocator.MountShare;
+import dev.cairn.proto.Farewell;
+import dev.cairn.proto.Refused;
+import dev.cairn.proto.ServerMessage;
+import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.SpaceReport;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.items.Key;
+import dev.cairn.transaction.mount.Prerequisites.Kind;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.List;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.Consumer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// One mount of a volume: takes a [MountEvent] and its time, and returns the [MountEffect]s that follow. It has no thread, clock or I/O,
+/// and takes one event at a time. Only answers are given on the spot: to an [Operation], to an asker, to the [MountListener].
+///
+/// This class says which parts hear of an event, and in which order. A part calls only those that stand before it in the list of fields.
+///
+///     waiting for a server --registered--> serving --[lease over]--> waiting --[renewed]--> serving
+///                                             '--[fenced, or data lost in a flush]--> failed: every operation gets EIO
+///
+/// **The order of waiting.** Whoever waits for something in this list holds only what stands before it, so nothing waits in a
+/// circle:
+///
+/// 1. its turn at the file ([Operation]s of one write follow each other there; fuse-bridge)
+/// 2. a server, and the lease
+/// 3. merging, when the mount outruns it
+/// 4. room in the open transaction, which the commit of the one before it brings
+/// 5. locks, in the order of their ids; and while it has them: metadata blocks, data blocks, a seq, all mounts' commits
+///    An archive's agent that frees data blocks is waited for without any lock
+/// 6. the data device, with pinned blocks and locks
+///
+/// The finish of a write waits for nothing but metadata blocks and the server ([Operation#pin]). A commit waits for the devices,
+/// for what is pinned, and for the server; a lock that is wanted back for its users and for a commit. Neither needs a lock.
+public final class MountCore {
+    private static final Logger log = LoggerFactory.getLogger(MountCore.class);
+    private static final Duration RESEND_AFTER = Duration.ofSeconds(2), FAREWELL_MAX = Duration.ofSeconds(5);
+
+    private final MountSettings settings;
+    private final Effects effects;
+    private final Transactions transactions;
+    private final ServerSession session;
+    private final Registration registration;
+    private final Refills refills;
+    private final Manifests manifests;
+    private final LimitQuestions limits;
+    private final LockRequests lockRequests;
+    private final OpenFiles openFiles;
+    private final Commits commits;
+    private final Operations operations;
+    private final Revocations revocations;
+
+    private String failure;
+
+    /// @param inbox takes an event from any thread, for a later call of [#on]
+    public MountCore(MountSettings settings, Consumer<MountEvent> inbox, long nowNanos) {
+        this.settings = settings;
+        effects = new Effects(inbox, nowNanos);
+        transactions = new Transactions(new MountShare(), settings.cache(), settings.data(), settings.dirtyBytesMax(),
+                lock -> effects.later(() -> lockUnused(lock)));
+        session = new ServerSession(settings.fsid(), settings.rid(), effects);
+        registration = new Registration(settings, effects, session, transactions);
+        refills = new Refills(settings.meters(), effects, session, transactions);
+        manifests = new Manifests(effects, session, transactions);
+        limits = new LimitQuestions(session, transactions.limits);
+        lockRequests = new LockRequests(session, settings.locksAtOnce());
+        openFiles = new OpenFiles(settings, effects, session, transactions);
+        commits = new Commits(settings, effects, session, transactions, refills, manifests);
+        operations = new Operations(settings.meters(), effects, session, transactions, registration, refills, manifests, limits,
+                lockRequests, openFiles, commits);
+        revocations = new Revocations(settings, effects, transactions, lockRequests, commits, operations);
+    }
+
+    /// A broken invariant ends the mount's work, not its thread: those who wait, and those who still come, get an answer.
+    public List<MountEffect> on(MountEvent event, long nowNanos) {
+        effects.nowNanos = nowNanos;
+        try {
+            decide(event);
+            if (operations.broken != null && failure == null) broke(operations.broken);
+        } catch (RuntimeException broken) {
+            broke(broken);
+        }
+        return effects.take();
+    }
+
+    private void decide(MountEvent event) {
+        switch (event) {
+            case Operation operation -> operations.run(operation);
+            case Coordinator.Commit(var done) -> commit(done);
+            case Coordinator.FindUsers(var inos, var then) -> openFiles.findUsers(inos, then);
+            case Coordinator.FileLocking(var request, var then) -> openFiles.lockFile(request, then);
+            case Coordinator.Ask(var body, var then) -> session.await(body.toBuilder(),
+                    body.getFindUsers().hasGrew() ? revocations.busyUntil(body.getFindUsers().getGrew().getIno(), then) : then);
+            case Coordinator.StopWaiting(long waiter) -> {
+                if (failure == null) openFiles.stopWaiting(waiter);
+            }
+            case Coordinator.Cancel(long waiter) -> {
+                if (failure == null) openFiles.cancelLock(waiter);
+                operations.endCancelled();
+            }
+            case Coordinator.Stop(var done) -> commit(outcome -> farewell(() -> done.accept(outcome)));
+            case MountEvent.Start(long refusedRid) -> registration.register(refusedRid);
+            case MountEvent.Connected _ -> session.resend(Duration.ZERO);
+            case MountEvent.Heard(var message) -> heard(message);
+            case MountEvent.Tick _ -> tick();
+            case MountEvent.CommitWritten written -> {
+                commits.written(written);
+                // The kernel drops what it could not write: a later flush would succeed and mean nothing.
+                if (written.dataLost())
+                    fail("file data was lost in a flush (" + written.error().getMessage() + "); check the device, then stop and start the node");
+            }
+            case MountEvent.MergeEnded(var report) -> manifests.mergeEnded(report);
+            case MountEvent.Discarded(var blocks) -> {
+                transactions.discarded(blocks);
+                operations.resume(Kind.DISCARD);
+                operations.refilled();
+            }
+            case MountEvent.Resume(var step) -> step.run();
+            case MountEvent.Broken(var cause) -> broke(cause);
+        }
+    }
+
+    /// Registered, and neither failed nor given up.
+    private boolean active() {
+        return registration.registered() && failure == null;
+    }
+
+    private void tick() {
+        session.resend(RESEND_AFTER);
+        settings.meters().publish(transactions);
+        if (!active()) return;
+        lockRequests.sendReleased();
+        transactions.limits.tick();
+        registration.tick();
+        refills.tick();
+        commits.tick();
+    }
+
+    private void lockUnused(Lock lock) {
+        if (failure == null) revocations.giveBack(lock);
+    }
+
+    private void commit(Consumer<Errno> done) {
+        if (active()) commits.ask(done);
+        else done.accept(failure == null ? null : Errno.EIO);
+    }
+
+    // ---- what the server says
+
+    private void heard(ServerMessage message) {
+        if (message.getRid() != settings.rid() || !session.accepts(message.getTerm())) return;
+        transactions.format = Math.max(transactions.format, message.getFormat());
+        if (active() && registration.serverIsNew()) registration.registerAgain(openFiles.locks.all());
+        switch (message.getBodyCase()) {
+            case REPLY -> replied(message.getReply());
+            case MANIFEST_DELTA -> {
+                if (!registration.registered() || !manifests.follow(message.getManifestDelta())) return;
+                refills.reportIsOld();
+                operations.manifestFollowed();
+            }
+            case REVOKE_LOCK -> revocations.revoke(message.getRevokeLock());
+            case MERGE_AVAILABLE -> {
+                if (active()) manifests.claimMerge();
+            }
+            case VOLUME_GREW -> {
+                // The refill brings the new totals, and takes a flag back. One that is on its way may have been decided before.
+                refills.reportIsOld();
+                if (active()) refills.ask();
+            }
+            case GIVE_BACK_SPACE -> {
+                if (!active()) return;
+                transactions.share.othersShort(message.getGiveBackSpace().getMetadata(), message.getGiveBackSpace().getData());
+                if (transactions.share.hasSurplus()) commits.soon();
+            }
+            case PASS_SEQS -> commits.passSeqs(message.getPassSeqs().getThrough());
+            case ASK_IN_USE -> openFiles.answer(message.getAskInUse());
+            case REAP_ORPHANS -> settings.listener().reapOrphans();
+            case SERVER_BEGAN -> {}     // the mount has registered again, above
+            case PART, BODY_NOT_SET -> log.warn("the server sent a message that this version does not know");
+            case null -> {}     // never; with this label the compiler demands a place for every new message
+        }
+    }
+
+    private void replied(ServerReply reply) {
+        var asked = session.take(reply.getRequestNr());
+        if (asked == null) return;
+        if (asked.asker != null && !reply.hasRefused()) {
+            asked.asker.accept(reply);
+            return;
+        }
+        switch (reply.getBodyCase()) {
+            case REFUSED -> refused(asked.request, reply.getRefused());
+            case REGISTERED -> {
+                var told = asked.request.getRegisterMount();
+                if (told.getAgain()) registration.registeredAgain(told, reply.getRegistered(), asked.atNanos);
+                else {
+                    registration.registered(reply.getRegistered(), asked.atNanos);
+                    limits.follow(reply.getRegistered().getLimitsNr());
+                }
+                if (registration.serving()) operations.resume(Kind.LEASE);
+            }
+            case LEASE_RENEWED -> {
+                registration.renewed(reply.getLeaseRenewed(), asked.atNanos);
+                if (registration.serving()) operations.resume(Kind.LEASE);
+                // Other mounts take and return space without changing the manifest.
+                refills.reportIsOld();
+                limits.follow(reply.getLeaseRenewed().getLimitsNr());
+                revocations.giveBackIdle(reply.getLeaseRenewed().getLocks());
+            }
+            case COMMITTED -> {
+                var passed = commits.passed(reply.getCommitted());
+                operations.slowDown.set(reply.getCommitted().getSlowDownPercent());
+                operations.refilled();
+                revocations.passed();
+                commits.leaveOldSeqs();
+                passed.tellWaiters(null);
+                commits.next();
+            }
+            case SEQS_EXCHANGED -> {
+                transactions.renumber(reply.getSeqsExchanged().getFirstSeq(), reply.getSeqsExchanged().getSecondSeq());
+                operations.resume(Kind.SEQ);
+                commits.renumbered();
+            }
+            case REFILLED -> {
+                refills.granted(reply.getRefilled());
+                operations.refilled();
+            }
+            case SPACE_REPORT -> refills.reported(reply.getSpaceReport());
+            case LOCK_GRANTED -> operations.lockGranted(reply.getLockGranted());
+            case MANIFEST -> {
+                manifests.fetched(reply.getManifest());
+                operations.resume(Kind.MANIFEST);
+                operations.manifestFollowed();
+            }
+            case MERGE_JOB -> manifests.claimed(reply.getMergeJob());
+            case MERGE_RECORDED -> {
+                if (active() && reply.getMergeRecorded().getMore()) manifests.claimMerge();
+            }
+            case CONTENTS_CAME -> openFiles.contentsCameTaken();
+            // These only end the repeating of their request.
+            case LOCKS_RELEASED, IN_USE_TAKEN, FILE_LOCK -> {}
+            case FAREWELL_TAKEN, HORIZON, USERS_FOUND, RESIZED, MOUNT_FOUND, MOUNTS_SEEN, STATE_PART, MOUNT_FENCED, TOTALS_READ,
+                 TOTALS_MENDED, LIMITS_SET, SNAPSHOTS, SNAPSHOTS_CHANGED, CONTENTS, WAITS_LISTED, WAITS_TAKEN, WAITS_FAILED, VOLUME_FULL,
+                 FORMAT_RAISED, BODY_NOT_SET -> log.warn("the server answered {} with {}", asked.request.getBodyCase(), reply.getBodyCase());
+            case null -> {}     // as above
+        }
+    }
+
+    private void refused(ServerRequest request, Refused refused) {
+        // The server may have given the job up meanwhile: then its inputs are as they were, and nothing is lost.
+        if (request.hasCompleteMerge() || request.hasAbandonMerge())
+            log.warn("the server takes no report of a merge job: {}", refused.getWhy());
+        else if (refused.getKind() == Refused.Kind.UNKNOWN_MOUNT) givenUp();
+        else fail("the server refuses this mount (" + refused.getKind() + ": " + refused.getWhy() + "); unmount and mount again");
+    }
+
+    // ---- the end of a mount
+
+    private void farewell(Runnable then) {
+        if (!active()) {
+            then.run();
+            return;
+        }
+        var ended = new AtomicBoolean();
+        Runnable end = () -> {
+            if (!ended.getAndSet(true)) then.run();
+        };
+        // Everything is committed. A server that cannot be reached finds out by itself that this mount has gone.
+        effects.after(FAREWELL_MAX, end);
+        // With the farewell the mount's blocks go into other hands: nothing may wipe them any more.
+        effects.add(new MountEffect.EndDiscards(new MountEvent.Resume(
+                () -> session.ask(ServerRequest.newBuilder().setFarewell(Farewell.getDefaultInstance()), _ -> end.run()))));
+    }
+
+    private void broke(RuntimeException broken) {
+        log.error("mount {} broke an invariant", "%016x".formatted(settings.rid()), broken);
+        fail("a broken invariant (" + broken.getMessage() + "); nothing after the last commit is trusted, mount again");
+    }
+
+    /// Nothing that this mount does can be trusted to last any more. Reads and writes get EIO from now on.
+    private void fail(String why) {
+        if (failure != null) return;
+        log.error("mount {} stops working: {}", "%016x".formatted(settings.rid()), why);
+        for (var operation : close(why)) operation.failed(Errno.EIO);
+        settings.listener().failed(why);
+    }
+
+    /// The server has given this mount up. Its locks may be others' already, and its I/O is refused.
+    private void givenUp() {
+        if (failure != null) return;
+        var again = new ArrayList<Operation>();
+        for (var operation : close("the server has given this mount up"))
+            if (operation.pin() == null) again.add(operation);
+            else operation.failed(Errno.EIO);
+        var lost = new ArrayList<Key>();
+        for (var transaction : Arrays.asList(transactions.frozen, transactions.open))
+            if (transaction != null) for (var item : transaction.items.inOrder()) lost.add(item.key());
+        log.warn("mount {} was silent for too long and has been given up; {} changed items that were not committed are lost. It mounts again by itself",
+                "%016x".formatted(settings.rid()), lost.size());
+        settings.listener().lost(lost);
+        effects.add(new MountEffect.MountAgain(again));
+    }
+
+    /// @return the operations that were waiting
+    private List<Operation> close(String why) {
+        failure = why;
+        settings.leaseEnded().run();
+        var waiting = operations.close();
+        session.end();
+        commits.failAll();
+        return waiting;
+    }
+
+    public MountStatus status(long nowNanos) {
+        var open = transactions.open;
+        var waiting = operations.waits.longest(nowNanos);
+        waiting.addAll(revocations.waits(nowNanos));
+        commits.waiting(nowNanos).ifPresent(waiting::add);
+        return new MountStatus(settings.rid(), session.term(), registration.serving() && failure == null, registration.leaseEndNanos(), failure,
+                commits.failure(), open == null ? 0 : open.seq, open == null ? 0 : transactions.dirtyHeapBytes(), List.copyOf(waiting),
+                operations.slowDown.percent(), transactions.locks.heldCount(), open == null ? SpaceReport.getDefaultInstance() : transactions.space());
+    }
+}

@@ -1,0 +1,47 @@
+package dev.cairn.transaction.mount;
+
+import dev.cairn.block.Extent;
+import dev.cairn.proto.MergeJob;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.transaction.items.Item;
+import dev.cairn.transaction.run.LoadResult;
+import dev.cairn.transaction.run.Needs;
+import java.time.Duration;
+import java.util.List;
+import java.util.function.Function;
+
+/// What a [MountCore] has decided. The [Coordinator] carries effects out in their order, and so does the simulation of a cluster.
+/// The event that ends an effect goes to the core that asked for it, also when another one has taken its place.
+public sealed interface MountEffect {
+    /// To the server, if there is one. The request may be lost.
+    record Send(ServerRequest request) implements MountEffect {}
+
+    record After(Duration time, MountEvent then) implements MountEffect {}
+
+    /// Reads metadata blocks into the cache.
+    record Load(Needs needs, Function<LoadResult, MountEvent> then) implements MountEffect {}
+
+    /// For the [CommitWriter]; ends with [MountEvent.CommitWritten].
+    ///
+    /// @param items in key order; none only when they go inline
+    /// @param space enough blocks for the run; null: encode the items inline
+    record WriteCommit(long transactionSeq, Iterable<Item> items, List<Extent> space) implements MountEffect {}
+
+    /// For the [MergeWorker]; ends with [MountEvent.MergeEnded].
+    record Merge(MergeJob job) implements MountEffect {}
+
+    /// Gives freed blocks back to the device when there is time; ends with [MountEvent.Discarded].
+    record Discard(List<Extent> blocks) implements MountEffect {}
+
+    /// An operation waits for blocks that are to be discarded: the last ones come back at once.
+    record ForgoDiscard() implements MountEffect {}
+
+    /// A caller has waited for a commit: discards give way for a while.
+    record DeferDiscards() implements MountEffect {}
+
+    /// `then` comes when no discard is going on and none will begin.
+    record EndDiscards(MountEvent then) implements MountEffect {}
+
+    /// The server has given this mount up. A new core takes these operations over; what is still under way here ends with EIO.
+    record MountAgain(List<Operation> operations) implements MountEffect {}
+}

@@ -1,0 +1,38 @@
+package dev.cairn.transaction.mount;
+
+import dev.cairn.transaction.items.Key;
+import java.util.function.Consumer;
+
+/// Told by a mount, on its thread: must not block.
+public interface MountListener {
+    /// The server knows the mount; operations run from now on.
+    void registered();
+
+    /// The mount has stopped working for good; every operation gets EIO.
+    void failed(String why);
+
+    /// Another mount gets the lock of the inodes from `first` to `last`, both included. Whatever the kernel caches of them has to
+    /// be dropped, or, when the other one only reads (`keepsReading`), may stay.
+    ///
+    /// @param then to be run when it has been, on any thread: only then the lock goes
+    void revoked(long first, long last, boolean keepsReading, Runnable then);
+
+    /// The server has given the mount up, and it goes on as a new one. The changes of these items were not committed and are lost.
+    void lost(Iterable<Key> items);
+
+    /// The lease is over: others may get this mount's locks, so nothing that the kernel caches is true any more.
+    void leaseOver();
+
+    /// Which of these inodes, none of which has a name, somebody uses here. The mount deletes them when that ends.
+    long[] inUse(long[] inos);
+
+    /// Another mount has made a file at least `size` bytes long.
+    ///
+    /// @param then gets the files of its inode group that are open for reading here, on any thread, once the kernel has the size
+    default void grew(long ino, long size, Consumer<long[]> then) {
+        then.accept(new long[0]);
+    }
+
+    /// A mount of another machine has died: the files without a name that nobody uses any more are to be deleted.
+    void reapOrphans();
+}

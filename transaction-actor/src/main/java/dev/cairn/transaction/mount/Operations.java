@@ -1,0 +1,344 @@
+package dev.cairn.transaction.mount;
+
+import dev.cairn.proto.GetHorizon;
+import dev.cairn.proto.Horizon;
+import dev.cairn.proto.LockGranted;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.items.NotReady;
+import dev.cairn.transaction.mount.Prerequisites.Kind;
+import dev.cairn.transaction.mount.Waits.Parked;
+import dev.cairn.transaction.run.LoadResult;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// Runs a mount's [Operation]s one at a time, asks for what an attempt lacked, and runs them again when it has come.
+final class Operations {
+    private static final Logger log = LoggerFactory.getLogger(Operations.class);
+    /// Blocks that are not what so many manifests said in turn, each the newest when it was asked for, are damaged.
+    private static final int STALE_MANIFESTS_MAX = 8;
+
+    private final CoordinatorMeters meters;
+    private final Effects effects;
+    private final ServerSession session;
+    private final Transactions transactions;
+    private final Registration registration;
+    private final Refills refills;
+    private final Manifests manifests;
+    private final LimitQuestions limits;
+    private final LockRequests lockRequests;
+    private final OpenFiles openFiles;
+    private final Commits commits;
+
+    final Waits waits;
+    final SlowDown slowDown = new SlowDown();
+    private final Attempt attempt;
+    private final Map<Lock, List<Parked>> waitingForLock = new LinkedHashMap<>();
+    /// Grants that name a manifest which has not arrived yet: nothing may be read under them.
+    private final List<LockGranted> early = new ArrayList<>();
+    private Prerequisites spare = new Prerequisites();
+    /// Every operation gets EIO.
+    private boolean over;
+    /// Why an attempt that had succeeded could not be kept; the mount has to fail.
+    RuntimeException broken;
+
+    Operations(CoordinatorMeters meters, Effects effects, ServerSession session, Transactions transactions, Registration registration,
+               Refills refills, Manifests manifests, LimitQuestions limits, LockRequests lockRequests, OpenFiles openFiles,
+               Commits commits) {
+        this.meters = meters;
+        this.effects = effects;
+        this.session = session;
+        this.transactions = transactions;
+        this.registration = registration;
+        this.refills = refills;
+        this.manifests = manifests;
+        this.limits = limits;
+        this.lockRequests = lockRequests;
+        this.openFiles = openFiles;
+        this.commits = commits;
+        waits = new Waits(meters);
+        attempt = new Attempt(transactions);
+    }
+
+    void run(Operation operation) {
+        execute(operation, takeLacking());
+    }
+
+    private Prerequisites takeLacking() {
+        var taken = spare;
+        spare = null;
+        return taken == null ? new Prerequisites() : taken;
+    }
+
+    private void giveBack(Prerequisites lacking) {
+        lacking.end(transactions.whenFree);
+        spare = lacking;
+    }
+
+    private void execute(Operation operation, Prerequisites lacking) {
+        // A write that an earlier mount planned before it was given up: its blocks have gone back to the server.
+        if (over || (operation.pin() instanceof Pin pin && !pin.isOf(transactions))) {
+            end(operation, lacking, Errno.EIO);
+            return;
+        }
+        boolean serves = registration.serving() && registration.leaseHolds();
+        boolean allocates = operation.hold().compareTo(Operation.Hold.MAY_ALLOCATE) >= 0;
+        if (operation.isNonBlocking() && (!serves || (allocates && slowDown.isDue()))) {
+            end(operation, lacking, Errno.EAGAIN);
+            return;
+        }
+        if (!serves) {
+            park(operation, lacking, Kind.LEASE);
+            return;
+        }
+        if (allocates && !lacking.slowedDown && slowDown.next()) {
+            lacking.slowedDown = true;
+            var waiter = park(operation, lacking, Kind.MERGE);
+            meters.slowedDown();
+            effects.after(SlowDown.DELAY, () -> resume(waiter));
+            return;
+        }
+        while (!attempted(operation, lacking)) {
+            if (getsOn(lacking)) continue;
+            if (operation.isNonBlocking()) end(operation, lacking, Errno.EAGAIN);
+            else fetch(operation, lacking);
+            return;
+        }
+    }
+
+    // Whether another attempt gets further at once: it names all the blocks it will need, or what the page cache holds is had
+    // on this thread, at a fraction of the cost of two thread hops.
+    private boolean getsOn(Prerequisites lacking) {
+        if (lacking.kind != Kind.BLOCKS) return false;
+        if (lacking.looksAhead) return transactions.cache.loadWithoutWaiting(lacking.needs);
+        lacking.looksAhead = true;
+        return true;
+    }
+
+    // One attempt. False when the operation lacks something; otherwise it has ended, well or not.
+    private boolean attempted(Operation operation, Prerequisites lacking) {
+        attempt.begin(lacking, operation.pin() instanceof Pin pin ? pin : null);
+        boolean admitted = false;
+        try {
+            admit(operation, lacking);
+            admitted = true;
+            operation.run(attempt);
+        } catch (NotReady _) {
+            attempt.undo();
+            return false;
+        } catch (Errno.Failure expected) {
+            attempt.undo();
+            // Admission asks for metadata alone; what runs has been admitted, and was told of low metadata or finds no data.
+            if (expected.errno() == Errno.ENOSPC)
+                meters.enospc(admitted && !attempt.sawLowMetadata() ? "data" : "metadata", operation.name());
+            end(operation, lacking, expected.errno());
+            return true;
+        } catch (RuntimeException bug) {
+            attempt.undo();
+            log.error("{} failed because of a bug; its caller gets EIO, nothing was changed", operation.name(), bug);
+            end(operation, lacking, Errno.EIO);
+            return true;
+        }
+        try {
+            attempt.succeed();
+        } catch (RuntimeException e) {
+            // Not thrown on: whatever has resumed this operation has other waiters to tell.
+            broken = e;
+            over = true;
+            end(operation, lacking, Errno.EIO);
+            return true;
+        }
+        boolean read = operation.hold() == Operation.Hold.READ;
+        // From here on the object may be another operation on another thread.
+        operation.done();
+        // Only now: done() notes what the kernel will cache, and a revoke has to find that.
+        giveBack(lacking);
+        if (!read) grown();
+        openFiles.tellContentsCame();
+        return true;
+    }
+
+    // May the operation start in the open transaction? Section 6: allocating ones not while metadata is low.
+    private void admit(Operation operation, Prerequisites lacking) {
+        if (operation.hold() == Operation.Hold.READ) return;
+        if (transactions.open.seq == 0) throw lacking.seq();
+        // Whoever was let in is let out: the plan has set aside what the finish needs.
+        if (operation.pin() != null) return;
+        if (operation.hold() == Operation.Hold.ALLOCATE && transactions.share.metadataLow()) throw Errno.ENOSPC.failure();
+        if (transactions.mayGrow()) return;
+        if (commits.failure() != null) throw Errno.EIO.failure();
+        throw lacking.commit(transactions.frozen != null ? transactions.frozen : transactions.open);
+    }
+
+    private void end(Operation operation, Prerequisites lacking, Errno errno) {
+        giveBack(lacking);
+        operation.failed(errno);
+    }
+
+    private Parked park(Operation operation, Prerequisites lacking, Kind kind) {
+        return waits.park(operation, lacking, kind, effects.nowNanos);
+    }
+
+    private void resume(Parked waiter) {
+        if (waits.unpark(waiter)) execute(waiter.operation(), waiter.lacking());
+    }
+
+    /// What these have lacked may be there now.
+    void resume(Kind kind) {
+        waits.lacking(kind).forEach(this::resume);
+    }
+
+    private void fetch(Operation operation, Prerequisites lacking) {
+        meters.restarted();
+        var waiter = park(operation, lacking, lacking.kind);
+        lacking.keepLocks(attempt.locks(), switch (lacking.kind) {
+            case LOCK -> lacking.lockId;
+            // Who frees them needs locks, perhaps these.
+            case FREED -> Long.MIN_VALUE;
+            default -> Long.MAX_VALUE;
+        }, transactions.whenFree);
+        switch (lacking.kind) {
+            case LOCK -> {
+                var lock = transactions.locks.get(lacking.lockId);
+                waitingForLock.computeIfAbsent(lock, _ -> new ArrayList<>()).add(waiter);
+                if (LockClient.want(lock, lacking.lockMode)) lockRequests.acquire(lock);
+            }
+            case COMMIT, SPACE -> {
+                lacking.mustPass.waiters.add(error -> {
+                    if (error == null) resume(waiter);
+                    else if (waits.unpark(waiter)) end(operation, lacking, error);
+                });
+                if (lacking.mustPass == transactions.open) commits.soon();
+            }
+            case DISCARD -> effects.add(new MountEffect.ForgoDiscard());
+            case HORIZON -> askHorizon(horizon -> {
+                lacking.horizon = horizon.getSeq();
+                if (horizon.getManifestVersion() <= transactions.runs().version()) resume(waiter);
+                else waitForManifest(waiter);
+            });
+            case LIMIT -> {
+                Runnable look = () -> limits.lookAt(lacking.limited, lacking.allCommit, () -> resume(waiter));
+                if (lacking.allCommit) askHorizon(_ -> look.run());
+                else look.run();
+            }
+            case ANSWER -> session.ask(lacking.question, answer -> {
+                lacking.answer = answer;
+                if (answer.hasLimitsSet()) limits.readAll(answer.getLimitsSet().getLimitsNr(), () -> resume(waiter));
+                else resume(waiter);
+            });
+            // The runs note their missing blocks by themselves.
+            case BLOCKS -> effects.add(new MountEffect.Load(lacking.needs, result -> new MountEvent.Resume(() -> loaded(waiter, result))));
+            // These come unasked.
+            case FREED, SEQ -> {}
+            case LEASE, MERGE, MANIFEST -> throw new IllegalStateException("no attempt ends for lack of " + lacking.kind);
+        }
+    }
+
+    // All mounts commit what they have open.
+    private void askHorizon(Consumer<Horizon> then) {
+        session.ask(ServerRequest.newBuilder().setGetHorizon(GetHorizon.getDefaultInstance()), reply -> then.accept(reply.getHorizon()));
+    }
+
+    private void loaded(Parked waiter, LoadResult result) {
+        if (result.complete()) {
+            resume(waiter);
+            return;
+        }
+        // A block of an old run may be being rewritten for another one, and that run may be old as well when the block is read again.
+        if (++waiter.lacking().staleManifests > STALE_MANIFESTS_MAX) {
+            if (!waits.unpark(waiter)) return;
+            meters.damaged();
+            log.error("{} gets EIO: {}", waiter.operation().name(),
+                    result.damaged().isEmpty() ? result.stale() : result.damaged());
+            end(waiter.operation(), waiter.lacking(), Errno.EIO);
+            return;
+        }
+        waitForManifest(waiter);
+    }
+
+    private void waitForManifest(Parked waiter) {
+        if (!waits.unpark(waiter)) return;
+        park(waiter.operation(), waiter.lacking(), Kind.MANIFEST);
+        manifests.ask();
+    }
+
+    // After an operation that changed something.
+    private void grown() {
+        if (transactions.wantsCommit()) commits.soon();
+        if (transactions.share.wantsRefill() && transactions.frozen == null) refills.ask();
+    }
+
+    /// There may be data blocks in hand, or nobody frees any after all.
+    void refilled() {
+        var share = transactions.share;
+        if (share.dataBlocks() > 0 || !share.dataLow() || !share.dataComes()) resume(Kind.FREED);
+    }
+
+    /// Cancelled operations end if they wait for the server or a lock.
+    void endCancelled() {
+        var cancelled = Stream.concat(waitingForLock.values().stream().flatMap(List::stream), waits.lacking(Kind.LEASE).stream())
+                .filter(parked -> parked.operation().isCancelled()).toList();
+        waitingForLock.values().forEach(queue -> queue.removeAll(cancelled));
+        for (var parked : cancelled) if (waits.unpark(parked)) end(parked.operation(), parked.lacking(), Errno.EINTR);
+    }
+
+    /// No operation runs here any more.
+    ///
+    /// @return those that were waiting; they have not ended
+    List<Operation> close() {
+        over = true;
+        waitingForLock.clear();
+        return waits.sendAway().stream().map(Parked::operation).toList();
+    }
+
+    // ---- locks
+
+    /// A newer manifest is in hand, not necessarily the newest.
+    void manifestFollowed() {
+        if (early.isEmpty()) return;
+        var granted = List.copyOf(early);
+        early.clear();
+        granted.forEach(this::lockGranted);
+    }
+
+    void lockGranted(LockGranted grant) {
+        if (grant.getManifestVersion() > transactions.runs().version()) {
+            early.add(grant);
+            manifests.ask();
+            return;
+        }
+        var lock = transactions.locks.get(LockClient.id(grant.getName()));
+        boolean usable = transactions.locks.granted(grant, effects.nowNanos);
+        var waiters = waitingForLock.remove(lock);
+        if (waiters == null) return;
+        // All of them, before a revoke can come in between.
+        if (usable) for (var waiter : waiters) if (lock.covers(waiter.lacking().lockMode)) waiter.lacking().keep(lock);
+        waiters.forEach(this::resume);
+    }
+
+    /// Those who wait for the lock while the kernel has pages locked for them.
+    List<Parked> pagesWaitingFor(Lock lock) {
+        var waiters = waitingForLock.get(lock);
+        return waiters == null ? List.of() : waiters.stream().filter(waiter -> waiter.operation().locksPages()).toList();
+    }
+
+    /// One of them gets on under the lock, although that is being given back.
+    void letIn(Parked waiter, Lock lock) {
+        waitingForLock.get(lock).remove(waiter);
+        waiter.lacking().keep(lock);
+        resume(waiter);
+    }
+
+    /// A lock has been given back. Operations that have come for it meanwhile ask for it again.
+    void released(Lock lock) {
+        var waiters = waitingForLock.remove(lock);
+        if (waiters != null) waiters.forEach(this::resume);
+        transactions.locks.forget(lock);
+    }
+}

@@ -1,0 +1,154 @@
+package dev.cairn.transaction.mount;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.block.simulated.SimulatedDevice;
+import dev.cairn.proto.LeaseRenewed;
+import dev.cairn.proto.LockGranted;
+import dev.cairn.proto.MountRegistered;
+import dev.cairn.proto.Refused;
+import dev.cairn.proto.ServerMessage;
+import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.run.BlockCache;
+import io.micrometer.core.instrument.Tags;
+import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import java.lang.reflect.Proxy;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.Consumer;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+/// Short scripts of events and their effects. `ClusterTest` plays the long histories.
+class MountCoreTest {
+    private static final long RID = 7;
+    private static final long SECOND = 1_000_000_000;
+
+    /// What callers were told, in its order.
+    private final List<String> answers = new ArrayList<>();
+    private final MountCore core = new MountCore(settings(), _ -> {}, 0);
+    private long nowNanos;
+
+    private static MountSettings settings() {
+        var device = SimulatedDevice.create("device", 65_536, 16);
+        var meters = new SimpleMeterRegistry();
+        var deaf = (MountListener) Proxy.newProxyInstance(Tx.class.getClassLoader(), new Class<?>[] {MountListener.class},
+                (_, _, _) -> null);
+        return new MountSettings(1, RID, "node", 1, device, new TrackedDevice(device, Runnable::run), _ -> {}, () -> {},
+                new BlockCache(device, 1, 1 << 20, meters, Tags.empty()), Runnable::run, Runnable::run, 1 << 20, Duration.ofHours(1), 100,
+                new CoordinatorMeters(meters), deaf);
+    }
+
+    private Operation read(String name, boolean nonBlocking, Consumer<Tx> body) {
+        return new Operation() {
+            @Override
+            public String name() {
+                return name;
+            }
+
+            @Override
+            public Hold hold() {
+                return Hold.READ;
+            }
+
+            @Override
+            public boolean isNonBlocking() {
+                return nonBlocking;
+            }
+
+            @Override
+            public void run(Tx tx) {
+                body.accept(tx);
+            }
+
+            @Override
+            public void done() {
+                answers.add(name);
+            }
+
+            @Override
+            public void failed(Errno errno) {
+                answers.add(name + " " + errno);
+            }
+        };
+    }
+
+    private Operation stat(boolean nonBlocking) {
+        return read("stat", nonBlocking, tx -> tx.lockInode(1, LockMode.READ));
+    }
+
+    private List<MountEffect> on(MountEvent event) {
+        return core.on(event, nowNanos);
+    }
+
+    /// The one effect of the event.
+    private ServerRequest sentOn(MountEvent event) {
+        var effects = on(event);
+        assertThat(effects).hasSize(1);
+        return ((MountEffect.Send) effects.getFirst()).request();
+    }
+
+    private static MountEvent answer(ServerRequest request, ServerReply.Builder reply) {
+        return new MountEvent.Heard(
+                ServerMessage.newBuilder().setRid(RID).setTerm(1).setReply(reply.setRequestNr(request.getRequestNr())).build());
+    }
+
+    private static MountEvent refusal(ServerRequest request, Refused.Kind kind) {
+        return answer(request, ServerReply.newBuilder().setRefused(Refused.newBuilder().setKind(kind)));
+    }
+
+    @BeforeEach
+    void register() {
+        var request = sentOn(new MountEvent.Start(0));
+        var registered = MountRegistered.newBuilder().setLeaseMillis(5000).setFirstSeq(10).setSecondSeq(11);
+        assertThat(on(answer(request, ServerReply.newBuilder().setRegistered(registered)))).isEmpty();
+    }
+
+    @Test
+    void a_lock_is_asked_for_once_and_then_an_operation_has_no_effects() {
+        var acquire = sentOn(stat(false));
+        assertThat(on(stat(false))).isEmpty();
+        assertThat(on(stat(true))).isEmpty();
+        assertThat(answers).containsExactly("stat EAGAIN");
+
+        var asked = acquire.getAcquireLock();
+        var grant = LockGranted.newBuilder().setName(asked.getName()).setMode(asked.getMode()).setSeq(12);
+        assertThat(on(answer(acquire, ServerReply.newBuilder().setLockGranted(grant)))).isEmpty();
+        assertThat(on(stat(true))).isEmpty();
+        assertThat(answers).containsExactly("stat EAGAIN", "stat", "stat", "stat");
+    }
+
+    @Test
+    void operations_wait_from_the_end_of_the_lease_until_it_is_renewed() {
+        nowNanos = 5 * SECOND;
+        on(read("waits", false, _ -> {}));
+        on(read("cannot wait", true, _ -> {}));
+        var renewal = sentOn(new MountEvent.Tick());
+        assertThat(answers).containsExactly("cannot wait EAGAIN");
+
+        on(answer(renewal, ServerReply.newBuilder().setLeaseRenewed(LeaseRenewed.newBuilder().setLeaseMillis(5000))));
+        assertThat(answers).containsExactly("cannot wait EAGAIN", "waits");
+    }
+
+    @Test
+    void a_mount_that_fails_answers_all_who_wait() {
+        var acquire = sentOn(stat(false));
+        sentOn(read("walk", false, Tx::horizon));
+        sentOn(new Coordinator.FindUsers(new long[] {5}, used -> answers.add("in use: " + used.length)));
+
+        assertThat(on(refusal(acquire, Refused.Kind.INVALID))).isEmpty();
+        assertThat(answers).containsExactlyInAnyOrder("stat EIO", "walk EIO", "in use: 1");
+    }
+
+    @Test
+    void a_mount_that_is_given_up_hands_its_waiting_operations_to_the_next() {
+        var stat = stat(false);
+        assertThat(on(refusal(sentOn(stat), Refused.Kind.UNKNOWN_MOUNT))).containsExactly(new MountEffect.MountAgain(List.of(stat)));
+        assertThat(answers).isEmpty();
+    }
+}

@@ -1,0 +1,56 @@
+package dev.cairn.transaction.mount;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.block.BlockDevice;
+import dev.cairn.block.ForwardingDevice;
+import dev.cairn.block.ShutOutException;
+import java.lang.foreign.Arena;
+import java.lang.foreign.MemorySegment;
+import java.lang.reflect.Proxy;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class TrackedDeviceTest {
+    private final ArrayList<String> calls = new ArrayList<>();
+    private final BlockDevice device = (BlockDevice) Proxy.newProxyInstance(BlockDevice.class.getClassLoader(),
+            new Class<?>[] {BlockDevice.class}, (_, method, _) -> {
+                if (!method.getName().startsWith("write")) calls.add(method.getName());
+                return null;
+            });
+    private final TrackedDevice tracked = new TrackedDevice(device, Runnable::run);
+
+    @Test
+    void a_stream_is_sent_on_its_way_before_anybody_flushes() throws Exception {
+        write(8, 128 << 10);
+        assertThat(calls).isEqualTo(List.of("startWriteBack"));
+        tracked.flushIfWritten();
+        tracked.flushIfWritten();
+        write(1, 128 << 10);
+        assertThat(calls).isEqualTo(List.of("startWriteBack", "flush"));
+    }
+
+    @Test
+    void a_flush_that_was_shut_out_fails_the_commit_but_not_the_mount_and_is_still_owed() throws Exception {
+        var shutOut = new TrackedDevice(new ForwardingDevice(device) {
+            @Override
+            public void flush() throws ShutOutException {
+                throw new ShutOutException("reservation conflict");
+            }
+        }, Runnable::run);
+        shutOut.write(0, MemorySegment.NULL);
+        var outcomes = new ArrayList<MountEvent.CommitWritten>();
+        var settings = new MountSettings(1, 1, "node", 1, device, shutOut, null, null, null, Runnable::run, null, 1 << 20, Duration.ofSeconds(5), 1, null, null);
+        for (int n = 0; n < 2; n++) CommitWriter.start(settings, new MountEffect.WriteCommit(1, List.of(), null), outcomes::add);
+        assertThat(outcomes).hasSize(2).allMatch(one -> one.error() != null && !one.dataLost());
+    }
+
+    private void write(int times, int bytes) throws Exception {
+        try (var arena = Arena.ofConfined()) {
+            var buffer = arena.allocate(bytes, 4096);
+            for (int i = 0; i < times; i++) tracked.write((long) i * bytes, buffer);
+        }
+    }
+}
