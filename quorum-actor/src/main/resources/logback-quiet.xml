@@ -5,6 +5,6 @@
   <!-- Says at WARN, at each start, that a directory which is about to be made does not exist. -->
   <logger name="org.apache.ratis.server.storage.RaftStorageDirectory" level="ERROR"/>
   <logger name="org.apache.pekko" level="WARN"/>
-  <!-- Failures of the server's term, which dev.cairn.quorum.ServerEntity reports once instead of at every attempt. -->
+  <!-- Failures of the server's term, which dev.cairn.quorum.server.ServerEntity reports once instead of at every attempt. -->
   <logger name="dev.cairn.quorum.supervision" level="OFF"/>
 </included>

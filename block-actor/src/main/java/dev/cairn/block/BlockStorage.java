@@ -21,15 +21,15 @@ final class BlockStorage {
     /// What they mean stands at the methods of [DeviceGate] that send them. Each `then` is called once, and must not block.
     sealed interface Command {}
 
-    record Discard(Caller caller, List<Extent> extents, Runnable then) implements Command {
+    record Discard(DeviceUser caller, List<Extent> extents, Runnable then) implements Command {
         Discard {
             extents = List.copyOf(extents);
         }
     }
 
-    record ForgoDiscard(Caller caller) implements Command {}
+    record ForgoDiscard(DeviceUser caller) implements Command {}
 
-    record EndDiscards(Caller caller, Runnable then) implements Command {}
+    record EndDiscards(DeviceUser caller, Runnable then) implements Command {}
 
     /// The mount is refused already.
     record Fence(long rid, long epoch, Runnable then) implements Command {}
@@ -47,7 +47,7 @@ final class BlockStorage {
     private final TimerScheduler<Command> timers;
     private final DeviceGate gate;
     private final Executor executor;
-    private final DiscardQueue<Caller, Runnable> discards = new DiscardQueue<>();
+    private final DiscardQueue<DeviceUser, Runnable> discards = new DiscardQueue<>();
     private final List<Fence> fences = new ArrayList<>();              // those that do not hold yet
     private final List<EndDiscards> untilDiscarded = new ArrayList<>();
     private boolean discardFailureLogged;
@@ -123,7 +123,7 @@ final class BlockStorage {
     }
 
     /// On a thread of the executor. @return null, or the first failure
-    private Throwable discard(DiscardQueue.Batch<Caller, ?> batch, boolean few) {
+    private Throwable discard(DiscardQueue.Batch<DeviceUser, ?> batch, boolean few) {
         Throwable first = null;
         // As the mount itself: a fence waits for the piece that is being discarded, and none comes after it.
         var device = gate.open(batch.caller());

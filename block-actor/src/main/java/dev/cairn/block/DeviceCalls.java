@@ -14,7 +14,7 @@ import java.util.stream.IntStream;
 /// the call sees the fence, or the fence sees the call and waits for it.
 final class DeviceCalls {
     /// One call that goes on. `bytes` is 0 for a flush, which has no place.
-    record Call(Caller caller, String what, long byteOffset, long bytes, long sinceNanos) {}
+    record Call(DeviceUser caller, String what, long byteOffset, long bytes, long sinceNanos) {}
 
     /// Calls at one time. Each has a thread of its own, and no node has nearly as many for I/O.
     private static final int SLOTS = 1 << 10;
@@ -37,7 +37,7 @@ final class DeviceCalls {
 
     /// @return the slot to give back to [#leave]
     /// @throws FencedException when the mount is fenced
-    int enter(Caller caller, String what, long byteOffset, long bytes) throws DeviceException {
+    int enter(DeviceUser caller, String what, long byteOffset, long bytes) throws DeviceException {
         int slot = take(new Call(caller, what, byteOffset, bytes, System.nanoTime()));
         if (!refuses(caller)) return slot;
         leave(slot, caller);
@@ -53,12 +53,12 @@ final class DeviceCalls {
         throw new DeviceException("%s: %d calls are in progress already".formatted(name, SLOTS));
     }
 
-    void leave(int slot, Caller caller) {
+    void leave(int slot, DeviceUser caller) {
         slots.set(slot, null);
         if (refuses(caller)) fencedHasLeft.run();
     }
 
-    private boolean refuses(Caller caller) {
+    private boolean refuses(DeviceUser caller) {
         var now = fenced;
         return !now.isEmpty() && caller.epoch() <= now.getOrDefault(caller.rid(), Long.MIN_VALUE);
     }

@@ -24,13 +24,13 @@ public final class DeviceGate {
     private static final Logger LOG = LoggerFactory.getLogger(DeviceGate.class);
 
     private final String name;
-    private final Function<Caller, BlockDevice> devices;
-    private final Map<Caller, BlockDevice> opened = new ConcurrentHashMap<>();
+    private final Function<DeviceUser, BlockDevice> devices;
+    private final Map<DeviceUser, BlockDevice> opened = new ConcurrentHashMap<>();
     private final DeviceCalls calls;
     private final DiscardPace pace = new DiscardPace();
     private final ActorRef<BlockStorage.Command> storage;
 
-    private DeviceGate(ActorSystem<?> system, String name, int blockBytes, Function<Caller, BlockDevice> devices) {
+    private DeviceGate(ActorSystem<?> system, String name, int blockBytes, Function<DeviceUser, BlockDevice> devices) {
         this.name = name;
         this.devices = devices;
         var started = new CompletableFuture<ActorRef<BlockStorage.Command>>();
@@ -48,18 +48,18 @@ public final class DeviceGate {
     }
 
     /// The same for a device that is another one for each mount, since its other end has to know who calls.
-    public static DeviceGate start(ActorSystem<?> system, String name, int blockBytes, Function<Caller, BlockDevice> devices) {
+    public static DeviceGate start(ActorSystem<?> system, String name, int blockBytes, Function<DeviceUser, BlockDevice> devices) {
         return new DeviceGate(system, name, blockBytes, devices);
     }
 
     /// The device for one mount. It needs no closing.
-    public BlockDevice open(Caller caller) {
+    public BlockDevice open(DeviceUser caller) {
         return opened.computeIfAbsent(caller, _ -> new MountDevice(devices.apply(caller), caller, calls));
     }
 
     /// The same, for calls that can also be fenced apart from the mount's others: [#fence] takes `session` in place of a rid.
-    public BlockDevice open(Caller caller, long session) {
-        return new MountDevice(open(caller), new Caller(session, 0), calls);
+    public BlockDevice open(DeviceUser caller, long session) {
+        return new MountDevice(open(caller), new DeviceUser(session, 0), calls);
     }
 
     /// Refuses the mount's I/O of this and earlier epochs from now on, its discards included. Done when all that had begun
@@ -74,19 +74,19 @@ public final class DeviceGate {
 
     /// Gives freed blocks back to the device, when there is time. They may be written only after `then`, which comes also when
     /// the device refused or the blocks were needed: a discard is a hint.
-    public void discard(Caller caller, List<Extent> freed, Runnable then) {
+    public void discard(DeviceUser caller, List<Extent> freed, Runnable then) {
         storage.tell(new BlockStorage.Discard(caller, freed, then));
     }
 
     /// The mount waits for blocks that are to be discarded: those that it gave away last come back at once, undone. If they are
     /// being discarded already, that ends as soon as the device can.
-    public void forgoDiscard(Caller caller) {
+    public void forgoDiscard(DeviceUser caller) {
         storage.tell(new BlockStorage.ForgoDiscard(caller));
     }
 
     /// No discard of the mount goes on after `then`. For a mount whose blocks go into other hands next, which might write them
     /// before a late discard wipes them.
-    public void endDiscards(Caller caller, Runnable then) {
+    public void endDiscards(DeviceUser caller, Runnable then) {
         storage.tell(new BlockStorage.EndDiscards(caller, then));
     }
 

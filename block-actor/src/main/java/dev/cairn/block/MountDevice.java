@@ -10,10 +10,10 @@ final class MountDevice extends ForwardingDevice {
         boolean run() throws DeviceException;
     }
 
-    private final Caller caller;
+    private final DeviceUser caller;
     private final DeviceCalls calls;
 
-    MountDevice(BlockDevice device, Caller caller, DeviceCalls calls) {
+    MountDevice(BlockDevice device, DeviceUser caller, DeviceCalls calls) {
         super(device);
         this.caller = caller;
         this.calls = calls;

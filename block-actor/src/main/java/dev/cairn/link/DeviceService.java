@@ -2,9 +2,9 @@ package dev.cairn.link;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.block.BlockDevice;
-import dev.cairn.block.Caller;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
+import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Extent;
 import dev.cairn.block.FencedException;
 import dev.cairn.block.ShutOutException;
@@ -153,7 +153,7 @@ public final class DeviceService implements LinkService {
             request.fail("this node has no device " + open.getDeviceValue());
             return;
         }
-        var caller = new Caller(open.getRid(), open.getEpoch());
+        var caller = new DeviceUser(open.getRid(), open.getEpoch());
         // The same for each open over one link: the mount may miss the answer to a second one.
         long id = request.link().id() ^ asked.getOpener();
         var session = new Session(request.link(), shared.isPresent() ? gate.open(caller, id) : gate.open(caller));

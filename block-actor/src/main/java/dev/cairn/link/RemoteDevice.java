@@ -2,9 +2,9 @@ package dev.cairn.link;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.block.BlockDevice;
-import dev.cairn.block.Caller;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Extent;
 import dev.cairn.block.FencedException;
 import dev.cairn.proto.DeviceFailure;
@@ -53,7 +53,7 @@ public final class RemoteDevice implements BlockDevice {
 
     private final LinkClient client;
     private final Role role;
-    private final Caller caller;
+    private final DeviceUser caller;
     private final Duration patience;
     private final long opener = new SecureRandom().nextLong();
     private final UnflushedWrites unflushed = new UnflushedWrites();
@@ -64,7 +64,7 @@ public final class RemoteDevice implements BlockDevice {
     ///
     /// @param client   to the node that has the device, with or without a link just now
     /// @param patience how long a call waits for a link before it fails
-    public RemoteDevice(LinkClient client, Role role, Caller caller, Duration patience) {
+    public RemoteDevice(LinkClient client, Role role, DeviceUser caller, Duration patience) {
         this.client = client;
         this.role = role;
         this.caller = caller;

@@ -14,7 +14,7 @@ import static org.awaitility.Awaitility.await;
 
 class BlockStorageTest {
     private static final ActorTestKit KIT = ActorTestKit.create();
-    private static final Caller MOUNT = new Caller(0xabc, 1), OTHER = new Caller(0xdef, 1);
+    private static final DeviceUser MOUNT = new DeviceUser(0xabc, 1), OTHER = new DeviceUser(0xdef, 1);
 
     private static final String DONE = "done";
 
@@ -40,7 +40,7 @@ class BlockStorageTest {
         KIT.shutdownTestKit();
     }
 
-    private void discard(Caller caller, Extent blocks, TestProbe<String> to) {
+    private void discard(DeviceUser caller, Extent blocks, TestProbe<String> to) {
         gate.discard(caller, List.of(blocks), () -> to.ref().tell(DONE));
     }
 

@@ -58,7 +58,7 @@ class DeviceGateTest {
                     var bytes = arena.allocate(4096);
                     while (current.get(mounts - 1) <= epochs) {
                         int mount = random.nextInt(mounts), epoch = current.get(mount);
-                        var opened = gate.open(new Caller(mount, epoch));
+                        var opened = gate.open(new DeviceUser(mount, epoch));
                         try {
                             for (int n = random.nextInt(50); n >= 0; n--) opened.write((epoch * mounts + mount) * 4096L, bytes);
                         } catch (FencedException e) {
@@ -88,10 +88,10 @@ class DeviceGateTest {
         var gate = DeviceGate.start(KIT.system(), device);
         gate.fence(1, 5).toCompletableFuture().join();
         gate.fence(1, 3).toCompletableFuture().join();
-        assertThatThrownBy(() -> gate.open(new Caller(1, 5)).flush()).isInstanceOf(FencedException.class)
+        assertThatThrownBy(() -> gate.open(new DeviceUser(1, 5)).flush()).isInstanceOf(FencedException.class)
                 .hasMessage("sim: mount 0000000000000001 is fenced (epoch 5)");
-        gate.open(new Caller(1, 6)).flush();
-        gate.open(new Caller(2, 1)).flush();
+        gate.open(new DeviceUser(1, 6)).flush();
+        gate.open(new DeviceUser(2, 1)).flush();
         assertThat(gate.health().failures().count()).as("a fence is no failure of the device").isZero();
     }
 
@@ -111,7 +111,7 @@ class DeviceGateTest {
         assertThat(gate.health().oldest()).isEmpty();
         var write = CompletableFuture.runAsync(() -> {
             try (var arena = Arena.ofConfined()) {
-                gate.open(new Caller(1, 1)).write(7 * 4096, arena.allocate(8192));
+                gate.open(new DeviceUser(1, 1)).write(7 * 4096, arena.allocate(8192));
             } catch (DeviceException e) {
                 throw new AssertionError(e);
             }
@@ -131,7 +131,7 @@ class DeviceGateTest {
     void failures_are_counted_and_the_last_one_remembered() throws Exception {
         var gate = DeviceGate.start(KIT.system(), device);
         device.failWrites(new Extent(100, 1));
-        var opened = gate.open(new Caller(1, 1));
+        var opened = gate.open(new DeviceUser(1, 1));
         try (var arena = Arena.ofConfined()) {
             var block = arena.allocate(4096);
             opened.write(0, block);

@@ -5,10 +5,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.cairn.block.BlockDevice;
-import dev.cairn.block.Caller;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Extent;
 import dev.cairn.block.FencedException;
 import dev.cairn.block.ForwardingDevice;
@@ -49,7 +49,7 @@ import org.junit.jupiter.api.Test;
 
 class RemoteDeviceTest {
     private static final ActorTestKit KIT = ActorTestKit.create();
-    private static final Caller MOUNT = new Caller(1, 1);
+    private static final DeviceUser MOUNT = new DeviceUser(1, 1);
     private static final int BLOCK = 4096, BUDGET_MIB = 8;
 
     private final SimulatedDevice medium = SimulatedDevice.create("disk", BLOCK, 4096);
@@ -124,7 +124,7 @@ class RemoteDeviceTest {
         KIT.shutdownTestKit();
     }
 
-    private BlockDevice open(Caller caller, Duration patience) {
+    private BlockDevice open(DeviceUser caller, Duration patience) {
         return new RemoteDevice(client, Role.DATA, caller, patience);
     }
 
@@ -186,7 +186,7 @@ class RemoteDeviceTest {
         stuck.countDown();
         fence.join();
         write.join();
-        open(new Caller(MOUNT.rid(), 2), Duration.ofSeconds(20)).write(0, filled(1, 4));
+        open(new DeviceUser(MOUNT.rid(), 2), Duration.ofSeconds(20)).write(0, filled(1, 4));
     }
 
     /// Its node has forgotten the fence with its start.
@@ -264,7 +264,7 @@ class RemoteDeviceTest {
     @Test
     void a_flush_across_a_new_start_of_the_node_fails() throws Exception {
         var device = open();
-        var careful = open(new Caller(2, 1), Duration.ofSeconds(20));
+        var careful = open(new DeviceUser(2, 1), Duration.ofSeconds(20));
         device.write(0, filled(1, 1));
         careful.write(BLOCK, filled(1, 1));
         careful.flush();

@@ -37,6 +37,23 @@ class ModuleMapTest {
     }
 
     @Test
+    void packages_of_the_quorum_know_only_those_below_them() {
+        var classes = new ClassFileImporter().withImportOption(new ImportOption.DoNotIncludeTests())
+                .importPackages("dev.cairn.quorum");
+        Architectures.layeredArchitecture().consideringOnlyDependenciesInLayers()
+                .layer("journal").definedBy("dev.cairn.quorum.journal")
+                .layer("shared").definedBy("dev.cairn.quorum")
+                .layer("server").definedBy("dev.cairn.quorum.server")
+                .layer("access").definedBy("dev.cairn.quorum.access")
+                .layer("slots").definedBy("dev.cairn.quorum.slots")
+                .whereLayer("journal").mayNotAccessAnyLayer()
+                .whereLayer("shared").mayOnlyAccessLayers("journal")
+                .whereLayer("server").mayOnlyAccessLayers("journal", "shared")
+                .whereLayer("access").mayOnlyAccessLayers("journal", "shared", "server")
+                .check(classes);
+    }
+
+    @Test
     void packages_of_the_bridge_know_only_those_behind_them() {
         var classes = new ClassFileImporter().withImportOption(new ImportOption.DoNotIncludeTests())
                 .importPackages("dev.cairn.fuse");

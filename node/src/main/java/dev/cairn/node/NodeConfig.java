@@ -29,7 +29,7 @@ import java.util.stream.Stream;
 /// @param slot              the quorum slot that this node takes, as numbered by mkfs; empty: none
 /// @param stopWhenUnmounted end when the last mount has been unmounted, as `cairn mount` wants it
 /// @param cacheBytes        of the item cache of each mount; 0: a quarter of the heap
-/// @param fence             see [dev.cairn.quorum.NodeFencing]
+/// @param fence             see [dev.cairn.quorum.access.NodeFencing]
 public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount> mounts, Http http,
                          boolean stopWhenUnmounted, long cacheBytes, LogLevel logLevel, Optional<String> fence) {
     public static final int SLOT_MAX = 14;

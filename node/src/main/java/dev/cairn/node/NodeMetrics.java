@@ -5,7 +5,7 @@ import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.quorum.QuorumStatus;
-import dev.cairn.quorum.ServerStatus;
+import dev.cairn.quorum.server.ServerStatus;
 import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;

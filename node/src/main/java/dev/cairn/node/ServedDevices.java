@@ -4,7 +4,7 @@ import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.RemoteDevice;
-import dev.cairn.quorum.ServerSettings;
+import dev.cairn.quorum.server.ServerSettings;
 import java.time.Duration;
 import org.apache.pekko.actor.typed.ActorSystem;
 

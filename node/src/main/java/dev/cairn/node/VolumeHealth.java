@@ -7,7 +7,7 @@ import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.quorum.QuorumStatus;
-import dev.cairn.quorum.ServerStatus;
+import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.transaction.mount.MountStatus;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;

@@ -1,7 +1,7 @@
 package dev.cairn.node;
 
-import dev.cairn.block.Caller;
 import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.DeviceUser;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.Resize;
@@ -23,7 +23,7 @@ record VolumeOrders(LocalVolume volume) {
     private static final Duration SLOTS_CHANGED_WITHIN = Duration.ofSeconds(30);
     private static final int CHECKS_MAX = 5;
     /// The node itself as a reader of a device; no mount has this rid.
-    private static final Caller NODE = new Caller(0, 0);
+    private static final DeviceUser NODE = new DeviceUser(0, 0);
 
     /// Grows the volume to these sizes, rounded down to blocks. Without any size, both parts grow to the size of their devices.
     Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes) {

@@ -12,13 +12,13 @@ import java.util.zip.CRC32C;
 /// Carries a message that is larger than a frame between two slots: a manifest or a merge job. Pekko would drop it.
 ///
 /// Parts arrive in order, but any may be lost. Then the message is lost, and the mount asks again.
-final class MessageParts {
+public final class MessageParts {
     /// `maximum-frame-size` in cairn-cluster.conf, less room for Pekko's header. Older nodes know no parts, so what fits stays whole.
     static final int BYTES_MAX = (4 << 20) - (16 << 10);
 
     private ByteString received = ByteString.EMPTY;
 
-    static List<ServerMessage> split(ServerMessage message) {
+    public static List<ServerMessage> split(ServerMessage message) {
         if (message.getSerializedSize() <= BYTES_MAX) {
             return List.of(message);
         }
@@ -34,7 +34,7 @@ final class MessageParts {
     }
 
     /// @return the message that is complete now
-    Optional<ServerMessage> join(ServerMessage message) throws InvalidProtocolBufferException {
+    public Optional<ServerMessage> join(ServerMessage message) throws InvalidProtocolBufferException {
         if (!message.hasPart()) {
             return Optional.of(message);
         }

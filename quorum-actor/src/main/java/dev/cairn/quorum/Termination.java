@@ -19,7 +19,7 @@ import org.slf4j.LoggerFactory;
 ///
 /// Pekko 1.7.0's remoting waits for all its streams without a limit, and a TLS stream may stay open for ever when the other side is
 /// silent. So the streams that are left after a short grace are aborted.
-final class Termination {
+public final class Termination {
     private static final Logger LOG = LoggerFactory.getLogger(Termination.class);
     /// Remoting takes up to a second to flush its last messages.
     private static final Duration GRACE = Duration.ofMillis(1_500);
@@ -28,7 +28,7 @@ final class Termination {
     private Termination() {}
 
     /// Completes `begun` when the system's user guardian has stopped. That is the first step of a termination, whoever asked for it.
-    static void watch(ActorSystem<?> system, CompletableFuture<Void> begun) {
+    public static void watch(ActorSystem<?> system, CompletableFuture<Void> begun) {
         var guardian = Adapter.toTyped(((ExtendedActorSystem) system.classicSystem()).guardian());
         system.systemActorOf(Behaviors.<String>setup(context -> {
             context.watchWith(guardian, "stopped");
@@ -41,7 +41,7 @@ final class Termination {
     }
 
     /// Terminates the system, unless that has begun, and waits for its end.
-    static void finish(ActorSystem<?> system) {
+    public static void finish(ActorSystem<?> system) {
         system.terminate();
         var ended = system.getWhenTerminated().toCompletableFuture();
         for (int aborts = 0; !await(ended, GRACE); aborts++) {
@@ -55,7 +55,7 @@ final class Termination {
     }
 
     /// Whether it has completed in time, in whatever way.
-    static boolean await(CompletableFuture<?> event, Duration within) {
+    public static boolean await(CompletableFuture<?> event, Duration within) {
         try {
             event.get(within.toMillis(), TimeUnit.MILLISECONDS);
         } catch (InterruptedException e) {

@@ -1,7 +1,7 @@
 package dev.cairn.transaction.mount;
 
-import dev.cairn.block.Caller;
 import dev.cairn.block.DeviceGate;
+import dev.cairn.block.DeviceUser;
 import dev.cairn.proto.FileLockAnswer;
 import dev.cairn.proto.LockFile;
 import dev.cairn.proto.ServerReply;
@@ -124,7 +124,7 @@ public final class Coordinator {
 
     /// One core, under a rid of its own.
     private final class Mount {
-        private final Caller caller = new Caller(new SecureRandom().nextLong(), MountClient.EPOCH);
+        private final DeviceUser caller = new DeviceUser(new SecureRandom().nextLong(), MountClient.EPOCH);
         private final MountSettings settings = settingsOf.apply(caller.rid());
         private final MountCore core = new MountCore(settings, this::later, System.nanoTime());
 

@@ -1,7 +1,7 @@
 package dev.cairn.transaction.mount;
 
-import dev.cairn.block.Caller;
 import dev.cairn.block.DeviceGate;
+import dev.cairn.block.DeviceUser;
 import dev.cairn.transaction.CallingThread;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.run.BlockCache;
@@ -39,7 +39,7 @@ public final class MountClient {
     /// Some 30 bytes each.
     private static final int LOCKS_AT_ONCE = 8192;
     /// Blocks of metadata say what they are, so it does no harm to read them when the mount has been given up.
-    private static final Caller READER = new Caller(0, EPOCH);
+    private static final DeviceUser READER = new DeviceUser(0, EPOCH);
 
     private final ActorRef<Coordinator.Command> coordinator;
     private final Turnstile turnstile = new Turnstile();
@@ -57,7 +57,7 @@ public final class MountClient {
         var meters = new CoordinatorMeters(options.meters());
         coordinator = system.systemActorOf(Coordinator.create(options.fsid(), rid -> {
             var lease = new Lease();
-            var caller = new Caller(rid, EPOCH);
+            var caller = new DeviceUser(rid, EPOCH);
             return new MountSettings(options.fsid(), rid, options.nodeId(), options.nodeIncarnation(), lease.guard(options.metadata().open(caller)),
                     new TrackedDevice(lease.guard(options.data().open(caller)), io), lease::until, lease::end, cache, io, background, options.dirtyBytesMax(), options.commitInterval(), LOCKS_AT_ONCE,
                     meters, options.listener());

@@ -1,4 +1,0 @@
-package dev.cairn.block;
-
-/// On whose behalf a device is used: a mount, in one of its epochs. A fence names both.
-public record Caller(long rid, long epoch) {}

@@ -1,0 +1,82 @@
+package dev.cairn.quorum.access;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.Formats;
+import dev.cairn.link.Link;
+import dev.cairn.link.LinkRequest;
+import dev.cairn.link.LinkService;
+import dev.cairn.proto.DescribeVolume;
+import dev.cairn.proto.Introduced;
+import dev.cairn.proto.MountRefused;
+import dev.cairn.proto.NodeRequest;
+import dev.cairn.proto.RefuseMount;
+import dev.cairn.proto.VolumeDescribed;
+import java.util.Optional;
+import java.util.concurrent.CompletionStage;
+import java.util.function.LongFunction;
+import java.util.function.Supplier;
+
+/// What a node says about itself and its volume to others.
+public final class NodeService implements LinkService {
+    /// Of the service on a link.
+    public static final int NUMBER = 3;
+
+    /// @param waitsFor see [ServerAccess#waitsFor]
+    public record Description(DeviceLabel label, Optional<String> waitsFor, String version, int formatMax) {
+        /// Of this node.
+        public Description(DeviceLabel label, Optional<String> waitsFor) {
+            this(label, waitsFor, Formats.programVersion(), Formats.NEWEST);
+        }
+    }
+
+    private final Supplier<Description> description;
+    private final Neighbours neighbours;
+    private final LongFunction<CompletionStage<Void>> gates;
+
+    /// @param neighbours learn who introduces himself
+    /// @param gates      see [NodeFencing]
+    public NodeService(Supplier<Description> description, Neighbours neighbours, LongFunction<CompletionStage<Void>> gates) {
+        this.description = description;
+        this.neighbours = neighbours;
+        this.gates = gates;
+    }
+
+    /// Asks the other side of a link.
+    public static CompletionStage<Description> describe(Link link) {
+        return link.ask(NUMBER, NodeRequest.newBuilder().setDescribeVolume(DescribeVolume.getDefaultInstance()).build(), VolumeDescribed.parser())
+                .thenApply(said -> new Description(DeviceLabel.fromBytes(said.getLabel().toByteArray()),
+                        Optional.of(said.getWaitsFor()).filter(why -> !why.isEmpty()), Formats.versionOfField(said.getVersion()), Formats.ofField(said.getFormatMax())));
+    }
+
+    /// Asks the other side to refuse the mount's I/O. Done when it does, and all that had begun has ended.
+    static CompletionStage<Void> refuse(Link link, long rid) {
+        return link.ask(NUMBER, NodeRequest.newBuilder().setRefuseMount(RefuseMount.newBuilder().setRid(rid)).build(), MountRefused.parser())
+                .thenApply(_ -> null);
+    }
+
+    @Override
+    public void serve(LinkRequest request) throws InvalidProtocolBufferException {
+        var asked = request.message(NodeRequest.parser());
+        switch (asked.getBodyCase()) {
+            case DESCRIBE_VOLUME -> {
+                var said = description.get();
+                request.reply(VolumeDescribed.newBuilder().setLabel(ByteString.copyFrom(said.label.toBytes())).setWaitsFor(said.waitsFor.orElse(""))
+                        .setVersion(said.version).setFormatMax(said.formatMax).build());
+            }
+            case INTRODUCE -> {
+                neighbours.introduced(request.link(), asked.getIntroduce());
+                if (asked.getIntroduce().getQuiet()) {
+                    request.link().quiet();
+                    request.reply(Introduced.getDefaultInstance());
+                }
+            }
+            case REFUSE_MOUNT -> gates.apply(asked.getRefuseMount().getRid()).whenComplete((_, failure) -> {
+                if (failure == null) request.reply(MountRefused.getDefaultInstance());
+                else request.fail(String.valueOf(failure.getMessage()));
+            });
+            case BODY_NOT_SET -> request.fail("this node does not know the question");
+        }
+    }
+}

@@ -1,0 +1,146 @@
+package dev.cairn.quorum.access;
+
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.SlotTable;
+import dev.cairn.link.LinkClient;
+import dev.cairn.link.LinkException;
+import dev.cairn.link.LinkSettings;
+import dev.cairn.link.Secret;
+import dev.cairn.proto.SlotsChanged;
+import dev.cairn.quorum.QuorumException;
+import dev.cairn.quorum.QuorumStatus;
+import dev.cairn.quorum.SlotChange;
+import dev.cairn.quorum.Termination;
+import dev.cairn.quorum.server.ServerStatus;
+import dev.cairn.quorum.server.ServerStatus.Phase;
+import java.net.InetSocketAddress;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
+import org.apache.pekko.actor.Cancellable;
+import org.apache.pekko.actor.typed.ActorSystem;
+
+/// The volume's slots for a node that takes none of them: links to any of them carry what its mounts and the server say, and
+/// blocks as well, where this node has no devices.
+public final class RemoteQuorum implements ServerAccess {
+    private static final Duration LOOK_AGAIN = Duration.ofSeconds(1);
+
+    private final ActorSystem<?> system;
+    private final LinkClient client;
+    private final Cancellable looking;
+    private final List<InetSocketAddress> hosts;
+    private final List<Consumer<SlotTable>> followers = new CopyOnWriteArrayList<>();
+    private volatile Optional<String> waitsFor = Optional.empty();
+    private SlotTable slots;
+
+    private RemoteQuorum(long fsid, Secret secret, List<InetSocketAddress> hosts, SlotTable slots, ActorSystem<?> system) {
+        this.system = system;
+        this.hosts = hosts;
+        this.slots = slots;
+        var server = new RemoteServer(system, fsid, !hosts.isEmpty());
+        client = LinkClient.start(new LinkSettings(fsid, secret, Map.of(ServerService.NUMBER, server)), links());
+        server.connect(client);
+        looking = system.scheduler().scheduleWithFixedDelay(Duration.ZERO, LOOK_AGAIN, this::see, system.executionContext());
+    }
+
+    /// The first slot that lets this node in is used.
+    ///
+    /// @param hosts  that serve their devices to this node; none: it has them. They are tried before those that the label names, which
+    ///               may be addresses of another network
+    /// @param slots  as the label has them
+    /// @param mounts see [QuorumNode#startMounts]; ends with this
+    public static RemoteQuorum start(long fsid, Secret secret, List<InetSocketAddress> hosts, SlotTable slots, ActorSystem<?> mounts) {
+        return new RemoteQuorum(fsid, secret, hosts, slots, mounts);
+    }
+
+    private List<InetSocketAddress> links() {
+        return Stream.concat(hosts.stream(), slots.all().stream().map(QuorumSlot::link)).distinct().toList();
+    }
+
+    /// Asks the first slot that lets this node in for the volume's label.
+    ///
+    /// @throws LinkException when all refuse, or none answers in time
+    public static NodeService.Description describe(long fsid, Secret secret, List<InetSocketAddress> slots, Duration within) throws LinkException {
+        try (var client = LinkClient.start(new LinkSettings(fsid, secret, Map.of()), slots)) {
+            try {
+                return client.link().thenCompose(NodeService::describe).toCompletableFuture().get(within.toMillis(), TimeUnit.MILLISECONDS);
+            } catch (ExecutionException e) {
+                throw new LinkException(e.getCause().getMessage());
+            } catch (TimeoutException e) {
+                throw new LinkException(client.trouble().orElse("the slot does not say which volume it has"));
+            } catch (InterruptedException e) {
+                Thread.currentThread().interrupt();
+                throw new LinkException("interrupted");
+            }
+        }
+    }
+
+    private void see() {
+        var trouble = client.trouble();
+        if (trouble.isPresent()) waitsFor = trouble.map(why -> "no quorum slot can be reached: " + why);
+        else client.link().thenCompose(NodeService::describe).thenAcceptAsync(this::heard);
+    }
+
+    private synchronized void heard(NodeService.Description said) {
+        waitsFor = said.waitsFor();
+        if (said.label().slots().version() <= slots.version()) return;
+        slots = said.label().slots();
+        client.use(links());
+        followers.forEach(follower -> follower.accept(slots));
+    }
+
+    @Override
+    public void eachTable(Consumer<SlotTable> then) {
+        followers.add(then);
+    }
+
+    /// For blocks.
+    public LinkClient client() {
+        return client;
+    }
+
+    @Override
+    public ActorSystem<?> system() {
+        return system;
+    }
+
+    @Override
+    public ServerStatus status() {
+        return ServerStatus.of(Phase.STOPPED, Optional.empty(), -1);
+    }
+
+    @Override
+    public Optional<String> waitsFor() {
+        return waitsFor;
+    }
+
+    @Override
+    public String where() {
+        var link = client.link().toCompletableFuture();
+        return link.isDone() && !link.isCompletedExceptionally() ? "server reached through " + link.join().peer() : "no link to a slot";
+    }
+
+    @Override
+    public Optional<QuorumStatus> slots() {
+        return Optional.empty();
+    }
+
+    @Override
+    public SlotsChanged change(SlotChange change, Duration within) {
+        throw new QuorumException("this node has no quorum slot: run the command on one that has");
+    }
+
+    @Override
+    public void stop() {
+        looking.cancel();
+        client.close();
+        Termination.finish(system);
+    }
+}

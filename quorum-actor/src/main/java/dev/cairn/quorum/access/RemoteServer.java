@@ -1,0 +1,116 @@
+package dev.cairn.quorum.access;
+
+import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.link.Link;
+import dev.cairn.link.LinkClient;
+import dev.cairn.link.LinkRequest;
+import dev.cairn.link.LinkService;
+import dev.cairn.proto.ServerMessage;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.transaction.ServerProtocol;
+import dev.cairn.transaction.ServerProtocol.FromMount;
+import dev.cairn.transaction.ServerProtocol.ToMount;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.UUID;
+import org.apache.pekko.actor.typed.ActorRef;
+import org.apache.pekko.actor.typed.ActorSystem;
+import org.apache.pekko.actor.typed.Behavior;
+import org.apache.pekko.actor.typed.Props;
+import org.apache.pekko.actor.typed.Terminated;
+import org.apache.pekko.actor.typed.javadsl.ActorContext;
+import org.apache.pekko.actor.typed.javadsl.Behaviors;
+import org.apache.pekko.actor.typed.receptionist.Receptionist;
+
+/// The volume's server as mounts see it on a node without a quorum slot: reached over a link to any slot, which has a
+/// [ServerService]. It is listed at the receptionist like one of this node's own, anew whenever there may be another server.
+public final class RemoteServer implements LinkService {
+    private sealed interface Command {}
+    private record Connected(Link link) implements Command {}
+    private record Lost(Link link) implements Command {}
+    private record Heard(ServerMessage message) implements Command {}
+    private record Asked(FromMount asked) implements Command {}
+
+    private final long fsid;
+    private final boolean served;
+    private final ActorRef<Command> actor;
+
+    /// To be given to the link's settings as service [ServerService#NUMBER]; then [#connect].
+    ///
+    /// @param served this node has no devices, which the server is told with each mount
+    public RemoteServer(ActorSystem<?> system, long fsid, boolean served) {
+        this.fsid = fsid;
+        this.served = served;
+        actor = system.systemActorOf(Behaviors.<Command>setup(context -> new Relay(context).behavior()), "server-" + UUID.randomUUID(), Props.empty());
+    }
+
+    public void connect(LinkClient client) {
+        client.eachLink(link -> {
+            actor.tell(new Connected(link));
+            link.ended().thenRun(() -> actor.tell(new Lost(link)));
+        });
+    }
+
+    @Override
+    public void serve(LinkRequest request) throws InvalidProtocolBufferException {
+        actor.tell(new Heard(request.message(ServerMessage.parser())));
+    }
+
+    private final class Relay {
+        private final ActorContext<Command> context;
+        private final Map<Long, ActorRef<ToMount>> mounts = new HashMap<>();     // by rid
+        private Link link;
+        private ActorRef<FromMount> listed;
+
+        Relay(ActorContext<Command> context) {
+            this.context = context;
+        }
+
+        Behavior<Command> behavior() {
+            return Behaviors.receive(Command.class).onMessage(Command.class, command -> {
+                switch (command) {
+                    case Connected connected -> {
+                        link = connected.link;
+                        // From nobody in particular: the slot tells this node of servers from now on.
+                        link.tell(ServerService.NUMBER, ServerRequest.getDefaultInstance());
+                    }
+                    case Lost lost -> {
+                        if (link == lost.link) link = null;
+                    }
+                    case Asked(var asked) -> {
+                        long rid = asked.request().getRid();
+                        if (mounts.put(rid, asked.replyTo()) == null) context.watch(asked.replyTo());
+                        if (link != null) link.tell(ServerService.NUMBER, introduced(asked.request()));
+                    }
+                    case Heard(var message) -> {
+                        if (message.equals(ServerService.THERE_IS_ONE)) list();
+                        else {
+                            var mount = mounts.get(message.getRid());
+                            if (mount != null) mount.tell(new ToMount(message));
+                        }
+                    }
+                }
+                return Behaviors.same();
+            }).onSignal(Terminated.class, gone -> {
+                mounts.values().removeIf(gone.getRef()::equals);
+                return Behaviors.same();
+            }).build();
+        }
+
+        private ServerRequest introduced(ServerRequest request) {
+            if (!served || !request.hasRegisterMount()) return request;
+            return request.toBuilder().setRegisterMount(request.getRegisterMount().toBuilder().setServed(true)).build();
+        }
+
+        // Mounts repeat what has not been answered to each server that appears.
+        private void list() {
+            var receptionist = context.getSystem().receptionist();
+            if (listed != null) context.stop(listed);
+            listed = context.spawnAnonymous(Behaviors.receiveMessage(asked -> {
+                context.getSelf().tell(new Asked(asked));
+                return Behaviors.same();
+            }));
+            receptionist.tell(Receptionist.register(ServerProtocol.serviceKey(fsid), listed));
+        }
+    }
+}

@@ -1,0 +1,40 @@
+package dev.cairn.quorum.access;
+
+import dev.cairn.block.SlotTable;
+import dev.cairn.proto.SlotsChanged;
+import dev.cairn.quorum.QuorumStatus;
+import dev.cairn.quorum.SlotChange;
+import dev.cairn.quorum.server.ServerStatus;
+import java.time.Duration;
+import java.util.Optional;
+import java.util.function.Consumer;
+import org.apache.pekko.actor.typed.ActorSystem;
+
+/// How a node reaches the volume's server: a [QuorumNode] may host it, a [RemoteQuorum] has links to the slots.
+public interface ServerAccess {
+    /// For mounts and whatever else lives in this process; the server is at its receptionist, also for a [ServerQuestion].
+    ActorSystem<?> system();
+
+    /// The newest status of the server as far as this node hosts it.
+    ServerStatus status();
+
+    /// What keeps the volume from being served, in words: slots that do not run. Empty when enough of them do.
+    Optional<String> waitsFor();
+
+    /// The volume's slots; empty when this node has none.
+    Optional<QuorumStatus> slots();
+
+    /// Where the server is, in words.
+    String where();
+
+    /// Tells `then` each time that the volume has other slots, on a thread that may block.
+    void eachTable(Consumer<SlotTable> then);
+
+    /// Changes the volume's slots. The labels have followed when it returns, so that a new slot's node can be started.
+    ///
+    /// @throws QuorumException saying why not, or that nobody knows whether it has been done
+    SlotsChanged change(SlotChange change, Duration within);
+
+    /// Unmount first.
+    void stop();
+}

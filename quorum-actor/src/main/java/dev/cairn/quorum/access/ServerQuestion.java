@@ -1,0 +1,128 @@
+package dev.cairn.quorum.access;
+
+import com.google.protobuf.ByteString;
+import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.proto.FenceMount;
+import dev.cairn.proto.FindMount;
+import dev.cairn.proto.FormatRaised;
+import dev.cairn.proto.GetMounts;
+import dev.cairn.proto.MendTotals;
+import dev.cairn.proto.MountFound;
+import dev.cairn.proto.MountsSeen;
+import dev.cairn.proto.RaiseFormat;
+import dev.cairn.proto.ReadState;
+import dev.cairn.proto.Resize;
+import dev.cairn.proto.Resized;
+import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.ServerSnapshot;
+import dev.cairn.proto.TotalCounts;
+import dev.cairn.quorum.QuorumException;
+import dev.cairn.quorum.server.ServerCore;
+import dev.cairn.quorum.server.ServerState;
+import dev.cairn.transaction.ServerProtocol;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import org.apache.pekko.actor.typed.ActorSystem;
+import org.apache.pekko.actor.typed.javadsl.AskPattern;
+import org.apache.pekko.actor.typed.receptionist.Receptionist;
+
+/// What nodes and operators ask the server, who are no mounts. A question takes the way that mounts have, so it can be asked on any
+/// node, wherever the server is. A name of its own brings the answer back to each question; asked twice it changes nothing more.
+///
+/// Those that wait for the answer throw a [QuorumException] with the server's words when it refuses, or when no server answers.
+public final class ServerQuestion {
+    private static final Duration STATE_WITHIN = Duration.ofSeconds(30);
+
+    private final ActorSystem<?> system;
+    private final long fsid;
+
+    /// @param system see [ServerAccess#system]
+    public ServerQuestion(ActorSystem<?> system, long fsid) {
+        this.system = system;
+        this.fsid = fsid;
+    }
+
+    /// Fails when there is no server at the moment, or no answer in time.
+    private CompletionStage<ServerReply> ask(ServerRequest.Builder body, Duration within) {
+        var request = body.setProtocol(ServerCore.PROTOCOL).setFsid(fsid).setRid(new SecureRandom().nextLong()).setRequestNr(1).build();
+        var key = ServerProtocol.serviceKey(fsid);
+        return AskPattern.<Receptionist.Command, Receptionist.Listing>ask(system.receptionist(),
+                replyTo -> Receptionist.find(key, replyTo), within, system.scheduler()).thenCompose(listing -> {
+                    var server = listing.getServiceInstances(key).stream().findFirst()
+                            .orElseThrow(() -> new QuorumException("no server serves the volume at the moment; try again"));
+                    return AskPattern.<ServerProtocol.FromMount, ServerProtocol.ToMount>ask(server,
+                            replyTo -> new ServerProtocol.FromMount(request, replyTo), within, system.scheduler());
+                }).thenApply(answer -> answer.message().getReply());
+    }
+
+    private ServerReply answer(ServerRequest.Builder body, Duration within) {
+        ServerReply reply;
+        try {
+            reply = ask(body, within).toCompletableFuture().get(2 * within.toMillis(), TimeUnit.MILLISECONDS);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+            throw new QuorumException("interrupted", e);
+        } catch (ExecutionException e) {
+            if (e.getCause() instanceof QuorumException why) throw why;
+            throw new QuorumException("the server has not answered, so the outcome is unknown; repeating the command is safe", e.getCause());
+        } catch (TimeoutException e) {
+            throw new QuorumException("the server has not answered, so the outcome is unknown; repeating the command is safe", e);
+        }
+        if (reply.hasRefused()) throw new QuorumException(reply.getRefused().getWhy());
+        return reply;
+    }
+
+    /// Whether the server knows the mount and has not given it up.
+    CompletionStage<MountFound> find(FindMount mount, Duration within) {
+        return ask(ServerRequest.newBuilder().setFindMount(mount), within).thenApply(ServerReply::getMountFound);
+    }
+
+    /// All mounts of the volume and its agents, as the server knows them. Fails when none answers in time.
+    public CompletionStage<MountsSeen> mounts(Duration within) {
+        return ask(ServerRequest.newBuilder().setGetMounts(GetMounts.getDefaultInstance()), within)
+                .thenApply(ServerReply::getMountsSeen);
+    }
+
+    /// All that the server knows, journalled.
+    public ServerState state() {
+        var whole = ByteString.EMPTY;
+        long eventNr = 0;
+        while (true) {
+            var part = answer(ServerRequest.newBuilder().setReadState(ReadState.newBuilder().setEventNr(eventNr).setOffset(whole.size())), STATE_WITHIN).getStatePart();
+            whole = whole.concat(part.getBytes());
+            eventNr = part.getEventNr();
+            if (part.getMore()) continue;
+            try {
+                return ServerState.restore(ServerSnapshot.parseFrom(whole));
+            } catch (InvalidProtocolBufferException e) {
+                throw new QuorumException("the server's state cannot be read: " + e.getMessage(), e);
+            }
+        }
+    }
+
+    /// Lets the volume use more of its devices. The open devices and their labels have followed when the answer comes.
+    public Resized resize(Resize sizes, Duration within) {
+        return answer(ServerRequest.newBuilder().setResize(sizes), within).getResized();
+    }
+
+    /// Raises the volume's format. The labels have followed when the answer comes.
+    public FormatRaised raiseFormat(int format, Duration within) {
+        return answer(ServerRequest.newBuilder().setRaiseFormat(RaiseFormat.newBuilder().setFormat(format)), within).getFormatRaised();
+    }
+
+    /// Adds what was found missing from totals that were counted again, in the volume as of an event.
+    public void mendTotals(long eventNr, List<TotalCounts> missing, Duration within) {
+        answer(ServerRequest.newBuilder().setMendTotals(MendTotals.newBuilder().setEventNr(eventNr).addAllMissing(missing)), within);
+    }
+
+    /// An operator knows that the mount, which was given up, writes no more: what it holds is free.
+    public void fence(long rid, Duration within) {
+        answer(ServerRequest.newBuilder().setFenceMount(FenceMount.newBuilder().setRid(rid)), within);
+    }
+}

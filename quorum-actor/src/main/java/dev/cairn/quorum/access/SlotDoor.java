@@ -1,0 +1,77 @@
+package dev.cairn.quorum.access;
+
+import dev.cairn.block.DeviceGate;
+import dev.cairn.block.DeviceLabel;
+import dev.cairn.link.DeviceService;
+import dev.cairn.link.LinkBudget;
+import dev.cairn.link.LinkServer;
+import dev.cairn.link.LinkSettings;
+import dev.cairn.link.Secret;
+import dev.cairn.proto.DeviceSession;
+import dev.cairn.proto.FindMount;
+import dev.cairn.quorum.QuorumException;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.time.Duration;
+import java.util.HexFormat;
+import java.util.Map;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.TimeUnit;
+
+/// Where other nodes come in: a slot's link port, with all that they may ask there.
+public final class SlotDoor implements AutoCloseable {
+    /// Calls of other nodes that go on at the devices at one time.
+    private static final int IO_THREADS = 32;
+    private static final Duration ANSWER_WITHIN = Duration.ofSeconds(1), ASK_AGAIN = Duration.ofMillis(200);
+    /// While another server is elected there is nobody to ask. After these, the mount opens the device again.
+    private static final int QUESTIONS_MAX = 150;
+
+    private final LinkServer server;
+    private final ExecutorService io;
+
+    private SlotDoor(LinkServer server, ExecutorService io) {
+        this.server = server;
+        this.io = io;
+    }
+
+    /// @param metadata the devices that this node serves
+    /// @throws IOException when the port cannot be listened at
+    public static SlotDoor open(DeviceLabel label, int slot, ServerAccess access, DeviceGate metadata, DeviceGate data,
+            NodeService node, Neighbours neighbours, NodeIdentity identity) throws IOException {
+        var own = label.slots().slot(slot).orElseThrow();
+        var io = Executors.newFixedThreadPool(IO_THREADS, Thread.ofPlatform().name("cairn-served-", 0).daemon(true).factory());
+        try {
+            var self = DeviceSession.newBuilder().setNodeId(identity.nodeId()).setNodeIncarnation(identity.incarnation()).build();
+            var devices = new DeviceService(metadata, data, Optional.of(self).filter(_ -> label.slots().isShared()),
+                    mount -> admits(access, label.fsid(), mount, QUESTIONS_MAX), io, LinkBudget.ofDirectMemory());
+            var settings = new LinkSettings(label.fsid(), new Secret(HexFormat.of().parseHex(label.secret())),
+                    Map.of(DeviceService.NUMBER, devices, ServerService.NUMBER, new ServerService(access.system(), label.fsid(), neighbours), NodeService.NUMBER, node));
+            return new SlotDoor(LinkServer.start(settings, new InetSocketAddress(own.address(), own.linkPort())), io);
+        } catch (IOException | RuntimeException e) {
+            io.shutdown();
+            throw e;
+        }
+    }
+
+    private static CompletionStage<Boolean> admits(ServerAccess access, long fsid, FindMount mount, int questions) {
+        // Whoever reads for no mount in particular: blocks say what they are.
+        if (mount.getRid() == 0) return CompletableFuture.completedFuture(true);
+        return new ServerQuestion(access.system(), fsid).find(mount, ANSWER_WITHIN).handle((found, failure) -> {
+            if (failure == null && !found.getAskAgain()) return CompletableFuture.completedFuture(found.getKnown());
+            if (questions == 1) return CompletableFuture.<Boolean>failedFuture(
+                    failure != null ? failure : new QuorumException("the slot that served it before may still be writing"));
+            return CompletableFuture.supplyAsync(() -> null, CompletableFuture.delayedExecutor(ASK_AGAIN.toMillis(), TimeUnit.MILLISECONDS))
+                    .thenCompose(_ -> admits(access, fsid, mount, questions - 1));
+        }).thenCompose(answer -> answer);
+    }
+
+    @Override
+    public void close() {
+        server.close();
+        io.shutdown();
+    }
+}

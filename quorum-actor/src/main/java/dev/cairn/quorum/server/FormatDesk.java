@@ -1,0 +1,93 @@
+package dev.cairn.quorum.server;
+
+import dev.cairn.block.Formats;
+import dev.cairn.proto.FormatRaised;
+import dev.cairn.proto.MountsSeen;
+import dev.cairn.proto.RegisterMount;
+import dev.cairn.proto.ServerEvent;
+import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.VolumeGeometry;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Optional;
+
+/// Raises the volume's format, and keeps out mounts that do not know it. The versions of the mounts are soft state: each mount
+/// repeats its own when it registers with a new server.
+final class FormatDesk {
+    private record Program(String version, int formatMax) {}
+
+    private final ServerState state;
+    private final Map<Long, Program> programs = new HashMap<>();
+
+    FormatDesk(ServerState state) {
+        this.state = state;
+    }
+
+    /// The labels are ahead of the journal when the volume was upgraded while no node ran.
+    void startTerm(DecisionDraft draft, VolumeGeometry labels) {
+        if (state.format() > Formats.NEWEST) {
+            throw new IllegalStateException(Formats.tooNew(state.format()));
+        }
+        raiseTo(draft, labels.getFormat());
+    }
+
+    /// Notes the version of a mount that registers, and returns whether it knows the volume's format.
+    boolean admits(long rid, RegisterMount mount) {
+        var program = new Program(Formats.versionOfField(mount.getVersion()), Formats.ofField(mount.getFormatMax()));
+        programs.keySet().retainAll(state.mounts().keySet());
+        programs.put(rid, program);
+        return program.formatMax >= state.format();
+    }
+
+    String whyNotAdmitted(long rid) {
+        var program = programs.get(rid);
+        return "the volume has format %d, and this node's Cairn (%s) opens formats up to %d; install Cairn %s here"
+                .formatted(state.format(), program.version, program.formatMax, Formats.programVersion());
+    }
+
+    void describe(MountsSeen.Mount.Builder mount) {
+        var program = programs.get(mount.getRid());
+        if (program != null) {
+            mount.setVersion(program.version).setFormatMax(program.formatMax);
+        }
+    }
+
+    /// Returns why the format cannot be raised; empty when the request has been answered.
+    Optional<String> raise(DecisionDraft draft, ServerRequest request) {
+        int before = state.format();
+        int format = request.getRaiseFormat().getFormat();
+        var obstacle = format > before ? obstacle(format) : Optional.<String>empty();
+        if (obstacle.isEmpty()) {
+            raiseTo(draft, format);
+            draft.reply(request.getRid(), request.getRequestNr(),
+                    ServerReply.newBuilder().setFormatRaised(FormatRaised.newBuilder().setFormat(state.format()).setFormatBefore(before)));
+        }
+        return obstacle;
+    }
+
+    private Optional<String> obstacle(int format) {
+        if (format > Formats.NEWEST) {
+            return Optional.of("the server knows formats up to %d; install the new Cairn on all quorum slots first"
+                    .formatted(Formats.NEWEST));
+        }
+        for (var mount : state.mounts().values()) {
+            var program = programs.get(mount.rid);
+            if (program == null) {
+                return Optional.of("node %s has not told this server its version yet; see 'cairn status', then try again"
+                        .formatted(mount.nodeId));
+            }
+            if (program.formatMax < format) {
+                return Optional.of("node %s runs Cairn %s, which does not know format %d; restart it with the new Cairn, then try again"
+                        .formatted(mount.nodeId, program.version, format));
+            }
+        }
+        return Optional.empty();
+    }
+
+    private void raiseTo(DecisionDraft draft, int format) {
+        if (format > state.format()) {
+            draft.emit(ServerEvent.newBuilder().setFormatRaised(ServerEvent.FormatRaised.newBuilder().setFormat(format)));
+        }
+    }
+}

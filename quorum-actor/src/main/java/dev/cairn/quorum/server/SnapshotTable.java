@@ -1,0 +1,96 @@
+package dev.cairn.quorum.server;
+
+import dev.cairn.allocator.SpacePools;
+import dev.cairn.block.Extent;
+import dev.cairn.proto.Manifest;
+import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.proto.SnapshotSchedule;
+import dev.cairn.proto.StoredSnapshots;
+import java.util.List;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.stream.Stream;
+
+/// The volume's snapshots and their schedule: a part of [ServerState], changed only by its events.
+final class SnapshotTable {
+    private record Row(SnapshotInfo info, Manifest manifest) {}
+
+    private final SpacePools pools;
+    private final TreeMap<Integer, Row> rows = new TreeMap<>();
+    private SnapshotSchedule schedule;
+    private int lastNr;
+
+    SnapshotTable(SpacePools pools, StoredSnapshots stored) {
+        this.pools = pools;
+        schedule = stored.getSchedule();
+        lastNr = stored.getLastNr();
+        for (var snapshot : stored.getSnapshotsList()) {
+            rows.put(snapshot.getInfo().getNr(), new Row(snapshot.getInfo(), snapshot.getManifest()));
+            pools.metadataSnapshots().restore(snapshot.getMetadata());
+            pools.dataSnapshots().restore(snapshot.getData());
+        }
+    }
+
+    /// Empty for a volume that never used snapshots, so that its state stays as format 2 has it.
+    Optional<StoredSnapshots> store() {
+        if (lastNr == 0 && schedule.equals(SnapshotSchedule.getDefaultInstance())) return Optional.empty();
+        var stored = StoredSnapshots.newBuilder().setSchedule(schedule).setLastNr(lastNr);
+        rows.forEach((nr, row) -> stored.addSnapshotsBuilder().setInfo(row.info).setManifest(row.manifest)
+                .setMetadata(pools.metadataSnapshots().store(index(nr))).setData(pools.dataSnapshots().store(index(nr))));
+        return Optional.of(stored.build());
+    }
+
+    void create(SnapshotInfo info, Manifest manifest) {
+        lastNr = info.getNr();
+        rows.put(lastNr, new Row(info, manifest));
+        pools.createSnapshot();
+    }
+
+    void delete(int nr) {
+        if (rows.remove(nr) == null) throw new IllegalStateException("snapshot " + nr + " is deleted but does not exist");
+        pools.deleteSnapshot(index(nr));
+    }
+
+    private int index(int nr) {
+        return rows.headMap(nr).size();
+    }
+
+    void setSchedule(SnapshotSchedule wanted) {
+        schedule = wanted;
+    }
+
+    SnapshotSchedule schedule() {
+        return schedule;
+    }
+
+    int lastNr() {
+        return lastNr;
+    }
+
+    int count() {
+        return rows.size();
+    }
+
+    /// Oldest first.
+    Stream<SnapshotInfo> all() {
+        return rows.values().stream().map(Row::info);
+    }
+
+    Optional<SnapshotInfo> named(String name) {
+        return all().filter(info -> info.getName().equals(name)).findFirst();
+    }
+
+    Manifest manifest(int nr) {
+        return rows.get(nr).manifest;
+    }
+
+    SnapshotInfo withSizes(SnapshotInfo info) {
+        int index = index(info.getNr());
+        return info.toBuilder().setUniqueDataBlocks(blocks(pools.dataSnapshots().unique(index)))
+                .setUniqueMetadataBlocks(blocks(pools.metadataSnapshots().unique(index))).build();
+    }
+
+    private static long blocks(List<Extent> extents) {
+        return extents.stream().mapToLong(Extent::count).sum();
+    }
+}

@@ -1,0 +1,37 @@
+package dev.cairn.quorum.slots;
+
+import java.time.Duration;
+
+/// When a slot founds the volume's cluster, and when it gives up the one that it is in. No clock, no actor.
+///
+///     looking for a cluster --another slot has one--> member --too few members for long--> gives up, and looks again
+///         '--leads the journal, and nobody has one--> member
+///
+/// The slot that leads the journal has a majority of the slots behind it, and there is one such slot at a time. So a lone slot
+/// founds nothing, whatever its number. Two clusters can still come about: the leader has founded one and is cut off before
+/// anybody has joined it, or a slot that would join has not been let in yet. Then the leader's counts, and the others give up theirs.
+final class Joining {
+    enum Action { WAIT, FOUND, GIVE_UP }
+
+    /// A cluster that remembers this slot from before lets it in after two seconds or so.
+    static final Duration LOOKED = Duration.ofSeconds(3), TOO_FEW = Duration.ofSeconds(6);
+
+    private long since;
+
+    Joining(long nowNanos) {
+        since = nowNanos;
+    }
+
+    /// @param members  of the cluster that this slot is in, itself included; 0: it is in none
+    /// @param majority of the slots that the volume has at present
+    /// @param leads    the journal
+    Action tick(int members, int majority, boolean leads, long nowNanos) {
+        if (members >= majority || leads == members > 0) since = nowNanos;
+        long passed = nowNanos - since;
+        // The only one who votes has nobody to look for.
+        var step = members == 0 && leads && (majority == 1 || passed >= LOOKED.toNanos()) ? Action.FOUND
+                : members > 0 && passed >= TOO_FEW.toNanos() ? Action.GIVE_UP : Action.WAIT;
+        if (step != Action.WAIT) since = nowNanos;
+        return step;
+    }
+}

@@ -1,0 +1,54 @@
+package dev.cairn.quorum.slots;
+
+import dev.cairn.quorum.journal.Journal;
+import dev.cairn.quorum.server.AnswerLease;
+import dev.cairn.quorum.server.ServerEntity;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
+
+/// Held for a short time after the journal's group has confirmed that no later server has claimed the journal. The time is
+/// shorter than a slot has to be silent to count as dead ([SlotGuardian#SILENT]), and counts from the question, not from the
+/// answer: a machine that was stopped and goes on has no lease, and its successor cannot have started while it had one.
+final class JournalLease implements AnswerLease {
+    private static final Duration HELD = Duration.ofSeconds(1);
+
+    private final CompletableFuture<Journal> journal;
+    private final String persistenceId;
+    private final BooleanSupplier hadServer;
+    private final AtomicBoolean lost = new AtomicBoolean();
+
+    /// @param hadServer whether this slot has heard of a server since its start
+    JournalLease(CompletableFuture<Journal> journal, long fsid, BooleanSupplier hadServer) {
+        this.journal = journal;
+        this.hadServer = hadServer;
+        this.persistenceId = ServerEntity.persistenceId(fsid);
+    }
+
+    @Override
+    public boolean held() {
+        return journal.join().confirmed(persistenceId).compareTo(HELD) < 0;
+    }
+
+    /// Also while an earlier question has no answer: it may have gone to a leader that is dead.
+    @Override
+    public void renew() {
+        journal.thenCompose(opened -> opened.confirm(persistenceId)).thenAccept(latest -> {
+            if (!latest) lost.set(true);
+        });
+    }
+
+    @Override
+    public boolean takeLost() {
+        return lost.getAndSet(false);
+    }
+
+    // After a start of the whole volume, mounts that have outlived it are still looking for their slots.
+    @Override
+    public Duration sinceFormerAnswers() {
+        if (!hadServer.getAsBoolean()) return Duration.ZERO;
+        var since = journal.join().sinceFormerWriter().minus(HELD);
+        return since.isNegative() ? Duration.ZERO : since;
+    }
+}

@@ -1,0 +1,305 @@
+package dev.cairn.quorum.slots;
+
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.SlotTable;
+import dev.cairn.proto.GetSpaceReport;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.quorum.QuorumStatus;
+import dev.cairn.quorum.access.ServerRelay;
+import dev.cairn.quorum.journal.Journal;
+import dev.cairn.quorum.server.ServerCore;
+import dev.cairn.quorum.server.ServerEntity;
+import dev.cairn.transaction.ServerProtocol;
+import dev.cairn.transaction.ServerProtocol.FromMount;
+import dev.cairn.transaction.ServerProtocol.ToMount;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.OptionalInt;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.function.Consumer;
+import java.util.stream.Stream;
+import java.util.stream.StreamSupport;
+import org.apache.pekko.actor.Address;
+import org.apache.pekko.actor.ExtendedActorSystem;
+import org.apache.pekko.actor.NoSerializationVerificationNeeded;
+import org.apache.pekko.actor.typed.ActorRef;
+import org.apache.pekko.actor.typed.ActorSystem;
+import org.apache.pekko.actor.typed.Behavior;
+import org.apache.pekko.actor.typed.eventstream.EventStream;
+import org.apache.pekko.actor.typed.javadsl.AbstractBehavior;
+import org.apache.pekko.actor.typed.javadsl.ActorContext;
+import org.apache.pekko.actor.typed.javadsl.Adapter;
+import org.apache.pekko.actor.typed.javadsl.Behaviors;
+import org.apache.pekko.actor.typed.javadsl.Receive;
+import org.apache.pekko.actor.typed.receptionist.Receptionist;
+import org.apache.pekko.cluster.Member;
+import org.apache.pekko.cluster.UniqueAddress;
+import org.apache.pekko.cluster.typed.Cluster;
+import org.apache.pekko.cluster.typed.Down;
+import org.apache.pekko.cluster.typed.Join;
+import org.apache.pekko.cluster.typed.JoinSeedNodes;
+import org.apache.pekko.remote.RemoteActorRefProvider;
+import org.apache.pekko.remote.artery.ThisActorSystemQuarantinedEvent;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+import scala.Option;
+
+/// The first actor of a slot's actor system: joins the cluster of the volume's slots ([Joining]), says who is dead, and knows
+/// who is there and where the server is.
+///
+/// Dead is who is silent to the cluster *and* to the journal's leader, which has a majority behind it and hears every slot
+/// several times a second; or whose process has ended, as its kernel says. Such a slot is downed at once, by the leader alone, and so is
+/// a node whose slot has been removed. A side without the leader gives up its cluster ([Joining]).
+///
+/// Slots come and go: the journal says who they are at present, and who of them votes. A new one joins when it does.
+final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
+    private static final Logger LOG = LoggerFactory.getLogger(SlotGuardian.class);
+    private static final Duration TICK = Duration.ofMillis(200);
+    /// Longer than [JournalLease#HELD]: who may still answer has no successor.
+    static final Duration SILENT = Duration.ofMillis(1_250);
+
+    sealed interface Command extends NoSerializationVerificationNeeded {}
+
+    private enum Timer implements Command { TICK }
+
+    private record Listed(Set<ActorRef<FromMount>> servers) implements Command {}
+
+    private record Heard(long term) implements Command {}
+
+    private record Asked(boolean answered) implements Command {}
+
+    record ProcessEnded(int slot) implements Command {}
+
+    private record ShutOut(Address by) implements Command {}
+
+    private final QuorumNode.Settings settings;
+    private final CompletableFuture<Journal> journal;
+    private final ActorSystem<?> mounts;
+    private final Consumer<QuorumStatus> listener;
+    private final Cluster cluster;
+    private final Joining joining;
+    private final Map<ActorRef<FromMount>, ActorRef<FromMount>> relays = new HashMap<>();
+    private OptionalInt server = OptionalInt.empty();
+    private long term;
+    /// Who was lost when the group last answered.
+    private Set<Address> suspects = Set.of();
+    /// Where this slot looks for a cluster.
+    private List<Address> others = List.of();
+    private boolean asking;
+    /// Members of the cluster whose processes have ended. Their slots may soon have others.
+    private final Set<UniqueAddress> ended = new HashSet<>();
+
+    /// @param journal  may still be on its way: joining needs none at first, and its steps wait for timers
+    /// @param mounts   where the mounts of this process live
+    /// @param listener hears what there is to see, often; must not block
+    static Behavior<Command> create(QuorumNode.Settings settings, CompletableFuture<Journal> journal, ActorSystem<?> mounts,
+            Consumer<QuorumStatus> listener) {
+        return Behaviors.setup(context -> Behaviors.withTimers(timers -> {
+            timers.startTimerWithFixedDelay(Timer.TICK, TICK);
+            return new SlotGuardian(context, settings, journal, mounts, listener);
+        }));
+    }
+
+    private SlotGuardian(ActorContext<Command> context, QuorumNode.Settings settings, CompletableFuture<Journal> journal,
+            ActorSystem<?> mounts, Consumer<QuorumStatus> listener) {
+        super(context);
+        this.settings = settings;
+        this.journal = journal;
+        this.mounts = mounts;
+        this.listener = listener;
+        cluster = Cluster.get(context.getSystem());
+        joining = new Joining(System.nanoTime());
+        var key = ServerProtocol.serviceKey(settings.fsid());
+        context.getSystem().receptionist().tell(Receptionist.subscribe(key,
+                context.messageAdapter(Receptionist.Listing.class, listing -> new Listed(listing.getServiceInstances(key)))));
+        context.getSystem().eventStream().tell(new EventStream.Subscribe<>(ThisActorSystemQuarantinedEvent.class,
+                context.messageAdapter(ThisActorSystemQuarantinedEvent.class, event -> new ShutOut(event.remoteAddress().address()))));
+        tick();
+    }
+
+    private SlotTable slots() {
+        return opened() ? journal.join().slots() : settings.slots();
+    }
+
+    private List<QuorumSlot> voters() {
+        return opened() ? journal.join().voters() : List.of();
+    }
+
+    private boolean opened() {
+        return journal.isDone() && !journal.isCompletedExceptionally();
+    }
+
+    private Optional<QuorumSlot> at(Address address) {
+        return slots().all().stream().filter(slot -> address(slot).equals(address)).findFirst();
+    }
+
+    private Address address(QuorumSlot slot) {
+        return new Address("pekko", getContext().getSystem().name(), slot.address(), slot.port());
+    }
+
+    @Override
+    public Receive<Command> createReceive() {
+        return newReceiveBuilder()
+                .onMessageEquals(Timer.TICK, this::tick)
+                .onMessage(Asked.class, this::asked)
+                .onMessage(Listed.class, this::listed)
+                .onMessage(ProcessEnded.class, this::processEnded)
+                .onMessage(ShutOut.class, this::shutOut)
+                .onMessage(Heard.class, heard -> {
+                    term = Math.max(term, heard.term);
+                    return this;
+                })
+                .build();
+    }
+
+    private Behavior<Command> tick() {
+        var reachable = reachable();
+        var voters = voters();
+        boolean leads = leadership().leader().equals(OptionalInt.of(settings.self()));
+        if (reachable.isEmpty() && voters.contains(settings.slot())) look(voters);
+        switch (joining.tick(reachable.size(), voters.size() / 2 + 1, leads, System.nanoTime())) {
+            case WAIT -> {}
+            case FOUND -> cluster.manager().tell(Join.create(cluster.selfMember().address()));
+            case GIVE_UP -> {
+                LOG.warn("slot {} has been in a cluster without a majority for {} s; it leaves it and looks for another",
+                        settings.self(), Joining.TOO_FEW.toSeconds());
+                getContext().getSystem().terminate();
+            }
+        }
+        // Another leader may have seen to it.
+        ended.retainAll(members().map(Member::uniqueAddress).toList());
+        if (leads) {
+            ended.forEach(this::remove);
+            ended.clear();
+        }
+        if (lost().isEmpty()) suspects = Set.of();
+        else if (!asking) {
+            asking = true;
+            getContext().pipeToSelf(journal.join().confirm(ServerEntity.persistenceId(settings.fsid())),
+                    (_, failure) -> new Asked(failure == null));
+        }
+        return publish();
+    }
+
+    // It was away for so long that the others have gone on without it. They never talk to this incarnation again.
+    private Behavior<Command> shutOut(ShutOut shutOut) {
+        LOG.warn("{} has declared slot {} dead", shutOut.by.hostPort(), settings.self());
+        getContext().getSystem().terminate();
+        return this;
+    }
+
+    private Stream<Member> members() {
+        return StreamSupport.stream(cluster.state().getMembers().spliterator(), false);
+    }
+
+    private Behavior<Command> processEnded(ProcessEnded process) {
+        var slot = slots().slot(process.slot).map(this::address);
+        members().filter(member -> slot.equals(Optional.of(member.address()))).forEach(member -> ended.add(member.uniqueAddress()));
+        if (opened()) journal.join().processEnded(process.slot);
+        return tick();
+    }
+
+    // The cluster removes only members that cannot be reached, and finds that out for itself after a second or two.
+    private void remove(UniqueAddress member) {
+        LOG.warn("the process of {} has ended", member.address());
+        var remote = (RemoteActorRefProvider) ((ExtendedActorSystem) Adapter.toClassic(getContext().getSystem())).provider();
+        remote.quarantine(member.address(), Option.apply(member.longUid()), "its process has ended");
+        cluster.manager().tell(new Down(member.address()));
+    }
+
+    /// Goes on until one of them lets this slot in.
+    private void look(List<QuorumSlot> voters) {
+        // This slot is not among them: whoever is first in this list founds a cluster by himself.
+        var found = voters.stream().filter(slot -> slot.nr() != settings.self()).map(this::address).toList();
+        if (found.equals(others)) return;
+        others = found;
+        if (!others.isEmpty()) cluster.manager().tell(new JoinSeedNodes(others));
+    }
+
+    /// Members that are silent to the cluster and to the journal's leader, which is this slot, or have no slot any more.
+    private Set<Address> lost() {
+        var journal = leadership();
+        if (!journal.leader().equals(OptionalInt.of(settings.self()))) return Set.of();
+        var unreachable = new HashSet<Address>();
+        cluster.state().getUnreachable().forEach(member -> unreachable.add(member.address()));
+        var lost = new HashSet<Address>();
+        for (var member : cluster.state().getMembers()) {
+            var slot = at(member.address());
+            // Of a slot that does not vote the journal's leader hears nothing.
+            if (slot.isEmpty() || unreachable.contains(member.address())
+                    && journal.silent().getOrDefault(slot.get().nr(), Duration.ofDays(1)).compareTo(SILENT) > 0) lost.add(member.address());
+        }
+        return lost;
+    }
+
+    // A machine that was stopped for a while and goes on finds that it leads and that everybody else has been silent. So the
+    // group is asked first: it answers a leader only. And who was stopped as well has until the second time to be heard.
+    private Behavior<Command> asked(Asked asked) {
+        asking = false;
+        var lost = asked.answered ? lost() : Set.<Address>of();
+        for (var member : lost) {
+            if (!suspects.contains(member)) continue;
+            LOG.warn(at(member).map(slot -> "slot " + slot.nr() + " is silent and counts as dead")
+                    .orElseGet(() -> "the node at %s has no slot any more".formatted(member.hostPort())));
+            cluster.manager().tell(new Down(member));
+        }
+        suspects = lost;
+        return this;
+    }
+
+    private Journal.Leadership leadership() {
+        return opened() ? journal.join().leadership() : Journal.Leadership.UNKNOWN;
+    }
+
+    /// Members of the cluster that answer; none while this slot is in no cluster.
+    private Set<Address> reachable() {
+        var seen = cluster.state();
+        var reachable = new HashSet<Address>();
+        seen.getMembers().forEach(member -> reachable.add(member.address()));
+        seen.getUnreachable().forEach(member -> reachable.remove(member.address()));
+        return reachable.contains(cluster.selfMember().address()) ? reachable : Set.of();
+    }
+
+    private Behavior<Command> publish() {
+        var reachable = reachable();
+        var voters = voters();
+        var behind = opened() ? journal.join().behind() : Map.<Integer, Long>of();
+        listener.accept(new QuorumStatus(slots().all().stream().map(slot -> new QuorumStatus.Slot(slot, slot.nr() == settings.self() || reachable.contains(address(slot)),
+                voters.isEmpty() || voters.contains(slot), behind.getOrDefault(slot.nr(), 0L))).toList(), leadership().leader(), server, term,
+                opened() ? journal.join().slotTroubles() : List.of()));
+        return this;
+    }
+
+    private Behavior<Command> listed(Listed listed) {
+        server = listed.servers.stream().findFirst().map(this::slotOf).orElse(OptionalInt.empty());
+        relays.entrySet().removeIf(relay -> {
+            if (listed.servers.contains(relay.getKey())) return false;
+            getContext().stop(relay.getValue());
+            return true;
+        });
+        for (var one : listed.servers) {
+            // Any answer says the term; of a server that is here, its status does.
+            if (!one.path().address().hasLocalScope()) one.tell(new FromMount(ServerRequest.newBuilder().setProtocol(ServerCore.PROTOCOL)
+                    .setFsid(settings.fsid()).setRid(new SecureRandom().nextLong()).setGetSpaceReport(GetSpaceReport.getDefaultInstance()).build(),
+                    getContext().messageAdapter(ToMount.class, answer -> new Heard(answer.message().getTerm()))));
+            relays.computeIfAbsent(one, _ -> {
+                var relay = getContext().spawnAnonymous(ServerRelay.create(one));
+                mounts.receptionist().tell(Receptionist.register(ServerProtocol.serviceKey(settings.fsid()), relay));
+                return relay;
+            });
+        }
+        return publish();
+    }
+
+    private OptionalInt slotOf(ActorRef<FromMount> one) {
+        var at = one.path().address();
+        if (at.hasLocalScope()) return OptionalInt.of(settings.self());
+        return at(at).stream().mapToInt(QuorumSlot::nr).findFirst();
+    }
+}
