@@ -91,7 +91,11 @@ repaired() {
     flip data "$work/large" 9000000
     says 0 '^large at offset 8998912: .*repaired from tier cold' cairn scrub start --wait "$mount"
     reads_as "$mount/large" "$work/large"
-    # A reader's error starts the repair too.
+    # A reader's error starts the repair too, also with a policy that an older version took and that Windows saved.
+    local policy=$mount/.cairn/tiers/cold/policy.conf
+    { cat "$policy"; echo 'deleted.keep = 90'; } | iconv -t UTF-16 > "$work/policy"
+    cp "$work/policy" "$policy"
+    rm "${policy%/*}/strict-policy"
     flip data "$work/small" 4500
     says 1 'Input/output error' direct "$mount/small"
     soon reads_as "$mount/small" "$work/small"

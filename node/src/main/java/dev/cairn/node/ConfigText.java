@@ -26,7 +26,7 @@ public final class ConfigText {
         return decode(Files.readAllBytes(file));
     }
 
-    private static String decode(byte[] bytes) {
+    public static String decode(byte[] bytes) {
         // The parser itself takes CR LF and a byte-order mark. Ctrl-Z ends files of DOS tools.
         return new String(bytes, charset(bytes)).replaceAll("\r(?!\n)", "\n").replaceFirst("\\x1a\\z", "");
     }

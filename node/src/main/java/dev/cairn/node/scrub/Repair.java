@@ -6,6 +6,7 @@ import dev.cairn.filesystem.DataPlan;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Scrubbing;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.node.ConfigText;
 import dev.cairn.node.tier.Copy;
 import dev.cairn.node.tier.CopyReader;
 import dev.cairn.proto.Damage;
@@ -96,7 +97,7 @@ final class Repair {
             });
             var damage = mount.read(read, text);
             if (damage != null) throw new IOException("cannot read its policy: " + damage);
-            return new String(text.asSlice(0, read.bytes()).toArray(ValueLayout.JAVA_BYTE), UTF_8);
+            return ConfigText.decode(text.asSlice(0, read.bytes()).toArray(ValueLayout.JAVA_BYTE));
         } catch (Errno.Failure e) {
             throw new IOException("cannot read its policy (" + e.errno() + ")", e);
         }

@@ -45,7 +45,8 @@ public final class CopyReader {
         var copy = Copy.parse(part.copy);
         fetched = null;
         if (contents == null) contents = Arena.ofAuto().allocate(PartSums.PART_BYTES);
-        try (var store = new S3Store(Policy.parse(part.policy).bucket())) {
+        // Only the bucket matters here, so a doubtful time prevents no repair.
+        try (var store = new S3Store(Policy.parse(part.policy, false).bucket())) {
             try {
                 var stored = new StoredCopy(store, copy);
                 stored.readPart(part.nr, contents);
