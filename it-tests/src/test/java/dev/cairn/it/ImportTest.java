@@ -26,8 +26,15 @@ class ImportTest {
         assumeTrue(Libc.effectiveUid() == 0, "an agent is root");
         try (var server = new S3Server(directory.resolve("s3")); var volume = TestVolume.create("256M", "64M")) {
             var mount = volume.mount.toString();
-            TestVolume.cairn("tier", "add", "cold", "s3://" + S3Server.BUCKET + "/volume", mount, "--endpoint", server.endpoint(),
-                    "--credentials", server.credentials().toString()).orFail();
+            String[] add = {"tier", "add", "cold", "s3://" + S3Server.BUCKET + "/volume", mount, "--endpoint", server.endpoint(),
+                "--credentials", server.credentials().toString()};
+            var fill = "head -c 80M /dev/zero >> '" + mount + "/first'";
+            assertThat(TestVolume.shell(fill).err()).contains("No space left on device");
+            assertThat(TestVolume.cairn(add).err()).contains("policy.conf", "free one MiB");
+            TestVolume.shell("truncate -s -1M '%1$s/first'; sync '%1$s/first'".formatted(mount)).orFail();
+            TestVolume.cairn(add).orFail();
+            // The agent starts without a single free block.
+            assertThat(TestVolume.shell(fill).err()).contains("No space left on device");
             var log = directory.resolve("agent.log");
             var agent = new ProcessBuilder(TestVolume.launcher(), "tier", "run", "cold", mount)
                     .redirectErrorStream(true).redirectOutput(log.toFile()).start();

@@ -1,6 +1,7 @@
 package dev.cairn.node.tier;
 
 import dev.cairn.node.ConfigText;
+import dev.cairn.node.Reason;
 import dev.cairn.node.tier.store.Bucket;
 import dev.cairn.node.tier.store.ObjectStore;
 import dev.cairn.proto.BatchLine;
@@ -245,7 +246,11 @@ public record TierDirectory(Path path) {
         pin(new Tier(name(), index));
         new StateFile(path.resolve(STRICT)).create();
         var fresh = path.resolve("policy.conf.new");
-        Files.writeString(fresh, Policy.text(index, bucket));
+        try {
+            Files.writeString(fresh, Policy.text(index, bucket));
+        } catch (IOException e) {
+            throw new IOException("cannot write " + policyFile() + " (" + Reason.of(e) + "): on a full volume, free one MiB and try again", e);
+        }
         Files.move(fresh, policyFile());
     }
 }
