@@ -5,6 +5,7 @@
 ///
 ///     mount      mounting, options, the session
 ///     calls      what each request does
+///     cache      what the kernel has cached, and keeping that true
 ///     transport  /dev/fuse and io_uring: how requests come, and replies and notices go
 ///     wire       the protocol as bytes
 ///

@@ -60,11 +60,13 @@ class ModuleMapTest {
         Architectures.layeredArchitecture().consideringOnlyDependenciesInLayers()
                 .layer("wire").definedBy("dev.cairn.fuse.wire")
                 .layer("transport").definedBy("dev.cairn.fuse.transport")
+                .layer("cache").definedBy("dev.cairn.fuse.cache")
                 .layer("calls").definedBy("dev.cairn.fuse.calls")
                 .layer("mount").definedBy("dev.cairn.fuse.mount")
                 .whereLayer("wire").mayNotAccessAnyLayer()
                 .whereLayer("transport").mayOnlyAccessLayers("wire")
-                .whereLayer("calls").mayOnlyAccessLayers("wire", "transport")
+                .whereLayer("cache").mayOnlyAccessLayers("wire", "transport")
+                .whereLayer("calls").mayOnlyAccessLayers("wire", "transport", "cache")
                 .check(classes);
     }
 

@@ -12,7 +12,6 @@ import dev.cairn.proto.MapExtentsReply;
 import dev.cairn.proto.Note;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.StatMoreReply;
-import dev.cairn.proto.StatVolumeReply;
 import dev.cairn.proto.WalkInodesReply;
 import dev.cairn.proto.XattrPosition;
 import dev.cairn.transaction.Errno;

@@ -1,5 +1,6 @@
 package dev.cairn.fuse.calls;
 
+import dev.cairn.fuse.cache.KnownInodes;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.fuse.wire.FuseProtocol;

@@ -1,5 +1,6 @@
 package dev.cairn.fuse.calls;
 
+import dev.cairn.fuse.cache.Submitter;
 import dev.cairn.fuse.transport.ReplyLine;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.mount.Coordinator;

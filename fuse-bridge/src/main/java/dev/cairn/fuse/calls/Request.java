@@ -1,12 +1,22 @@
 package dev.cairn.fuse.calls;
 
-import static dev.cairn.fuse.wire.FuseProtocol.*;
+import static dev.cairn.fuse.wire.FuseProtocol.IN_HEADER_BYTES;
+import static dev.cairn.fuse.wire.FuseProtocol.IOCTL;
+import static dev.cairn.fuse.wire.FuseProtocol.IO_BYTES;
+import static dev.cairn.fuse.wire.FuseProtocol.IO_CACHE;
+import static dev.cairn.fuse.wire.FuseProtocol.IO_FLAGS;
+import static dev.cairn.fuse.wire.FuseProtocol.IO_LOCK_OWNER;
+import static dev.cairn.fuse.wire.FuseProtocol.READ;
+import static dev.cairn.fuse.wire.FuseProtocol.WRITE;
+import static dev.cairn.fuse.wire.FuseProtocol.isOneWay;
 
 import dev.cairn.filesystem.DataPlan;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.values.KillPriv;
 import dev.cairn.filesystem.values.Offline;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.fuse.cache.Growth;
+import dev.cairn.fuse.cache.PageReads;
 import dev.cairn.fuse.transport.ReplyLine;
 import dev.cairn.fuse.transport.Server;
 import dev.cairn.fuse.wire.FuseProtocol;

@@ -1,6 +1,7 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.block.Formats;
+import dev.cairn.fuse.cache.Submitter;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.ServerRequest;

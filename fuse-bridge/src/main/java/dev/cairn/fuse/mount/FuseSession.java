@@ -4,8 +4,8 @@ import static dev.cairn.fuse.wire.FuseProtocol.*;
 
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.values.ChecksumException;
+import dev.cairn.fuse.cache.Submitter;
 import dev.cairn.fuse.calls.Calls;
-import dev.cairn.fuse.calls.Submitter;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.DeviceReaders;
 import dev.cairn.fuse.transport.KernelCache;

@@ -1,6 +1,6 @@
 package dev.cairn.fuse.mount;
 
-import dev.cairn.fuse.calls.Coherence;
+import dev.cairn.fuse.cache.Coherence;
 import dev.cairn.transaction.items.Key;
 import dev.cairn.transaction.mount.MountListener;
 import java.util.function.Consumer;

@@ -5,7 +5,7 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.MemoryVolume;
-import dev.cairn.fuse.calls.Submitter;
+import dev.cairn.fuse.cache.Submitter;
 import dev.cairn.linux.Libc;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;

@@ -1,4 +1,4 @@
-package dev.cairn.fuse.calls;
+package dev.cairn.fuse.cache;
 
 import dev.cairn.proto.FileGrew;
 import dev.cairn.proto.FindUsers;
@@ -18,7 +18,7 @@ import org.slf4j.LoggerFactory;
 ///
 /// The answer names the open files of the whole inode group. Opening another one takes the group's lock, so until that is revoked
 /// all other files grow without a message.
-final class Growth {
+public final class Growth {
     private static final Logger LOG = LoggerFactory.getLogger(Growth.class);
     private static final Duration ANSWERED_WITHIN = Duration.ofSeconds(2);
 
@@ -28,7 +28,7 @@ final class Growth {
     }
 
     /// A size that other machines have to hear of.
-    final class Notice {
+    public final class Notice {
         private final Group group;
         private final FileGrew grew;
 
@@ -38,7 +38,7 @@ final class Growth {
         }
 
         /// Runs `then` when all mounts have the size, or one of them takes too long.
-        void send(Runnable then) {
+        public void send(Runnable then) {
             var answered = new CompletableFuture<Boolean>();
             var _ = answered.completeOnTimeout(false, ANSWERED_WITHIN.toMillis(), TimeUnit.MILLISECONDS).thenAccept(inTime -> {
                 if (!inTime && overdue.getAndIncrement() == 0) {
@@ -64,12 +64,12 @@ final class Growth {
     /// A silent machine delays one write, not every write.
     private final AtomicInteger overdue = new AtomicInteger();
 
-    Growth(Submitter submitter) {
+    public Growth(Submitter submitter) {
         this.submitter = submitter;
     }
 
     /// Call it while the operation holds the file's lock. Returns null when no other machine needs the size.
-    Notice notice(long ino, long size) {
+    public Notice notice(long ino, long size) {
         var group = groups.computeIfAbsent(KnownInodes.firstOfGroup(ino), (long _) -> new Group());
         var open = group.openElsewhere;
         if ((open != null && !open.contains(ino)) || overdue.get() > 0) {

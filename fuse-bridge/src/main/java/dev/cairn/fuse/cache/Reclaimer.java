@@ -1,4 +1,4 @@
-package dev.cairn.fuse.calls;
+package dev.cairn.fuse.cache;
 
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.OperationKind;
@@ -26,7 +26,7 @@ import org.slf4j.LoggerFactory;
 ///
 /// Nothing is lost when it stops half-way: orphans and files that are being cut are listed as items, and the next mount goes
 /// on with them.
-final class Reclaimer {
+public final class Reclaimer {
     private static final Logger log = LoggerFactory.getLogger(Reclaimer.class);
     /// So many are deleted in one operation: 50 microseconds when they are empty, for which others' operations wait.
     private static final int BATCH = 64;
@@ -59,7 +59,7 @@ final class Reclaimer {
 
     /// @param onUsed      the kernel knows an inode that has lost its name elsewhere; must not block
     /// @param onTruncated a file has fewer blocks now than the kernel was told; called on a background thread
-    Reclaimer(FileSystem fileSystem, Submitter submitter, Executor background, KnownInodes known, LongConsumer onUsed, LongConsumer onTruncated) {
+    public Reclaimer(FileSystem fileSystem, Submitter submitter, Executor background, KnownInodes known, LongConsumer onUsed, LongConsumer onTruncated) {
         this.onUsed = onUsed;
         this.fileSystem = fileSystem;
         this.submitter = submitter;
@@ -74,7 +74,7 @@ final class Reclaimer {
     /// Deletes it together with what else is forgotten within [#GATHER]: for the reader of a FORGET. The kernel sends one
     /// after each reply to unlink and rmdir, and whoever reads it should be free again for the call that follows at once.
     /// The thread that brings a batch's last one deletes them all.
-    void deleteSoon(long ino) {
+    public void deleteSoon(long ino) {
         long[] batch = null;
         synchronized (this) {
             if (stopped) return;
@@ -115,17 +115,17 @@ final class Reclaimer {
     }
 
     /// From any thread, the coordinator's included.
-    void delete(long ino) {
+    public void delete(long ino) {
         start(new Deletion(ino, null));
     }
 
     /// Frees what lies beyond the end of a truncated file. From any thread.
-    void truncate(long ino) {
+    public void truncate(long ino) {
         start(new Truncation(ino, null));
     }
 
     /// A name has gone, of which the volume keeps a note. From the coordinator's thread.
-    void nameRemoved() {
+    public void nameRemoved() {
         synchronized (this) {
             if (--namesUntilLook != 0) return;
         }
@@ -133,7 +133,7 @@ final class Reclaimer {
     }
 
     /// There may be little metadata left. Files that have been deleted and could be brought back take some: then the oldest go for good.
-    void makeRoom() {
+    public void makeRoom() {
         synchronized (this) {
             if (makingRoom) return;
             makingRoom = true;
@@ -144,7 +144,7 @@ final class Reclaimer {
     /// Deletes every orphan that nobody uses, and frees what is behind the ends of files: what mounts that died have left.
     ///
     /// @return completed when that has been done once
-    CompletableFuture<Void> reapLeftOvers() {
+    public CompletableFuture<Void> reapLeftOvers() {
         start(new LeftOvers());
         return leftOversReaped;
     }
@@ -154,7 +154,7 @@ final class Reclaimer {
     }
 
     /// @return false when there was still something to do after `timeout`
-    synchronized boolean awaitIdle(Duration timeout) throws InterruptedException {
+    public synchronized boolean awaitIdle(Duration timeout) throws InterruptedException {
         long end = System.nanoTime() + timeout.toNanos();
         while (active > 0) {
             long left = end - System.nanoTime();
@@ -165,7 +165,7 @@ final class Reclaimer {
     }
 
     /// Nothing more is taken on after this one returns; a step that is due already may still be made.
-    synchronized void stop() {
+    public synchronized void stop() {
         stopped = true;
     }
 

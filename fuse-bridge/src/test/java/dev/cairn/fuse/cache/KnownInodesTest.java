@@ -1,7 +1,8 @@
-package dev.cairn.fuse.calls;
+package dev.cairn.fuse.cache;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.fuse.cache.KnownInodes;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;

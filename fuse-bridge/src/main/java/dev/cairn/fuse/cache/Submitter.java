@@ -1,4 +1,4 @@
-package dev.cairn.fuse.calls;
+package dev.cairn.fuse.cache;
 
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;

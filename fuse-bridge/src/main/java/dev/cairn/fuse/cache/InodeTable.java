@@ -1,4 +1,4 @@
-package dev.cairn.fuse.calls;
+package dev.cairn.fuse.cache;
 
 import static java.lang.foreign.ValueLayout.JAVA_LONG;
 

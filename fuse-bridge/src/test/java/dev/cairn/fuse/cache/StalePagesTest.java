@@ -1,7 +1,8 @@
-package dev.cairn.fuse.calls;
+package dev.cairn.fuse.cache;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.fuse.cache.StalePages;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;

@@ -1,4 +1,4 @@
-package dev.cairn.fuse.calls;
+package dev.cairn.fuse.cache;
 
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.fuse.transport.KernelCache;
@@ -42,8 +42,8 @@ public final class Coherence {
     private static final long KNOWN_INODES_MAX = 4_000_000;
     private static final int PRUNE_PARTS = 8;
 
-    final PageReads reads = new PageReads();
-    final Growth growth;
+    public final PageReads reads = new PageReads();
+    public final Growth growth;
     private int prunePart;
     private final KnownInodes known;
     private final KernelCache kernelCache;
@@ -59,7 +59,7 @@ public final class Coherence {
     private final Map<Long, Integer> waitingPages = new HashMap<>();
     private final Set<PageDrop> pageDrops = new HashSet<>();
 
-    Coherence(KnownInodes known, KernelCache kernelCache, Reclaimer reclaimer, Growth growth) {
+    public Coherence(KnownInodes known, KernelCache kernelCache, Reclaimer reclaimer, Growth growth) {
         this.growth = growth;
         this.known = known;
         this.kernelCache = kernelCache;
@@ -120,7 +120,7 @@ public final class Coherence {
     }
 
     /// Runs `then` when the READs of a file that start at or before `offset` have been answered.
-    void afterReadsUpTo(long ino, long offset, Runnable then) {
+    public void afterReadsUpTo(long ino, long offset, Runnable then) {
         if (!tell(() -> {
             reads.awaitQuiet(ino, offset, READS_QUIET);
             then.run();
@@ -128,13 +128,13 @@ public final class Coherence {
     }
 
     /// Has the kernel write back what mappings have stored in a range. Returns false when that takes too long.
-    boolean writeBack(long ino, long offset, long bytes) {
+    public boolean writeBack(long ino, long offset, long bytes) {
         var written = new CompletableFuture<Boolean>().completeOnTimeout(false, WRITTEN_BACK_WITHIN.toMillis(), TimeUnit.MILLISECONDS);
         return tell(() -> written.complete(kernelCache.contentsChanged(ino, offset, bytes))) && written.join();
     }
 
     /// Keeps the number of inodes that the kernel knows bounded until the mount ends.
-    void keepPruning() {
+    public void keepPruning() {
         pruneAbove(KNOWN_INODES_MAX);
         later(PRUNE_EVERY, this::keepPruning);
     }
@@ -147,7 +147,7 @@ public final class Coherence {
     }
 
     /// Whether changes of the inode were lost and nobody has been told: the caller tells.
-    boolean takeLost(long ino) {
+    public boolean takeLost(long ino) {
         return !lost.isEmpty() && lost.remove(ino);
     }
 
@@ -159,7 +159,7 @@ public final class Coherence {
 
     /// The kernel knows an inode, but not that its last name has gone: it would keep it after the last close, for as long as there is
     /// memory. So it is told again and again, until nobody has the file open.
-    void unlinkedElsewhere(long ino) {
+    public void unlinkedElsewhere(long ino) {
         if (kernelCache.prunes() && unlinkedElsewhere.add(ino)) tellOfUnlinked(ino);
     }
 
@@ -246,14 +246,14 @@ public final class Coherence {
     }
 
     /// A request has pages of the file locked and waits for the archive.
-    void pagesWait(long ino) {
+    public void pagesWait(long ino) {
         synchronized (waitingPages) {
             waitingPages.merge(ino, 1, Integer::sum);
             List.copyOf(pageDrops).forEach(drop -> drop.leave(ino));
         }
     }
 
-    void pagesWaitNoMore(long ino) {
+    public void pagesWaitNoMore(long ino) {
         synchronized (waitingPages) {
             waitingPages.computeIfPresent(ino, (_, count) -> count == 1 ? null : count - 1);
         }
@@ -282,7 +282,7 @@ public final class Coherence {
     /// The mount has gone: there is nobody to tell.
     ///
     /// @return false when the kernel is still being told, and needs its descriptor
-    boolean stop(Duration timeout) throws InterruptedException {
+    public boolean stop(Duration timeout) throws InterruptedException {
         synchronized (this) {
             stopped = true;
         }

@@ -1,7 +1,7 @@
-package dev.cairn.fuse.calls;
+package dev.cairn.fuse.cache;
 
-import static dev.cairn.fuse.calls.InodeTable.ABSENT;
-import static dev.cairn.fuse.calls.InodeTable.INO;
+import static dev.cairn.fuse.cache.InodeTable.ABSENT;
+import static dev.cairn.fuse.cache.InodeTable.INO;
 
 import dev.cairn.filesystem.Inode;
 import java.util.function.Consumer;
@@ -17,7 +17,7 @@ import org.agrona.collections.LongArrayList;
 ///
 /// What is cached is noted on the mount's thread, while the operation holds its locks: so [#takeCached] misses nothing when a
 /// lock has no users any more.
-final class KnownInodes {
+public final class KnownInodes {
     private static final int STRIPES = 16;      // readers are as many as cores
     private static final int GROUP_INODES = 1024;
     /// Columns: flags and nlookup; the size that the kernel was last told, of regular files; open files that can read, and so map.
@@ -63,7 +63,7 @@ final class KnownInodes {
         }
     }
 
-    KnownInodes() {
+    public KnownInodes() {
         for (int i = 0; i < STRIPES; i++) tables[i] = new InodeTable();
     }
 
@@ -75,14 +75,14 @@ final class KnownInodes {
         return tables[(int) (ino ^ ino >>> 10) & STRIPES - 1];
     }
 
-    void given(long ino) {
+    public void given(long ino) {
         given(ino, 0, false);
     }
 
     /// The kernel is told of `ino` once more, attributes included. Before the reply is sent: a FORGET may follow it at once.
     ///
     /// @param size of a regular file, otherwise 0
-    void given(long ino, long size, boolean created) {
+    public void given(long ino, long size, boolean created) {
         var table = table(ino);
         synchronized (table) {
             long row = table.add(ino);
@@ -98,27 +98,27 @@ final class KnownInodes {
     }
 
     /// The kernel is told the attributes of an inode that it knows.
-    void attributesGiven(long ino, long size) {
+    public void attributesGiven(long ino, long size) {
         cached(ino, ATTRIBUTES, size);
     }
 
     /// The kernel is told of a name in a directory, or that it is not there.
-    void namesGiven(long dir) {
+    public void namesGiven(long dir) {
         cached(dir, NAMES, -1);
     }
 
     /// The kernel is told of names in a directory by a listing.
-    void listingGiven(long dir) {
+    public void listingGiven(long dir) {
         cached(dir, PAGES | LISTED, -1);
     }
 
     /// The kernel keeps what it reads of a file or a directory, or writes.
-    void pagesGiven(long ino) {
+    public void pagesGiven(long ino) {
         cached(ino, PAGES, -1);
     }
 
     /// The kernel reads pages of a file that has this size.
-    void pagesRead(long ino, long size, boolean hole) {
+    public void pagesRead(long ino, long size, boolean hole) {
         cached(ino, hole ? PAGES | HOLE_PAGES : PAGES, size);
     }
 
@@ -137,7 +137,7 @@ final class KnownInodes {
     }
 
     /// This kernel has set the size itself.
-    void truncated(long ino, long size) {
+    public void truncated(long ino, long size) {
         var table = table(ino);
         synchronized (table) {
             long row = table.find(ino);
@@ -148,7 +148,7 @@ final class KnownInodes {
     /// The kernel learns that a file has at least this size.
     ///
     /// @return whether another machine may have the file open
-    boolean grew(long ino, long size) {
+    public boolean grew(long ino, long size) {
         var table = table(ino);
         synchronized (table) {
             long row = table.find(ino);
@@ -158,7 +158,7 @@ final class KnownInodes {
         }
     }
 
-    void addReaders(long ino, int more) {
+    public void addReaders(long ino, int more) {
         var table = table(ino);
         synchronized (table) {
             long row = table.find(ino);
@@ -177,16 +177,16 @@ final class KnownInodes {
 
     /// Who has seen that there are none goes on without telling the kernel. That is right when what it has changed was on the
     /// device before it asked: whoever reads into the cache says so here first, and then reads what is on the device.
-    boolean mayHavePages(long ino) {
+    public boolean mayHavePages(long ino) {
         return (get(ino, STATE) & PAGES) != 0;
     }
 
     /// Whether a program may have stored into a hole through a mapping.
-    boolean mayHaveHolePages(long ino) {
+    public boolean mayHaveHolePages(long ino) {
         return (get(ino, STATE) & HOLE_PAGES) != 0;
     }
 
-    boolean known(long ino) {
+    public boolean known(long ino) {
         return get(ino, STATE) != 0;
     }
 
@@ -256,7 +256,7 @@ final class KnownInodes {
     }
 
     /// @return whether the inode was unlinked and nobody knows it any more: the caller deletes it
-    boolean forget(long ino, long times) {
+    public boolean forget(long ino, long times) {
         var table = table(ino);
         synchronized (table) {
             long row = table.find(ino);
@@ -275,7 +275,7 @@ final class KnownInodes {
     /// The inode lost its last name, or never had one.
     ///
     /// @return whether nobody knows it: the caller deletes it
-    boolean unlinked(long ino) {
+    public boolean unlinked(long ino) {
         var table = table(ino);
         synchronized (table) {
             long row = table.find(ino);
@@ -285,12 +285,12 @@ final class KnownInodes {
     }
 
     /// An inode without a name got one.
-    void linked(long ino) {
+    public void linked(long ino) {
         clear(ino, UNLINKED);
     }
 
     /// All unlinked inodes, and forgets everything: the mount is gone, and with it every user.
-    long[] drainUnlinked() {
+    public long[] drainUnlinked() {
         var all = new LongArrayList();
         for (var table : tables)
             synchronized (table) {
@@ -303,7 +303,7 @@ final class KnownInodes {
     }
 
     /// Without the root.
-    long size() {
+    public long size() {
         long size = known(Inode.ROOT_INO) ? -1 : 0;
         for (var table : tables)
             synchronized (table) {

@@ -1,4 +1,4 @@
-package dev.cairn.fuse.calls;
+package dev.cairn.fuse.cache;
 
 import java.time.Duration;
 import java.util.LinkedHashMap;
@@ -16,7 +16,7 @@ import org.slf4j.LoggerFactory;
 /// One request at a time may be answered after that, and does not wait for long; the others are answered at once, and their
 /// pages are dropped right after. History that goes wrong otherwise: as many direct writes as the kernel has room for wait here
 /// for a page, and the read that has it locked finds no room to be sent.
-final class StalePages {
+public final class StalePages {
     private static final Logger log = LoggerFactory.getLogger(StalePages.class);
     private static final Duration WAIT_MAX = Duration.ofMillis(100);
 
@@ -31,7 +31,7 @@ final class StalePages {
     private final SequencedMap<Long, Range> later = new LinkedHashMap<>();
 
     @FunctionalInterface
-    interface Dropper {
+    public interface Dropper {
         /// Waits until the kernel has dropped the pages.
         void drop(long ino, long from, long bytes);
     }
@@ -43,25 +43,25 @@ final class StalePages {
         }
     }
 
-    StalePages(Dropper dropper) {
+    public StalePages(Dropper dropper) {
         this(dropper, WAIT_MAX);
     }
 
     /// @param waitMax how long one request may wait
-    StalePages(Dropper dropper, Duration waitMax) {
+    public StalePages(Dropper dropper, Duration waitMax) {
         this.dropper = dropper;
         this.waitMax = waitMax;
     }
 
     /// Whether the caller may be the one that is answered after its pages are dropped; then it calls [#dropAndThen].
-    synchronized boolean mayWait() {
+    public synchronized boolean mayWait() {
         if (oneWaits || stopped) return false;
         oneWaits = true;
         return true;
     }
 
     /// @param then called once, on any thread: when the pages are dropped, or that takes too long
-    void dropAndThen(long ino, long from, long bytes, Runnable then) {
+    public void dropAndThen(long ino, long from, long bytes, Runnable then) {
         var dropped = new CompletableFuture<Void>();
         dropped.completeOnTimeout(null, waitMax.toMillis(), TimeUnit.MILLISECONDS).thenRun(() -> {
             synchronized (this) {
@@ -80,7 +80,7 @@ final class StalePages {
         if (over) dropped.complete(null);
     }
 
-    synchronized void dropLater(long ino, long from, long bytes) {
+    public synchronized void dropLater(long ino, long from, long bytes) {
         if (stopped) return;
         later.merge(ino, new Range(ino, from, from + bytes, null), Range::with);
         begin();
@@ -115,7 +115,7 @@ final class StalePages {
     /// The mount has gone: there is nobody to tell.
     ///
     /// @return false when the kernel is still being told, and needs its descriptor
-    boolean stop(Duration timeout) throws InterruptedException {
+    public boolean stop(Duration timeout) throws InterruptedException {
         Range left;
         synchronized (this) {
             stopped = true;

@@ -1,4 +1,4 @@
-package dev.cairn.fuse.calls;
+package dev.cairn.fuse.cache;
 
 import java.time.Duration;
 import java.util.Collections;
@@ -11,29 +11,29 @@ import java.util.concurrent.locks.LockSupport;
 /// When another machine has cut a file, the kernel may ask for pages beyond the end. It pads the short reply with zeros and lowers its
 /// size of the file, but only if nothing has touched the inode's attributes since it asked. Otherwise read(2) returns those zeros.
 /// So whatever touches the attributes of such a file waits for these READs first.
-final class PageReads {
+public final class PageReads {
     /// A READ may wait for a lock that in turn waits for the caller.
     private static final Duration WAIT_MAX = Duration.ofMillis(200);
     private static final long POLL_NANOS = 200_000;
 
     /// One for each request buffer, so that a READ shares no memory with others.
-    static final class Slot {
+    public static final class Slot {
         private long offset;
         private volatile long ino;
 
-        void begin(long file, long at) {
+        public void begin(long file, long at) {
             offset = at;
             ino = file;
         }
 
-        void end() {
+        public void end() {
             ino = 0;
         }
     }
 
     private final Set<Slot> slots = Collections.newSetFromMap(new WeakHashMap<>());
 
-    synchronized Slot newSlot() {
+    public synchronized Slot newSlot() {
         var slot = new Slot();
         slots.add(slot);
         return slot;
