@@ -11,7 +11,6 @@ import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation;
-import dev.cairn.transaction.mount.Operation.Hold;
 import dev.cairn.transaction.run.RunSet;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;

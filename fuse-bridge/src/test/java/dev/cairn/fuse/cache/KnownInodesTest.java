@@ -2,7 +2,6 @@ package dev.cairn.fuse.cache;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.fuse.cache.KnownInodes;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;

@@ -2,7 +2,6 @@ package dev.cairn.fuse.cache;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.fuse.cache.StalePages;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CopyOnWriteArrayList;
