@@ -38,6 +38,7 @@ import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.TreeMap;
+import java.util.Set;
 import java.util.function.Consumer;
 import java.util.function.Function;
 
@@ -309,6 +310,12 @@ final class Machine extends Cluster.Process implements MountListener {
 
     @Override
     public void revoked(long first, long last, boolean keepsReading, Runnable then) {
+        // `Coherence` tells the kernel only about what has been noted by now.
+        var noted = Set.copyOf(kernel.attributes.keySet());
+        if (!keepsReading) cluster.at(cluster.now, process, () -> {
+            for (long ino : kernel.attributes.keySet())
+                if (ino >= first && ino <= last && !noted.contains(ino)) throw new AssertionError("inode %d is cached after its revoke".formatted(ino));
+        });
         cluster.soon(process, 100 * MICRO, () -> {
             if (!keepsReading) kernel.attributes.keySet().removeIf(ino -> ino >= first && ino <= last);
             var before = keepsReading ? new HashMap<Long, Object>() : new HashMap<>(kernel.pagesLocked);
