@@ -29,7 +29,7 @@ import java.util.regex.Pattern;
 /// Counts, sizes and times are numbers. Identifiers of 64 bits are strings, because many programs round large numbers.
 final class ScriptJson {
     private static final Pattern IDENTIFIER =
-            Pattern.compile("(.*_)?(inos?|dir|seq|id|version|major|minor|project|group|second|third|pos)");
+            Pattern.compile("(.*_)?(inos?|dir|seq|id|version|major|minor|project|group|pos)|second|third");
 
     private ScriptJson() {}
 

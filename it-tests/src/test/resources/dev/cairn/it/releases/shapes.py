@@ -21,7 +21,7 @@ def shape(value, path=''):
 
 def show(what, code, text):
     lines = {f'ends with {code}'}
-    while text.startswith(('{', '[')):
+    while text.startswith(('{', '[', '"')):
         value, end = json.JSONDecoder().raw_decode(text)
         lines.update(shape(value))
         text = text[end:].lstrip()
@@ -87,7 +87,7 @@ cairn('ino-path --json {ino} m', **away)
 cairn('get-referring-entries --json {ino} m', **away)
 
 if cairn('usage --json m'):
-    for name, value in ('totl.sum.1.2.3', b'5'), ('indx.place.1.2', b''):
+    for name, value in ('totl.sum.1.2.3', b'5'), ('indx.place.1.2', b''), ('srch.found', b'1'):
         os.setxattr('m/file', 'cairn.' + name, value)
     cairn('quota set --user 1234 --files 5 m')
     for command in ('quota list m', 'usage --user 0 -p m', 'changes --since 0 m', 'find m', 'get-attr-x m/file', 'retain --show m/file',
@@ -100,10 +100,16 @@ if cairn('usage --json m'):
     cairn('data-wait-err --json -I {ino} -E 5 -p m', **away)
     reader.wait(60)
 
+if cairn('snapshot create --json then m'):
+    for command in ('snapshot list m', 'snapshot schedule --daily 0 m', 'snapshot delete then m', 'sum m/file', 'scrub start --wait m',
+                    'scrub status m', 'scrub stop m', 'search-xattrs cairn.srch.found -p m', 'bench -n 10 -m 1 -r 1 m'):
+        cairn(command + ' --json')
+
 until(lambda: json.loads(fetch('GET /history')[1])['rows'])
 for route in 'GET /', 'GET /metrics', 'GET /status', 'GET /health', 'GET /ready', 'GET /history', 'GET /none', 'GET /sync', 'POST /mount':
     http(route)
 with open('state/token') as file:
     token = file.read().strip()
-for route in 'sync', 'check', 'resize', 'resize?data=x', 'fence?rid=1', 'slots?do=remove&slot=0', 'upgrade', 'unmount?dir={dir}', 'mount?dir={dir}', 'stop':
+for route in ('sync', 'check', 'resize', 'resize?data=x', 'fence?rid=1', 'slots?do=remove&slot=0', 'upgrade', 'scrub?do=status',
+              'unmount?dir={dir}', 'mount?dir={dir}', 'stop'):
     http('POST /' + route, token)
