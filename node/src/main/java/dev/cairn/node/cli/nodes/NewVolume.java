@@ -55,7 +55,8 @@ final class NewVolume {
     }
 
     private void format(String metaSize, String dataSize) throws IOException {
-        long free = Files.getFileStore(state.dir()).getUsableSpace();
+        // Files.getFileStore looks for the mount point, which a chroot may not have.
+        long free = state.dir().toFile().getUsableSpace();
         long metaBytes = metaSize == null ? clamp(roundDown(free / 8), META_BYTES_MIN, META_BYTES_MAX) : parse("--meta-size", metaSize);
         long dataBytes = dataSize == null ? Math.max(roundDown(free / 4 * 3), DATA_BYTES_MIN) : parse("--data-size", dataSize);
         var meta = state.dir().resolve("meta.img.new");
