@@ -9,6 +9,7 @@ import picocli.codegen.docgen.manpage.ManPageGenerator;
 
 /// Writes the man pages (as AsciiDoc) and the bash completion for deploy/package: `Manuals.java PAGES_DIR COMPLETION_FILE`.
 /// It is no part of the JAR, so that nodes do not carry the generator.
+@SuppressWarnings("DefaultPackage")
 final class Manuals {
     private Manuals() {}
 
