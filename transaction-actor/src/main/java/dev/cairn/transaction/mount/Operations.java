@@ -271,7 +271,7 @@ final class Operations {
     // After an operation that changed something.
     private void grown() {
         if (transactions.wantsCommit()) commits.soon();
-        if (transactions.share.wantsRefill() && transactions.frozen == null) refills.ask();
+        refills.askIfShort();
     }
 
     /// There may be data blocks in hand, or nobody frees any after all.

@@ -18,6 +18,8 @@ final class Refills {
 
     private boolean refillAsked;
     private long refilledAtNanos;
+    /// The transaction in which a refill has brought nothing although the volume has room.
+    private Transaction askedInVain;
     private boolean reportOld;
     private boolean reportAsked;
 
@@ -36,6 +38,12 @@ final class Refills {
         else if (!low && reportOld && !reportAsked && transactions.frozen == null) askReport();
     }
 
+    /// After a change. The server counts uncommitted and undiscarded blocks as this mount's, so it may find the share full while little is
+    /// in hand. Only a commit changes its answer.
+    void askIfShort() {
+        if (transactions.share.wantsRefill() && transactions.frozen == null && askedInVain != transactions.open) ask();
+    }
+
     void ask() {
         if (refillAsked) return;
         refillAsked = true;
@@ -49,6 +57,8 @@ final class Refills {
     void granted(SpaceGrant grant) {
         refillAsked = false;
         transactions.share.granted(grant);
+        boolean inVain = grant.getMetadataCount() + grant.getDataCount() == 0 && !grant.getMetadataLow() && !grant.getDataLow();
+        askedInVain = inVain ? transactions.open : null;
     }
 
     /// A merge may have brought blocks back, or another mount may have used some.

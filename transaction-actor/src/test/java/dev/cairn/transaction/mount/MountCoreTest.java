@@ -3,6 +3,7 @@ package dev.cairn.transaction.mount;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.simulated.SimulatedDevice;
+import dev.cairn.proto.Extent;
 import dev.cairn.proto.LeaseRenewed;
 import dev.cairn.proto.LockGranted;
 import dev.cairn.proto.MountRegistered;
@@ -10,6 +11,10 @@ import dev.cairn.proto.Refused;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.Space;
+import dev.cairn.proto.SpaceGrant;
+import dev.cairn.proto.SpaceReport;
+import dev.cairn.proto.VolumeGrew;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
@@ -45,6 +50,10 @@ class MountCoreTest {
     }
 
     private Operation read(String name, boolean nonBlocking, Consumer<Tx> body) {
+        return operation(name, Operation.Hold.READ, nonBlocking, body);
+    }
+
+    private Operation operation(String name, Operation.Hold hold, boolean nonBlocking, Consumer<Tx> body) {
         return new Operation() {
             @Override
             public String name() {
@@ -53,7 +62,7 @@ class MountCoreTest {
 
             @Override
             public Hold hold() {
-                return Hold.READ;
+                return hold;
             }
 
             @Override
@@ -121,6 +130,20 @@ class MountCoreTest {
         assertThat(on(answer(acquire, ServerReply.newBuilder().setLockGranted(grant)))).isEmpty();
         assertThat(on(stat(true))).isEmpty();
         assertThat(answers).containsExactly("stat EAGAIN", "stat", "stat", "stat");
+    }
+
+    @Test
+    void a_refill_that_brings_nothing_is_not_asked_for_after_every_change() {
+        var report = SpaceReport.newBuilder().setMetadata(Space.newBuilder().setTotal(4096)).setData(Space.newBuilder().setTotal(1 << 20));
+        var metadata = SpaceGrant.newBuilder().setReport(report).addMetadata(Extent.newBuilder().setStart(100).setCount(1000));
+        var grew = ServerMessage.newBuilder().setRid(RID).setTerm(1).setVolumeGrew(VolumeGrew.getDefaultInstance()).build();
+        on(answer(sentOn(new MountEvent.Heard(grew)), ServerReply.newBuilder().setRefilled(metadata)));
+        var change = operation("chmod", Operation.Hold.MODIFY, false, _ -> {});
+        var refill = sentOn(change);
+        assertThat(refill.getRefill().getData()).isTrue();
+
+        on(answer(refill, ServerReply.newBuilder().setRefilled(SpaceGrant.newBuilder().setReport(report))));
+        assertThat(on(change)).isEmpty();
     }
 
     @Test
