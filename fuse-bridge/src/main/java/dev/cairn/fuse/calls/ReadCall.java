@@ -9,6 +9,7 @@ import dev.cairn.filesystem.OperationKind;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.linux.Libc;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.Tx;
 
 /// READ.
 final class ReadCall implements Call {
@@ -17,6 +18,7 @@ final class ReadCall implements Call {
     private final DataPlan plan;
     private final long ino, offset, size;
     private final boolean cached;
+    private boolean planned;
 
     ReadCall(Request request) {
         this.request = request;
@@ -37,13 +39,7 @@ final class ReadCall implements Call {
 
     @Override
     public void serve() {
-        calls.accessTimes.read(request, OperationKind.READ, tx -> {
-            calls.fileSystem.planRead(tx, ino, offset, size, plan);
-            return plan;
-        }, _ -> {
-            // Again: the lock may have gone and come back since the request came.
-            if (cached) calls.known.pagesRead(ino, plan.fileBytes(), plan.bytes() > 0 && plan.pin() == null);
-        });
+        if (!planned) calls.accessTimes.read(request, OperationKind.READ, this::plan, _ -> notePlanned());
         if (cached && offset > plan.fileBytes() && calls.settings.cache().shared()) orderBeyondEnd();
         try {
             var payload = request.buffer.payload();
@@ -55,6 +51,17 @@ final class ReadCall implements Call {
             throw calls.ioFailed(plan, "read", e);
         }
         request.replyPayload(plan.bytes());
+    }
+
+    private DataPlan plan(Tx tx) {
+        calls.fileSystem.planRead(tx, ino, offset, size, plan);
+        return plan;
+    }
+
+    private void notePlanned() {
+        planned = true;
+        // Again: the lock may have gone and come back since the request came.
+        if (cached) calls.known.pagesRead(ino, plan.fileBytes(), plan.bytes() > 0 && plan.pin() == null);
     }
 
     private void orderBeyondEnd() {

@@ -106,7 +106,6 @@ final class Request implements Server.Exchange, KillPriv {
     }
 
     private boolean handOver() {
-        plan.release();
         onReader = false;
         try {
             calls.away(() -> {
