@@ -95,6 +95,7 @@ class DamagedVolumeTest {
     }
 
     @Test
+    @Tag("slow")
     void up_warns_of_damage_or_refuses_the_volume_instead_of_waiting() throws Exception {
         try (var volume = TestVolume.create("64M", "64M")) {
             TestVolume.shell("cd '" + volume.mount + "'; touch file-{1..4000}").orFail();

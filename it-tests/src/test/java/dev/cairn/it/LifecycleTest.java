@@ -18,6 +18,7 @@ import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -138,6 +139,7 @@ class LifecycleTest {
     }
 
     @Test
+    @Tag("slow")
     void down_waits_for_nobody_and_names_who_uses_the_mount() throws Exception {
         volume.up();
         var user = new ProcessBuilder("sleep", "120").directory(volume.mount.toFile()).start();
@@ -156,6 +158,7 @@ class LifecycleTest {
     }
 
     @Test
+    @Tag("slow")
     void sigterm_unmounts_commits_and_ends_with_0() throws Exception {
         volume.down();
         var log = volume.state.resolve("foreground.log");
@@ -190,6 +193,7 @@ class LifecycleTest {
     }
 
     @Test
+    @Tag("slow")
     void two_volumes_live_side_by_side() throws Exception {
         volume.up();
         try (var other = TestVolume.create("256M", "512M")) {
@@ -241,6 +245,7 @@ class LifecycleTest {
     }
 
     @Test
+    @Tag("slow")
     void git_and_rsync_work_on_it() {
         DebianTool.assumeInstalled("git", "git");
         DebianTool.assumeInstalled("rsync", "rsync");

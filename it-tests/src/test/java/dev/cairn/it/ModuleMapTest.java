@@ -1,5 +1,6 @@
 package dev.cairn.it;
 
+import com.tngtech.archunit.core.domain.JavaClasses;
 import com.tngtech.archunit.core.importer.ClassFileImporter;
 import com.tngtech.archunit.core.importer.ImportOption;
 import com.tngtech.archunit.lang.syntax.ArchRuleDefinition;
@@ -9,10 +10,11 @@ import org.junit.jupiter.api.Test;
 
 /// Dependencies point one way, as section 2 of docs/architecture.md draws them.
 class ModuleMapTest {
+    private static final JavaClasses CLASSES = new ClassFileImporter().withImportOption(new ImportOption.DoNotIncludeTests())
+            .importPackages("dev.cairn");
+
     @Test
     void modules_know_only_those_below_them() {
-        var classes = new ClassFileImporter().withImportOption(new ImportOption.DoNotIncludeTests())
-                .importPackages("dev.cairn");
         Architectures.layeredArchitecture().consideringOnlyDependenciesInLayers()
                 .layer("proto").definedBy("dev.cairn.proto..")
                 .layer("linux").definedBy("dev.cairn.linux..")
@@ -33,13 +35,11 @@ class ModuleMapTest {
                 .whereLayer("filesystem").mayOnlyAccessLayers("proto", "block", "allocator", "transaction")
                 .whereLayer("fuse").mayOnlyAccessLayers("proto", "linux", "block", "allocator", "transaction", "filesystem")
                 .whereLayer("quorum").mayOnlyAccessLayers("proto", "block", "link", "allocator", "transaction")
-                .check(classes);
+                .check(CLASSES);
     }
 
     @Test
     void packages_of_the_quorum_know_only_those_below_them() {
-        var classes = new ClassFileImporter().withImportOption(new ImportOption.DoNotIncludeTests())
-                .importPackages("dev.cairn.quorum");
         Architectures.layeredArchitecture().consideringOnlyDependenciesInLayers()
                 .layer("journal").definedBy("dev.cairn.quorum.journal")
                 .layer("shared").definedBy("dev.cairn.quorum")
@@ -50,13 +50,11 @@ class ModuleMapTest {
                 .whereLayer("shared").mayOnlyAccessLayers("journal")
                 .whereLayer("server").mayOnlyAccessLayers("journal", "shared")
                 .whereLayer("access").mayOnlyAccessLayers("journal", "shared", "server")
-                .check(classes);
+                .check(CLASSES);
     }
 
     @Test
     void packages_of_the_bridge_know_only_those_behind_them() {
-        var classes = new ClassFileImporter().withImportOption(new ImportOption.DoNotIncludeTests())
-                .importPackages("dev.cairn.fuse");
         Architectures.layeredArchitecture().consideringOnlyDependenciesInLayers()
                 .layer("wire").definedBy("dev.cairn.fuse.wire")
                 .layer("transport").definedBy("dev.cairn.fuse.transport")
@@ -67,22 +65,18 @@ class ModuleMapTest {
                 .whereLayer("transport").mayOnlyAccessLayers("wire")
                 .whereLayer("cache").mayOnlyAccessLayers("wire", "transport")
                 .whereLayer("calls").mayOnlyAccessLayers("wire", "transport", "cache")
-                .check(classes);
+                .check(CLASSES);
     }
 
     @Test
     void the_three_groups_of_commands_are_independent_and_only_the_root_command_knows_them() {
-        var classes = new ClassFileImporter().withImportOption(new ImportOption.DoNotIncludeTests())
-                .importPackages("dev.cairn.node");
-        SlicesRuleDefinition.slices().matching("dev.cairn.node.cli.(*)").should().notDependOnEachOther().check(classes);
+        SlicesRuleDefinition.slices().matching("dev.cairn.node.cli.(*)").should().notDependOnEachOther().check(CLASSES);
         ArchRuleDefinition.noClasses().that().resideOutsideOfPackage("dev.cairn.node.cli.*").and().doNotHaveSimpleName("Cairn")
-                .should().dependOnClassesThat().resideInAPackage("dev.cairn.node.cli.*").check(classes);
+                .should().dependOnClassesThat().resideInAPackage("dev.cairn.node.cli.*").check(CLASSES);
     }
 
     @Test
     void packages_of_transactions_know_only_those_below_them() {
-        var classes = new ClassFileImporter().withImportOption(new ImportOption.DoNotIncludeTests())
-                .importPackages("dev.cairn.transaction");
         Architectures.layeredArchitecture().consideringOnlyDependenciesInLayers()
                 .layer("items").definedBy("dev.cairn.transaction.items")
                 .layer("run").definedBy("dev.cairn.transaction.run")
@@ -93,16 +87,14 @@ class ModuleMapTest {
                 .whereLayer("run").mayOnlyAccessLayers("items")
                 .whereLayer("table").mayOnlyAccessLayers("items", "run")
                 .whereLayer("shared").mayOnlyAccessLayers("items", "run")
-                .check(classes);
+                .check(CLASSES);
     }
 
     @Test
     void values_are_the_bottom_of_the_file_system_and_only_its_front_door_calls_the_feeds() {
-        var classes = new ClassFileImporter().withImportOption(new ImportOption.DoNotIncludeTests())
-                .importPackages("dev.cairn.filesystem");
         ArchRuleDefinition.noClasses().that().resideInAPackage("dev.cairn.filesystem.values")
-                .should().dependOnClassesThat().resideInAnyPackage("dev.cairn.filesystem", "dev.cairn.filesystem.feed").check(classes);
+                .should().dependOnClassesThat().resideInAnyPackage("dev.cairn.filesystem", "dev.cairn.filesystem.feed").check(CLASSES);
         ArchRuleDefinition.noClasses().that().resideInAPackage("dev.cairn.filesystem").and().doNotHaveSimpleName("FileSystem")
-                .should().dependOnClassesThat().resideInAPackage("dev.cairn.filesystem.feed").check(classes);
+                .should().dependOnClassesThat().resideInAPackage("dev.cairn.filesystem.feed").check(CLASSES);
     }
 }

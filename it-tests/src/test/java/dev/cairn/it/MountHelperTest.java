@@ -6,12 +6,14 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /// An installed Cairn under mount(8), umount(8) and fstab. It runs in a mount namespace of its own, where /sbin is a copy
 /// that nobody else sees and that ends with it.
 @Timeout(180)
+@Tag("slow")
 class MountHelperTest {
     @Test
     void mount_umount_and_fstab_know_fuse_cairn() throws Exception {

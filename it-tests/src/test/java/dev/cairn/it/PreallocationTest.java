@@ -10,10 +10,12 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Random;
 import java.util.stream.IntStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// How many pieces files lie in that are written at the same time, by `cairn fiemap`; and that the room they were given
 /// costs nothing.
+@Tag("slow")
 class PreallocationTest {
     private static final boolean LONG = System.getProperty("cairn.long") != null;
     private static final int MEBIBYTES = LONG ? 1024 : 32, STREAMS = 3;

@@ -10,11 +10,13 @@ import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /// What mkfs and mount refuse: with one line that names the device or option and the reason, and nothing written.
 @Timeout(300)
+@Tag("slow")
 class RefusalTest {
     private static final long META = 256L << 20, DATA = 64L << 20;
 

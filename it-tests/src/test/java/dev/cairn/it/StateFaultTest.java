@@ -6,12 +6,14 @@ import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /// A state directory that has been damaged while the node was down: `up` says which file and touches nothing, and with the
 /// file as it was all is there.
 @Timeout(300)
+@Tag("slow")
 class StateFaultTest {
     @Test
     void a_damaged_journal_is_named_and_nothing_is_lost() throws Exception {

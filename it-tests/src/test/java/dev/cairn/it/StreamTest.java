@@ -8,9 +8,11 @@ import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// Where the blocks of large files come to lie, by `cairn fiemap`.
+@Tag("slow")
 class StreamTest {
     private static final int MIB = 1 << 20, SIZE = 96 * MIB;
 

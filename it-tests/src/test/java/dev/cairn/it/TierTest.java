@@ -20,6 +20,7 @@ import java.util.concurrent.TimeUnit;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -152,6 +153,7 @@ class TierTest extends OnTwoMounts {
 
     /// Whatever an agent was doing, another one does it again.
     @Test
+    @Tag("slow")
     void agents_share_the_work_and_are_killed_at_any_moment() throws Exception {
         for (int round = 0; round < 2; round++) {
             for (int i = 0; i < 50; i++) write("small/" + i, 1000 * i + round + 1);

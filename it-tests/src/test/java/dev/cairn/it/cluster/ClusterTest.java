@@ -1,6 +1,7 @@
 package dev.cairn.it.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Inode;
@@ -12,6 +13,7 @@ import dev.cairn.transaction.CommittedItems;
 import java.time.Duration;
 import java.util.TreeMap;
 import java.util.stream.LongStream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// Thousands of histories of a cluster; each call's answer is the one that some order of all calls gives, whatever fails.
@@ -23,7 +25,14 @@ class ClusterTest {
     void every_answer_is_explained_by_one_order_of_all_calls() {
         var asked = Long.getLong("cairn.seed");
         if (asked != null) play(asked, true);
-        else LongStream.rangeClosed(1, HISTORIES).parallel().forEach(seed -> play(seed, false));
+        else LongStream.rangeClosed(1, HISTORIES / 3).parallel().forEach(seed -> play(seed, false));
+    }
+
+    @Test
+    @Tag("slow")
+    void so_it_is_in_twice_as_many_other_histories() {
+        assumeTrue(Long.getLong("cairn.seed") == null, "one history was asked for");
+        LongStream.rangeClosed(HISTORIES / 3 + 1, HISTORIES).parallel().forEach(seed -> play(seed, false));
     }
 
     /// Whatever was lost, repeated or given up: items, blocks and totals agree.

@@ -21,9 +21,11 @@ import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// What `acl`, `noacl` and `ro` of `cairn mount` make of the same volume.
+@Tag("slow")
 class MountOptionsTest {
     private static final String ACCESS = "system.posix_acl_access", DEFAULT = "system.posix_acl_default";
 

@@ -57,6 +57,7 @@ class SeveralSlotsTest {
     }
 
     @Test
+    @Tag("slow")
     void any_majority_serves_whoever_comes_first_and_another_goes_on_when_the_server_dies(TestReporter reporter) throws Exception {
         start(2);
         assertThat(nodes[2].node.quorum().missing()).hasValueSatisfying(why -> assertThat(why).contains("slot 0", "2 of its 3 slots"));
