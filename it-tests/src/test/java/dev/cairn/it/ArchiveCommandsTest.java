@@ -80,7 +80,7 @@ class ArchiveCommandsTest extends OnTwoMounts {
         assertThat(cairn(a, "undelete", "p/empty").err()).contains("had mode 2710", "more open now");
         assertThat(shell("ls p; chmod 700 p; ln -s .. p/$'caf\\351'")).isEmpty();
         cairn(a, "undelete", "p/empty").orFail();
-        assertThat(cairn(a, "undelete", "-r", "p").err()).contains("is no directory now");
+        assertThat(cairn(a, "undelete", "-r", "p").err()).contains("is no longer a directory");
         assertThat(shell("ls; rm -r p")).isEqualTo("outside\np\n");
 
         tier.policy("deleted.keep = 0s");

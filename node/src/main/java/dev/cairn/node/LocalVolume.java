@@ -41,7 +41,7 @@ final class LocalVolume {
     /// Machines start in any order. Shorter than `cairn mount` waits for a node.
     private static final Duration MET_WITHIN = Duration.ofSeconds(60);
 
-    private final NodeConfig config;
+    final NodeConfig config;
     private final NodeDevices devices;
     private final NodeIdentity identity;
     private volatile ServerAccess server;    // another one when this node has lost its slot

@@ -7,6 +7,7 @@ import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.Resize;
 import dev.cairn.proto.Resized;
 import dev.cairn.proto.SlotsChanged;
+import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotChange;
 import dev.cairn.transaction.CommittedItems;
 import java.io.IOException;
@@ -30,7 +31,12 @@ record VolumeOrders(LocalVolume volume) {
         var sizes = Resize.newBuilder();
         metadataBytes.ifPresent(bytes -> sizes.setMetadataBlocks(bytes / DeviceLabel.METADATA_BLOCK_BYTES));
         dataBytes.ifPresent(bytes -> sizes.setDataBlocks(bytes / DeviceLabel.DATA_BLOCK_BYTES));
-        var done = volume.question().resize(sizes.build(), ANSWERED_WITHIN);
+        Resized done;
+        try {
+            done = volume.question().resize(sizes.build(), ANSWERED_WITHIN);
+        } catch (QuorumException e) {
+            throw new QuorumException(volume.config.volume().source() + ": " + e.getMessage(), e);
+        }
         if (done.getMetadataBlocks() != done.getMetadataBlocksBefore() || done.getDataBlocks() != done.getDataBlocksBefore()) {
             LOG.info("the volume has grown from {} to {} metadata blocks and from {} to {} data blocks", done.getMetadataBlocksBefore(),
                     done.getMetadataBlocks(), done.getDataBlocksBefore(), done.getDataBlocks());
