@@ -54,6 +54,7 @@
     <jclouds.version>2.7.0</jclouds.version>
     <jmh.version>1.37</jmh.version>
     <cairn.test.timeout>10m</cairn.test.timeout>
+    <cairn.test.heap>1g</cairn.test.heap>
 
     <!-- What every JVM of Cairn is started with; the manifest of the node JAR grants native access by itself. -->
     <cairn.jvm.args>--enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow --add-exports=java.base/jdk.internal.misc=ALL-UNNAMED</cairn.jvm.args>
@@ -132,7 +133,7 @@
         <plugin>
           <artifactId>maven-surefire-plugin</artifactId><version>3.5.6</version>
           <configuration>
-            <argLine>${cairn.jvm.args} -Xmx1g</argLine>
+            <argLine>${cairn.jvm.args} -Xmx${cairn.test.heap}</argLine>
             <trimStackTrace>false</trimStackTrace>
             <runOrder>alphabetical</runOrder>
             <!-- No test may ask a cloud's metadata service for credentials. -->

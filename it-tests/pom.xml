@@ -6,6 +6,11 @@
   <parent><groupId>dev.cairn</groupId><artifactId>cairn-parent</artifactId><version>0.2.0</version></parent>
   <artifactId>it-tests</artifactId>
   <description>Whole-system tests: real JVMs, real kernel mounts, real faults.</description>
+  <properties>
+    <!-- One JVM runs all these tests, and many of them keep whole volumes in memory. -->
+    <cairn.test.heap>3g</cairn.test.heap>
+  </properties>
+
   <dependencies>
     <dependency><groupId>dev.cairn</groupId><artifactId>node</artifactId><scope>test</scope></dependency>
     <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-actor-testkit-typed_${scala.binary}</artifactId><scope>test</scope></dependency>

@@ -39,6 +39,8 @@ abstract class OnTwoMounts {
     @AfterEach
     final void unmount() throws Exception {
         if (mounts != null) mounts.close();
+        // An agent's threads end with its process. Here they would keep their buffers for all later tests.
+        Thread.getAllStackTraces().keySet().stream().filter(thread -> thread.getName().startsWith("tier-")).forEach(Thread::interrupt);
     }
 
     /// A command in this JVM, which starts much faster than a launcher.
