@@ -7,10 +7,13 @@ import com.tngtech.archunit.lang.syntax.ArchRuleDefinition;
 import com.tngtech.archunit.library.Architectures;
 import com.tngtech.archunit.library.dependencies.SlicesRuleDefinition;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.TestInstance;
 
 /// Dependencies point one way, as section 2 of docs/architecture.md draws them.
+@TestInstance(TestInstance.Lifecycle.PER_CLASS)
 class ModuleMapTest {
-    private static final JavaClasses CLASSES = new ClassFileImporter().withImportOption(new ImportOption.DoNotIncludeTests())
+    /// Not static: they take 200 MB, which later tests need.
+    private final JavaClasses classes = new ClassFileImporter().withImportOption(new ImportOption.DoNotIncludeTests())
             .importPackages("dev.cairn");
 
     @Test
@@ -35,7 +38,7 @@ class ModuleMapTest {
                 .whereLayer("filesystem").mayOnlyAccessLayers("proto", "block", "allocator", "transaction")
                 .whereLayer("fuse").mayOnlyAccessLayers("proto", "linux", "block", "allocator", "transaction", "filesystem")
                 .whereLayer("quorum").mayOnlyAccessLayers("proto", "block", "link", "allocator", "transaction")
-                .check(CLASSES);
+                .check(classes);
     }
 
     @Test
@@ -50,7 +53,7 @@ class ModuleMapTest {
                 .whereLayer("shared").mayOnlyAccessLayers("journal")
                 .whereLayer("server").mayOnlyAccessLayers("journal", "shared")
                 .whereLayer("access").mayOnlyAccessLayers("journal", "shared", "server")
-                .check(CLASSES);
+                .check(classes);
     }
 
     @Test
@@ -65,14 +68,14 @@ class ModuleMapTest {
                 .whereLayer("transport").mayOnlyAccessLayers("wire")
                 .whereLayer("cache").mayOnlyAccessLayers("wire", "transport")
                 .whereLayer("calls").mayOnlyAccessLayers("wire", "transport", "cache")
-                .check(CLASSES);
+                .check(classes);
     }
 
     @Test
     void the_three_groups_of_commands_are_independent_and_only_the_root_command_knows_them() {
-        SlicesRuleDefinition.slices().matching("dev.cairn.node.cli.(*)").should().notDependOnEachOther().check(CLASSES);
+        SlicesRuleDefinition.slices().matching("dev.cairn.node.cli.(*)").should().notDependOnEachOther().check(classes);
         ArchRuleDefinition.noClasses().that().resideOutsideOfPackage("dev.cairn.node.cli.*").and().doNotHaveSimpleName("Cairn")
-                .should().dependOnClassesThat().resideInAPackage("dev.cairn.node.cli.*").check(CLASSES);
+                .should().dependOnClassesThat().resideInAPackage("dev.cairn.node.cli.*").check(classes);
     }
 
     @Test
@@ -87,14 +90,14 @@ class ModuleMapTest {
                 .whereLayer("run").mayOnlyAccessLayers("items")
                 .whereLayer("table").mayOnlyAccessLayers("items", "run")
                 .whereLayer("shared").mayOnlyAccessLayers("items", "run")
-                .check(CLASSES);
+                .check(classes);
     }
 
     @Test
     void values_are_the_bottom_of_the_file_system_and_only_its_front_door_calls_the_feeds() {
         ArchRuleDefinition.noClasses().that().resideInAPackage("dev.cairn.filesystem.values")
-                .should().dependOnClassesThat().resideInAnyPackage("dev.cairn.filesystem", "dev.cairn.filesystem.feed").check(CLASSES);
+                .should().dependOnClassesThat().resideInAnyPackage("dev.cairn.filesystem", "dev.cairn.filesystem.feed").check(classes);
         ArchRuleDefinition.noClasses().that().resideInAPackage("dev.cairn.filesystem").and().doNotHaveSimpleName("FileSystem")
-                .should().dependOnClassesThat().resideInAPackage("dev.cairn.filesystem.feed").check(CLASSES);
+                .should().dependOnClassesThat().resideInAPackage("dev.cairn.filesystem.feed").check(classes);
     }
 }
