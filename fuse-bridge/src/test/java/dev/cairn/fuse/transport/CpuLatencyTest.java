@@ -80,14 +80,27 @@ public class CpuLatencyTest {
         var asking = new CpuLatency.Asking(7, device);
         asking.start();
         for (int round = 0; round < 2; round++) {
-            while (!isOpen(device)) asking.requestCame();
+            streamUntilAsked(asking, device);
             await().until(() -> Files.size(device) > 0);
             assertThat(ByteBuffer.wrap(Files.readAllBytes(device)).order(ByteOrder.nativeOrder()).getInt()).isEqualTo(7);
             await().until(() -> !isOpen(device));
         }
         assertThat(asking.askedSeconds()).isBetween(0.05, 60.0);
-        while (!isOpen(device)) asking.requestCame();
+        streamUntilAsked(asking, device);
         asking.stop();
         await().until(() -> !isOpen(device));
+    }
+
+    /// On a thread of its own: a look at many descriptors takes so long that one request for each look would be no stream.
+    private static void streamUntilAsked(CpuLatency.Asking asking, Path device) throws InterruptedException {
+        var stream = Thread.ofPlatform().daemon().start(() -> {
+            while (!Thread.interrupted()) asking.requestCame();
+        });
+        try {
+            await().until(() -> isOpen(device));
+        } finally {
+            stream.interrupt();
+            stream.join();
+        }
     }
 }
