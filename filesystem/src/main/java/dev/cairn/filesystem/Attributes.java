@@ -22,17 +22,20 @@ import java.util.Arrays;
 /// crash between two steps leaves a short file with blocks behind its end, which nobody can see: reads stop at the size,
 /// and whatever would make the file longer finishes the steps first. Until the last step it is listed with the orphans, so
 /// that the next mount goes on with it.
-final class Attributes {
+public final class Attributes {
     /// Extents freed by one operation: few enough not to hold up the others, enough to make the commit worth it.
-    static final int EXTENTS_PER_STEP = 1000;
+    public static final int EXTENTS_PER_STEP = 1000;
     private static final long BLOCK = Sizes.BLOCK_BYTES;
 
-    static Inode get(Tx tx, long ino) {
+    /// ESTALE when there is no such inode (any more): numbers are never used again.
+    public static Inode get(Tx tx, long ino) {
         tx.lockInode(ino, LockMode.READ);
         return Inodes.load(tx, ino);
     }
 
-    static Outcome set(Tx tx, long ino, SetAttr change, Time now) {
+    /// AGAIN only when the size grows while an earlier truncation is still freeing blocks. After DONE, when the inode
+    /// (see getattr) is [Inode#truncating], call [#truncateStep] until it says so, in the background: nobody waits for it.
+    public static Outcome set(Tx tx, long ino, SetAttr change, Time now) {
         tx.lockInode(ino, LockMode.WRITE);
         var inode = Inodes.load(tx, ino);
         if (change.equals(SetAttr.NONE) || change.onlyTakesPrivileges() && isForTheWriteToCome(inode, change.killPriv())) return Outcome.DONE;
@@ -82,7 +85,9 @@ final class Attributes {
         return Outcome.DONE;
     }
 
-    static void setProject(Tx tx, long[] inos, long project) {
+    /// What these count for from now on, and what is made in those of them that are directories. Those that are gone are passed over.
+    /// stat(2) does not show it: ctime stays, and so does what the kernel has cached.
+    public static void setProject(Tx tx, long[] inos, long project) {
         long[] sorted = inos.clone();
         Arrays.sort(sorted);
         for (long ino : sorted) {
@@ -95,7 +100,8 @@ final class Attributes {
         }
     }
 
-    static SpaceReport space(Tx tx, long ino) {
+    /// As seen from a file: where its project has a limit, that is all there is.
+    public static SpaceReport space(Tx tx, long ino) {
         var space = tx.space();
         // The inode's lock may be another machine's.
         if (!tx.hasLimits()) return space;
@@ -111,11 +117,23 @@ final class Attributes {
     private static final long DAY_SECONDS = 86_400;
     /// Reading takes a lock from other machines for the access time's sake at most so often: each time costs them a commit, and
     /// what one machine writes and others read would change hands all the time.
-    static final long ACCESS_SHARED_SECONDS = 60;
+    private static final long ACCESS_SHARED_SECONDS = 60;
+
+    /// Whether reading the inode at this time is to be followed by [#noteAccess]: by the rule of relatime. False while there
+    /// is no metadata left, so that readers of a full volume do not fill its reserve.
+    ///
+    /// Reading from the kernel's cache is not seen: access times tell when something was last asked for, not each use.
+    public static boolean accessDue(Tx tx, long ino, long nowSeconds) {
+        tx.lockInode(ino, LockMode.READ);
+        var inode = Inodes.loadOrNull(tx, ino);
+        return inode != null && accessDue(inode, nowSeconds)
+                && (tx.holdsToWrite(ino) || nowSeconds - inode.atimeSec >= ACCESS_SHARED_SECONDS)
+                && tx.space().getMetadata().getFree() > 0;
+    }
 
     /// As relatime has it: whether reading the inode now is to be noted, because it changed after it was last read, or a day
     /// has passed since.
-    static boolean accessDue(Inode inode, long nowSeconds) {
+    private static boolean accessDue(Inode inode, long nowSeconds) {
         return olderOrSame(inode, inode.mtimeSec, inode.mtimeNsec) || olderOrSame(inode, inode.ctimeSec, inode.ctimeNsec)
                 || nowSeconds - inode.atimeSec >= DAY_SECONDS;
     }
@@ -124,8 +142,8 @@ final class Attributes {
         return inode.atimeSec < sec || inode.atimeSec == sec && inode.atimeNsec <= nsec;
     }
 
-    /// It has been read. That is no change: neither ctime nor the indexes follow.
-    static void noteAccess(Tx tx, long ino, Time now) {
+    /// Sets atime. That is no change of the inode: ctime and meta_seq stay, so archives do not look again at a file that was only read.
+    public static void noteAccess(Tx tx, long ino, Time now) {
         tx.lockInode(ino, LockMode.WRITE);
         var inode = Inodes.loadOrNull(tx, ino);
         if (inode == null || !accessDue(inode, now.sec())) return;
@@ -137,7 +155,7 @@ final class Attributes {
         return !by.mayChangeMode(inode.uid) && modeWithout(inode, by) != inode.mode;
     }
 
-    static void killPriv(Inode inode, KillPriv by) {
+    public static void killPriv(Inode inode, KillPriv by) {
         if (by == null) return;
         int mode = modeWithout(inode, by);
         if (mode == inode.mode) return;
@@ -154,7 +172,7 @@ final class Attributes {
     }
 
     /// Makes a file longer without writing: see [Inode#zeroFrom]. Only when it is not TRUNCATING.
-    static void extend(Tx tx, Inode inode, long size) {
+    public static void extend(Tx tx, Inode inode, long size) {
         if (inode.zeroFrom == 0 && inode.size % BLOCK != 0) {
             Extents.requireContents(tx, inode, inode.size / BLOCK);
             inode.zeroFrom = inode.size;
@@ -188,23 +206,28 @@ final class Attributes {
         // Between two steps others may have ended this truncation, made the file longer and cut it again: that nothing is left
         // is known to a step that has looked from the end on.
         boolean was = inode.truncating();
+        // A file without a name is listed with the orphans already, and stays so.
+        boolean named = inode.nlink > 0;
         if (all && from <= keep) {
             inode.flags &= ~Inode.TRUNCATING;
-            if (was) Orphans.unlist(tx, inode);
+            if (was && named) tx.delete(Keys.orphan(inode.ino));
             return Outcome.STEPS_DONE;
         }
         inode.flags |= Inode.TRUNCATING;
-        if (!was) Orphans.list(tx, inode);
+        if (!was && named) tx.create(Keys.orphan(inode.ino), Inodes.EMPTY);
         return all ? 0 : done;
     }
 
     /// One step of a truncation, stored.
-    static void step(Tx tx, Inode inode) {
+    public static void step(Tx tx, Inode inode) {
         freeBehindEnd(tx, inode, 0);
         Inodes.store(tx, inode);
     }
 
-    static long truncateStep(Tx tx, long ino, long from) {
+    /// Frees a bounded number of blocks beyond the end of a truncated file.
+    /// @param from 0, or where the step before said to go on: what it deleted need not be passed again
+    /// @return where the next step goes on; [Outcome#STEPS_DONE] when there is nothing left
+    public static long truncateStep(Tx tx, long ino, long from) {
         tx.lockInode(ino, LockMode.WRITE);
         var inode = Inodes.loadOrNull(tx, ino);
         if (inode == null || !inode.truncating()) return Outcome.STEPS_DONE;

@@ -24,10 +24,10 @@ import java.util.Arrays;
 ///
 /// The sums are not in the extent items: an extent would then end every few hundred blocks, and SEEK_HOLE, release and stage would
 /// step over millions of items in a large file.
-final class Checksums {
-    static final int GROUP_BLOCKS = 128;
+public final class Checksums {
+    public static final int GROUP_BLOCKS = 128;
     /// The sum of a block that was written before format 3.
-    static final long NONE = 0;
+    public static final long NONE = 0;
 
     private static final int BLOCK = Sizes.BLOCK_BYTES;
     private static final int VERSION = 1;
@@ -40,29 +40,29 @@ final class Checksums {
 
     private Checksums() {}
 
-    static long sum(int writtenBytes, int crc) {
+    public static long sum(int writtenBytes, int crc) {
         return ((long) writtenBytes << 32) | Integer.toUnsignedLong(crc);
     }
 
-    static int crc(long sum) {
+    public static int crc(long sum) {
         return (int) sum;
     }
 
     /// A block without a sum counts as fully written.
-    static int writtenBytes(long sum) {
+    public static int writtenBytes(long sum) {
         return sum == NONE ? BLOCK : (int) (sum >>> 32);
     }
 
-    static boolean areKept(Tx tx) {
+    public static boolean areKept(Tx tx) {
         return tx.format() >= Formats.V3;
     }
 
-    static long get(Tx tx, long ino, long block) {
+    public static long get(Tx tx, long ino, long block) {
         return get(tx, ino, block, block + 1)[0];
     }
 
     /// The sums of the blocks from `first` up to `end`.
-    static long[] get(Tx tx, long ino, long first, long end) {
+    public static long[] get(Tx tx, long ino, long first, long end) {
         var sums = new long[Math.toIntExact(end - first)];
         for (long group = first / GROUP_BLOCKS; areKept(tx) && group * GROUP_BLOCKS < end; group++) {
             byte[] value = tx.get(Keys.checksums(ino, group));
@@ -74,11 +74,11 @@ final class Checksums {
     }
 
     /// Sets the sums of the blocks from `first` on. Call it before the inode counts these blocks.
-    static void put(Tx tx, Inode inode, long first, long[] sums) {
+    public static void put(Tx tx, Inode inode, long first, long[] sums) {
         update(tx, inode.ino, first, first + sums.length, sums, inode.onlineBlocks > 0);
     }
 
-    static void remove(Tx tx, long ino, Extents.Mapping blocks) {
+    public static void remove(Tx tx, long ino, Extents.Mapping blocks) {
         if (blocks.online()) {
             update(tx, ino, blocks.first(), blocks.end(), null, true);
         }

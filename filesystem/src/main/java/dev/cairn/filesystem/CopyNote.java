@@ -9,16 +9,16 @@ import java.util.regex.Pattern;
 /// follows is the agent's business.
 ///
 /// @param version the data_version of these contents
-record CopyNote(long version, long size) {
+public record CopyNote(long version, long size) {
     private static final byte[] PREFIX = "cairn.hide.copy.".getBytes(StandardCharsets.US_ASCII);
     private static final Pattern VALUE = Pattern.compile("([1-9][0-9]{0,17}) ([0-9]{1,18}) .*", Pattern.DOTALL);
 
-    static boolean isNamed(byte[] attribute) {
+    public static boolean isNamed(byte[] attribute) {
         return attribute.length > PREFIX.length && Arrays.equals(attribute, 0, PREFIX.length, PREFIX, 0, PREFIX.length);
     }
 
     /// Null when it does not say which contents there are.
-    static CopyNote of(byte[] value) {
+    public static CopyNote of(byte[] value) {
         var match = VALUE.matcher(new String(value, StandardCharsets.ISO_8859_1));
         if (!match.matches()) return null;
         var copy = new CopyNote(Long.parseLong(match.group(1)), Long.parseLong(match.group(2)));
@@ -26,7 +26,7 @@ record CopyNote(long version, long size) {
     }
 
     /// The newest among the notes of a file; null when there is none.
-    static CopyNote newest(Iterable<Xattrs.Tagged> notes) {
+    public static CopyNote newest(Iterable<Xattrs.Tagged> notes) {
         CopyNote newest = null;
         for (var note : notes) {
             var copy = isNamed(note.name()) ? of(note.value()) : null;

@@ -44,7 +44,7 @@ public final class Digests {
     public static void record(Tx tx, long ino, long dataVersion, byte[] sha256) {
         if (sha256.length != BYTES - SHA256_AT) throw EINVAL.failure();
         tx.lockInode(ino, LockMode.WRITE);
-        var inode = FileData.loadRegular(tx, ino);
+        var inode = Inodes.loadRegular(tx, ino);
         if (inode.dataVersion != dataVersion) throw ESTALE.failure();
         if (!Checksums.areKept(tx) || known(tx, inode) != null) return;
         var value = ByteBuffer.allocate(BYTES).order(ByteOrder.LITTLE_ENDIAN).put(VERSION).putLong(dataVersion).put(sha256);

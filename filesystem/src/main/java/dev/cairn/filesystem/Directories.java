@@ -15,25 +15,28 @@ import java.util.ArrayList;
 /// The items of names: entries, readdir positions and backrefs. What the calls make of them is in [Namespace].
 public final class Directories {
     /// Cookies 1 and 2 belong to `.` and `..`.
-    static final long POSITION_FIRST = 3;
+    public static final long POSITION_FIRST = 3;
+    /// No path has more parts (PATH_MAX), but directories can be moved below each other without ever being named by one.
+    /// Deeper than this is taken for a cycle, which no sequence of calls can make: damage.
+    public static final int DEPTH_MAX = 1_000_000;
     private static final int DT_DIR = 4;
     private static final byte[] DOT = {'.'}, DOT_DOT = {'.', '.'};
 
-    static boolean isDot(byte[] name) {
+    public static boolean isDot(byte[] name) {
         return name.length == 1 && name[0] == '.';
     }
 
-    static boolean isDotDot(byte[] name) {
+    public static boolean isDotDot(byte[] name) {
         return name.length == 2 && name[0] == '.' && name[1] == '.';
     }
 
-    static void check(byte[] name) {
+    public static void check(byte[] name) {
         if (name.length == 0) throw ENOENT.failure();
         if (name.length > Sizes.NAME_BYTES_MAX) throw ENAMETOOLONG.failure();
         for (byte b : name) if (b == '/' || b == 0) throw EINVAL.failure();
     }
 
-    static Key firstKey(long dir, byte[] name) {
+    public static Key firstKey(long dir, byte[] name) {
         return Keys.entry(dir, NameHash.of(name), 0);
     }
 
@@ -47,7 +50,7 @@ public final class Directories {
     }
 
     /// Of a name that must not be there: which of the names with its hash it would be, for [#add].
-    static long newNumber(Tx tx, long dir, byte[] name) {
+    public static long newNumber(Tx tx, long dir, byte[] name) {
         long hash = NameHash.of(name);
         for (long n = 0; ; n++) {
             byte[] value = tx.get(Keys.entry(dir, hash, n));
@@ -59,7 +62,7 @@ public final class Directories {
     /// Counts in the directory; storing that is the caller's.
     ///
     /// @param n from [#newNumber] in this attempt, with no name removed since
-    static void add(Tx tx, Inode dir, byte[] name, long n, long ino, int type) {
+    public static void add(Tx tx, Inode dir, byte[] name, long n, long ino, int type) {
         long pos = dir.nextPosition++;
         byte[] value = new Entry(ino, type, pos, name, -1).encode();
         tx.create(Keys.entry(dir.ino, NameHash.of(name), n), value);
@@ -70,7 +73,7 @@ public final class Directories {
     }
 
     /// @param entry as [#find] found it in this attempt, with no other removed since
-    static void remove(Tx tx, Inode dir, Entry entry) {
+    public static void remove(Tx tx, Inode dir, Entry entry) {
         removeName(tx, dir, entry);
         tx.delete(Keys.readdir(dir.ino, entry.pos()));
         tx.delete(Keys.backref(entry.ino(), dir.ino, entry.pos()));
@@ -92,7 +95,7 @@ public final class Directories {
     /// brings would meet it there again, and again.
     ///
     /// @param entry as for [#remove]
-    static void rename(Tx tx, Inode dir, Entry entry, byte[] name) {
+    public static void rename(Tx tx, Inode dir, Entry entry, byte[] name) {
         removeName(tx, dir, entry);
         byte[] value = new Entry(entry.ino(), entry.type(), entry.pos(), name, -1).encode();
         tx.create(Keys.entry(dir.ino, NameHash.of(name), newNumber(tx, dir.ino, name)), value);
@@ -104,7 +107,7 @@ public final class Directories {
     /// An entry names another inode from now on. It keeps its position, for the same reason.
     ///
     /// @param entry as for [#remove]
-    static void retarget(Tx tx, Inode dir, Entry entry, long ino, int type) {
+    public static void retarget(Tx tx, Inode dir, Entry entry, long ino, int type) {
         byte[] value = new Entry(ino, type, entry.pos(), entry.name(), -1).encode();
         tx.put(Keys.entry(dir.ino, NameHash.of(entry.name()), entry.n()), value);
         tx.put(Keys.readdir(dir.ino, entry.pos()), value);
@@ -114,13 +117,17 @@ public final class Directories {
 
     /// The directory that names a directory; 0 when it was removed. The root is its own parent. Of a file with several names, one of those
     /// that name it.
-    static long parent(Tx tx, long dir) {
+    public static long parent(Items items, long dir) {
         if (dir == Inode.ROOT_INO) return dir;
-        var cursor = tx.scan(Keys.backref(dir, 0, 0), Keys.backref(dir, -1, -1));
+        var cursor = items.scan(Keys.backref(dir, 0, 0), Keys.backref(dir, -1, -1));
         return cursor.next() ? cursor.key().second() : 0;
     }
 
-    static void readdir(Tx tx, long dir, long after, boolean plus, int limit, DirectorySink sink) {
+    /// Delivers entries in creation order, starting after the one whose cookie is `after` (0: from the start). What is renamed
+    /// within the directory, or replaced, keeps its place.
+    /// @param plus  with inodes
+    /// @param limit about how many entries the sink has room for: how many are fetched together
+    public static void readdir(Tx tx, long dir, long after, boolean plus, int limit, DirectorySink sink) {
         if (after < 0) throw EINVAL.failure();
         tx.lockInode(dir, LockMode.READ);
         Inodes.requireDirectory(tx, dir);

@@ -20,7 +20,7 @@ public record Entry(long ino, int type, long pos, byte[] name, long n) {
     private static final int VERSION_AT = 0, TYPE_AT = 1, INO_AT = 2, POS_AT = 10, NAME_AT = 18;
     private static final VarHandle U64 = MethodHandles.byteArrayViewVarHandle(long[].class, ByteOrder.LITTLE_ENDIAN);
 
-    byte[] encode() {
+    public byte[] encode() {
         var to = new byte[NAME_AT + name.length];
         to[VERSION_AT] = VERSION;
         to[TYPE_AT] = (byte) type;

@@ -22,13 +22,13 @@ import java.util.function.Predicate;
 ///
 /// Items do not overlap. Neighbours that go on, on the device or with the same version, with equal flags are one item, except
 /// where an overwrite has left them apart ([#replace]).
-final class Extents {
-    static final int UNWRITTEN = 1, OFFLINE = 2;
+public final class Extents {
+    public static final int UNWRITTEN = 1, OFFLINE = 2;
     /// Blocks of the largest file; a block number is at most this.
-    static final long BLOCKS_MAX = Sizes.FILE_BYTES_MAX / Sizes.BLOCK_BYTES;
+    public static final long BLOCKS_MAX = Sizes.FILE_BYTES_MAX / Sizes.BLOCK_BYTES;
 
     /// So many blocks are touched by so many bytes from a block's beginning on.
-    static long blocks(long bytes) {
+    public static long blocks(long bytes) {
         return (bytes + Sizes.BLOCK_BYTES - 1) / Sizes.BLOCK_BYTES;
     }
 
@@ -42,44 +42,44 @@ final class Extents {
     /// One extent of a file: blocks `first` up to but without `end()`.
     ///
     /// @param place on the data device, or in the archive: see above
-    record Mapping(long first, long count, long place, int flags) {
+    public record Mapping(long first, long count, long place, int flags) {
         /// Blocks whose contents had this data_version when they were released.
-        static Mapping offline(long first, long count, long version) {
+        public static Mapping offline(long first, long count, long version) {
             return new Mapping(first, count, version, OFFLINE);
         }
 
-        long end() {
+        public long end() {
             return first + count;
         }
 
-        boolean unwritten() {
+        public boolean unwritten() {
             return (flags & UNWRITTEN) != 0;
         }
 
-        boolean offline() {
+        public boolean offline() {
             return (flags & OFFLINE) != 0;
         }
 
         /// It has blocks on the device.
-        boolean mapped() {
+        public boolean mapped() {
             return !offline();
         }
 
         /// Mapped and written: the device has the contents.
-        boolean online() {
+        public boolean online() {
             return flags == 0;
         }
 
-        long physicalAt(long block) {
+        public long physicalAt(long block) {
             return place + (block - first);
         }
 
         /// The part between two blocks that it covers, `end` excluded.
-        Mapping slice(long from, long end) {
+        public Mapping slice(long from, long end) {
             return new Mapping(from, end - from, offline() ? place : physicalAt(from), flags);
         }
 
-        Extent blocks() {
+        public Extent blocks() {
             return new Extent(place, count);
         }
     }
@@ -109,23 +109,23 @@ final class Extents {
     }
 
     /// Walks the extents that end at `block` or after it; the first one may begin before it.
-    static final class Walk {
+    public static final class Walk {
         private final Cursor cursor;
         private long seen = -1;
 
-        Walk(Tx tx, Inode inode, long block) {
+        public Walk(Tx tx, Inode inode, long block) {
             cursor = inode.extents == 0 || block >= inode.extentsEnd ? null
                     : tx.scan(Keys.extent(inode.ino, block), Keys.extent(inode.ino, inode.extentsEnd - 1));
         }
 
         /// The next extent if it begins before `end`, else null.
-        Mapping nextBefore(long end) {
+        public Mapping nextBefore(long end) {
             var mapping = seen + 1 < end ? next() : null;
             return mapping != null && mapping.first < end ? mapping : null;
         }
 
         /// The next extent, or null after the last.
-        Mapping next() {
+        public Mapping next() {
             if (cursor == null || !cursor.next()) return null;
             var mapping = decode(cursor.key(), cursor.value());
             if (mapping.first <= seen)
@@ -136,19 +136,19 @@ final class Extents {
     }
 
     /// The first extent that ends at `block` or after it, or null.
-    static Mapping atOrAfter(Tx tx, Inode inode, long block) {
+    public static Mapping atOrAfter(Tx tx, Inode inode, long block) {
         return new Walk(tx, inode, block).next();
     }
 
     /// For whoever needs what is in `block`, although it writes there.
-    static void requireContents(Tx tx, Inode inode, long block) {
+    public static void requireContents(Tx tx, Inode inode, long block) {
         if (inode.offlineBlocks == 0) return;
         var mapping = at(tx, inode, block);
         if (mapping != null && mapping.offline()) throw new Offline(inode.ino, block, 1, mapping.place);
     }
 
     /// The extent that covers `block`, or null in a hole.
-    static Mapping at(Tx tx, Inode inode, long block) {
+    public static Mapping at(Tx tx, Inode inode, long block) {
         var mapping = atOrAfter(tx, inode, block);
         return mapping != null && mapping.first <= block ? mapping : null;
     }
@@ -156,12 +156,12 @@ final class Extents {
     // What follows keeps the inode's count of extents; storing it is the caller's.
 
     /// Maps what is a hole now, and counts it.
-    static void add(Tx tx, Inode inode, Mapping mapping) {
+    public static void add(Tx tx, Inode inode, Mapping mapping) {
         insert(tx, inode, mapping, BLOCKS_MAX);
     }
 
     /// Maps reserved blocks in place of whatever the file has there, and frees that. The caller sets the checksums.
-    static void replace(Tx tx, Inode inode, Mapping fresh) {
+    public static void replace(Tx tx, Inode inode, Mapping fresh) {
         boolean overwrites = false;
         for (var old : take(tx, inode, fresh.first, fresh.end(), Integer.MAX_VALUE, _ -> true).parts) {
             if (old.mapped()) tx.freeData(old.blocks());
@@ -225,7 +225,7 @@ final class Extents {
     }
 
     /// Gives blocks that one extent covers other flags.
-    static void reflag(Tx tx, Inode inode, Mapping mapping, long from, long end, int flags) {
+    public static void reflag(Tx tx, Inode inode, Mapping mapping, long from, long end, int flags) {
         cut(tx, inode, mapping, from, end);
         var part = mapping.slice(from, end);
         count(inode, part, -1);
@@ -235,13 +235,13 @@ final class Extents {
     /// What was cut out of a file, and the block up to which that is done.
     ///
     /// @param items how many extents and groups of checksums that was
-    record Taken(List<Mapping> parts, long done, int items) {}
+    public record Taken(List<Mapping> parts, long done, int items) {}
 
     /// Cuts out what is between two blocks, up to a number of items, and counts it out of the inode. The checksums count as items;
     /// the caller removes or moves them.
     ///
     /// @param which of them; it may throw
-    static Taken take(Tx tx, Inode inode, long from, long end, int itemsMax, Predicate<Mapping> which) {
+    public static Taken take(Tx tx, Inode inode, long from, long end, int itemsMax, Predicate<Mapping> which) {
         if (from >= end) return new Taken(List.of(), end, 0);
         // First all, then the changes: a cursor may see them.
         var found = new ArrayList<Mapping>();
@@ -275,7 +275,7 @@ final class Extents {
 
     /// Unmaps and frees what is between two blocks, up to a number of items, and counts it out of the inode.
     /// @return the block up to which it is done: `end` when all is
-    static long free(Tx tx, Inode inode, long from, long end, int itemsMax) {
+    public static long free(Tx tx, Inode inode, long from, long end, int itemsMax) {
         var taken = take(tx, inode, from, end, itemsMax, _ -> true);
         for (var part : taken.parts) {
             if (part.mapped()) tx.freeData(part.blocks());

@@ -119,8 +119,7 @@ public final class Format1Items {
         byte[] value = Arrays.copyOf(old, INODE_BYTES);
         value[0] = INODE_VERSION;
         var inode = Inode.decode(ino, value);
-        var names = tx.scan(Keys.backref(ino, 0, 0), Keys.backref(ino, -1, -1));
-        inode.home = names.next() ? names.key().second() : 0;
+        inode.home = ino == Inode.ROOT_INO ? 0 : Directories.parent(tx, ino);
         inode.unwrittenBlocks = unwritten;
         inode.createdSeq = 1;
         // Other directories follow an old directory in its group, so its next file begins a new group. The root has its own.

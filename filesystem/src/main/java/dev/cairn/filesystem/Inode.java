@@ -51,13 +51,13 @@ public final class Inode {
     public static final int S_ISUID = 04000, S_ISGID = 02000, S_IXGRP = 010, PERMISSIONS = 07777;
 
     /// Blocks beyond `size` are still to be freed; until then nothing may make the file longer.
-    static final int TRUNCATING = 1;
+    public static final int TRUNCATING = 1;
     /// Its retention comes from its directory, and begins when it has been left alone for a while.
     static final int SETTLING = 2;
     /// Made without a name (O_TMPFILE) and still without one: unlike what was unlinked it may get one.
-    static final int NAMELESS = 4;
+    public static final int NAMELESS = 4;
     /// Gone for everybody; what is left of it waits for its copies to go: see [DeletedFiles].
-    static final int DELETED = 8;
+    public static final int DELETED = 8;
     /// A clock that is being set goes back no further than this.
     private static final int CLOCK_STEP_SECONDS = 2;
     private static final int FLAGS_KNOWN = TRUNCATING | SETTLING | NAMELESS | DELETED;
@@ -83,7 +83,7 @@ public final class Inode {
     public long nextPosition, nextXattrId, entries, project, extents, nextFileIno, createdSeq, retainedUntil, home;
 
     /// As its item says: what the totals have counted. Null before the first store.
-    Usage counted;
+    public Usage counted;
     /// Not stored. No extent reaches beyond this block, so a walk need not step over the deleted keys of a file that was longer.
     long extentsEnd = Extents.BLOCKS_MAX;
 
@@ -93,7 +93,7 @@ public final class Inode {
     /// ends in left-overs has been written, and every write settles the place before it.
     public long zeroFrom;
 
-    Inode(long ino) {
+    public Inode(long ino) {
         this.ino = ino;
     }
 
@@ -114,12 +114,12 @@ public final class Inode {
         return mode >>> 12 & 15;
     }
 
-    /// More steps of truncation are to come: see [FileSystem#truncateStep].
+    /// More steps of truncation are to come: see [Attributes#truncateStep].
     public boolean truncating() {
         return (flags & TRUNCATING) != 0;
     }
 
-    boolean deleted() {
+    public boolean deleted() {
         return (flags & DELETED) != 0;
     }
 
@@ -128,36 +128,36 @@ public final class Inode {
         return (onlineBlocks + offlineBlocks) * (Sizes.BLOCK_BYTES / 512);
     }
 
-    void atime(Time to) {
+    public void atime(Time to) {
         atimeSec = to.sec();
         atimeNsec = to.nsec();
     }
 
     /// Any change at `now`. It moves forward, too: of two changes the later one may have been asked for first and have waited,
     /// and a backup that came in between, and goes by ctime, would never see it.
-    void changed(Time now) {
+    public void changed(Time now) {
         ctimeExactly(moved(ctimeSec, ctimeNsec, now));
     }
 
-    void ctimeExactly(Time to) {
+    public void ctimeExactly(Time to) {
         ctimeSec = to.sec();
         ctimeNsec = to.nsec();
     }
 
-    void crtime(Time to) {
+    public void crtime(Time to) {
         crtimeSec = to.sec();
         crtimeNsec = to.nsec();
     }
 
     /// Exactly this, for utimes.
-    void mtimeExactly(Time to) {
+    public void mtimeExactly(Time to) {
         mtimeSec = to.sec();
         mtimeNsec = to.nsec();
     }
 
     /// A change of the contents at `now`: mtime moves forward even if the clock stood still or went back a little. A mount
     /// that sees the same mtime may go on using its cached pages. What somebody has set to a time to come becomes now.
-    void touched(Time now) {
+    public void touched(Time now) {
         mtimeExactly(moved(mtimeSec, mtimeNsec, now));
         changed(now);
     }
@@ -167,7 +167,7 @@ public final class Inode {
         return behind && sec - now.sec() <= CLOCK_STEP_SECONDS ? new Time(sec, nsec).next() : now;
     }
 
-    byte[] encode() {
+    public byte[] encode() {
         var to = new byte[BYTES];
         to[VERSION_AT] = VERSION;
         U32.set(to, MODE_AT, mode);

@@ -1,5 +1,7 @@
 package dev.cairn.filesystem;
 
+import static dev.cairn.transaction.Errno.EINVAL;
+import static dev.cairn.transaction.Errno.EISDIR;
 import static dev.cairn.transaction.Errno.ENOENT;
 import static dev.cairn.transaction.Errno.ENOTDIR;
 import static dev.cairn.transaction.Errno.ESTALE;
@@ -8,48 +10,61 @@ import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Items;
 
 /// Inode items and the two index items that go with each, always changed together.
-final class Inodes {
+public final class Inodes {
     /// Of items that are all key. Shared: nobody changes a value.
-    static final byte[] EMPTY = new byte[0];
+    public static final byte[] EMPTY = new byte[0];
     /// Inode numbers that one lock covers: see [Tx#newInodeGroup].
     static final int GROUP = 1024;
 
     /// The lock is the caller's business.
-    static Inode load(Tx tx, long ino) {
-        var inode = loadOrNull(tx, ino);
+    public static Inode load(Items items, long ino) {
+        var inode = loadOrNull(items, ino);
         if (inode == null) throw ESTALE.failure();
         return inode;
     }
 
-    static Inode loadOrNull(Tx tx, long ino) {
-        byte[] value = tx.get(Keys.inode(ino));
-        var inode = value == null ? null : Inode.decode(ino, value);
+    public static Inode loadOrNull(Items items, long ino) {
+        var inode = stored(items, ino);
         return inode == null || inode.deleted() ? null : inode;
     }
 
-    static Inode loadDirectory(Tx tx, long ino) {
+    /// Also one of the deleted files. Null when there is no such item.
+    public static Inode stored(Items items, long ino) {
+        byte[] value = items.get(Keys.inode(ino));
+        return value == null ? null : Inode.decode(ino, value);
+    }
+
+    public static Inode loadRegular(Tx tx, long ino) {
+        var inode = load(tx, ino);
+        if (inode.isDirectory()) throw EISDIR.failure();
+        if (!inode.isRegular()) throw EINVAL.failure();
+        return inode;
+    }
+
+    public static Inode loadDirectory(Tx tx, long ino) {
         var inode = load(tx, ino);
         if (!inode.isDirectory()) throw ENOTDIR.failure();
         return inode;
     }
 
     /// That there is such a directory, for who needs nothing of its inode.
-    static void requireDirectory(Tx tx, long ino) {
+    public static void requireDirectory(Tx tx, long ino) {
         byte[] value = tx.get(Keys.inode(ino));
         if (value == null) throw ESTALE.failure();
         if (!Inode.isDirectory(ino, value)) throw ENOTDIR.failure();
     }
 
     /// A directory that can get new names: one that was removed, but is still somebody's working directory, cannot.
-    static Inode loadLiveDirectory(Tx tx, long ino) {
+    public static Inode loadLiveDirectory(Tx tx, long ino) {
         var inode = loadDirectory(tx, ino);
         if (inode.nlink == 0) throw ENOENT.failure();
         return inode;
     }
 
-    static void lockBoth(Tx tx, long a, long b, LockMode mode) {
+    public static void lockBoth(Tx tx, long a, long b, LockMode mode) {
         tx.lockInode(Math.min(a, b), mode);
         tx.lockInode(Math.max(a, b), mode);
     }
@@ -57,7 +72,7 @@ final class Inodes {
     /// The next number for a file of `dir`, whose inode remembers it and has to be stored. A directory is the first of its inode
     /// group and its files follow it there, so one lock covers them all, and mounts that work in different directories never
     /// meet. One with more files takes another group for the next thousand, and each mount that makes files there has its own.
-    static long numberOfFile(Tx tx, Inode dir) {
+    public static long numberOfFile(Tx tx, Inode dir) {
         long ino = dir.nextFileIno / GROUP == dir.ino / GROUP ? dir.nextFileIno : tx.numberOfFile(dir.ino, dir.nextFileIno);
         dir.nextFileIno = ino + 1;
         return ino;
@@ -65,7 +80,7 @@ final class Inodes {
 
     /// A new inode in `dir`, both locked, not stored yet.
     /// @param mode as asked for: umask or default ACL are applied here
-    static Inode create(Tx tx, Inode dir, long ino, int mode, Creator caller, Time now) {
+    public static Inode create(Tx tx, Inode dir, long ino, int mode, Creator caller, Time now) {
         var inode = new Inode(ino);
         inode.mode = mode;
         inode.uid = caller.uid();
@@ -90,7 +105,7 @@ final class Inodes {
     }
 
     /// The first store of a new inode: nothing to move away from.
-    static void storeNew(Tx tx, Inode inode) {
+    public static void storeNew(Tx tx, Inode inode) {
         long seq = tx.seq();
         inode.metaSeq = inode.createdSeq = seq;
         tx.create(Keys.index(false, seq, inode.ino), EMPTY);
@@ -103,7 +118,7 @@ final class Inodes {
     }
 
     /// Any change of an inode: its meta_seq moves to this transaction's.
-    static void store(Tx tx, Inode inode) {
+    public static void store(Tx tx, Inode inode) {
         long seq = tx.seq();
         if (inode.metaSeq != seq) {
             move(tx, false, inode.metaSeq, seq, inode.ino);
@@ -114,7 +129,7 @@ final class Inodes {
     }
 
     /// What archives and readers have noted in an inode: nobody needs to look at it again.
-    static void storeUnchanged(Tx tx, Inode inode) {
+    public static void storeUnchanged(Tx tx, Inode inode) {
         tx.put(Keys.inode(inode.ino), inode.encode());
     }
 
@@ -126,13 +141,13 @@ final class Inodes {
     }
 
     /// A change of a regular file's contents: data_seq moves as well, and the version counts it.
-    static void storeContents(Tx tx, Inode inode) {
+    public static void storeContents(Tx tx, Inode inode) {
         inode.dataVersion++;
         storeDataSeq(tx, inode);
     }
 
     /// Says "look at the contents again" without a new version: a truncation to the size the file has already.
-    static void storeDataSeq(Tx tx, Inode inode) {
+    public static void storeDataSeq(Tx tx, Inode inode) {
         long seq = tx.seq();
         if (inode.dataSeq != seq) {
             move(tx, true, inode.dataSeq, seq, inode.ino);
@@ -147,13 +162,13 @@ final class Inodes {
     }
 
     /// The last of an inode: its item, its index items, its place among the orphans.
-    static void remove(Tx tx, Inode inode) {
+    public static void remove(Tx tx, Inode inode) {
         unlist(tx, inode);
         tx.delete(Keys.inode(inode.ino));
     }
 
     /// It is in no index any more, and counts for nobody.
-    static void unlist(Tx tx, Inode inode) {
+    public static void unlist(Tx tx, Inode inode) {
         tx.delete(Keys.index(false, inode.metaSeq, inode.ino));
         if (inode.isRegular()) tx.delete(Keys.index(true, inode.dataSeq, inode.ino));
         tx.delete(Keys.orphan(inode.ino));
@@ -161,22 +176,8 @@ final class Inodes {
         inode.counted.takeFrom(tx::add);
     }
 
-    /// Takes the link of a name away that a directory had (both of a directory, which has only one name). Without any it becomes an orphan.
-    static void dropLink(Tx tx, Inode inode, long dir, Entry name, Time now) {
-        inode.nlink = inode.isDirectory() ? 0 : inode.nlink - 1;
-        inode.changed(now);
-        if (inode.nlink > 0 && inode.home == dir) inode.home = Directories.parent(tx, inode.ino);
-        if (inode.nlink == 0) {
-            byte[] value = inode.isRegular() || inode.xattrs > 0 ? DeletedFiles.lastName(tx, dir, name) : EMPTY;
-            // What is being cut is listed already.
-            if (inode.truncating()) tx.put(Keys.orphan(inode.ino), value);
-            else tx.create(Keys.orphan(inode.ino), value);
-        }
-        store(tx, inode);
-    }
-
     /// The first name of what was made without one: no orphan any more. Counting the link is the caller's.
-    static void named(Tx tx, Inode inode) {
+    public static void named(Tx tx, Inode inode) {
         if (!inode.truncating()) tx.delete(Keys.orphan(inode.ino));
         inode.flags &= ~Inode.NAMELESS;
         inode.createdSeq = tx.seq();

@@ -32,7 +32,7 @@ public final class Keys {
         return new Key(ZONE_FS, ino, XATTR, hash, n << 8 | part);
     }
 
-    static Key symlink(long ino) {
+    public static Key symlink(long ino) {
         return new Key(ZONE_FS, ino, SYMLINK, 0, 0);
     }
 
@@ -60,27 +60,27 @@ public final class Keys {
         return new Key(ZONE_FS, ino, BACKREF, dir, pos);
     }
 
-    static Key index(boolean data, long seq, long ino) {
+    public static Key index(boolean data, long seq, long ino) {
         return new Key(data ? ZONE_DATA_SEQ : ZONE_META_SEQ, seq, (byte) 0, ino, 0);
     }
 
-    static Key orphan(long ino) {
+    public static Key orphan(long ino) {
         return new Key(ZONE_ORPHAN, ino, (byte) 0, 0, 0);
     }
 
-    static Key deleted(long seq, long ino) {
+    public static Key deleted(long seq, long ino) {
         return new Key(ZONE_DELETED, seq, (byte) 0, ino, 0);
     }
 
-    static Key lasting(long seq, long dir) {
+    public static Key lasting(long seq, long dir) {
         return new Key(ZONE_LASTING, seq, (byte) 0, dir, 0);
     }
 
-    static Key search(long hash, long ino, long xattr) {
+    public static Key search(long hash, long ino, long xattr) {
         return new Key(ZONE_SEARCH, hash, (byte) 0, ino, xattr);
     }
 
-    static Key position(long major, long minor, long ino) {
+    public static Key position(long major, long minor, long ino) {
         return new Key(ZONE_POSITION, major, (byte) 0, minor, ino);
     }
 
@@ -88,11 +88,11 @@ public final class Keys {
         return new Key(ZONE_TREE, dir, (byte) 0, group, 0);
     }
 
-    static Key removed(long seq, long dir, long pos) {
+    public static Key removed(long seq, long dir, long pos) {
         return new Key(ZONE_REMOVED, seq, NAME, dir, pos);
     }
 
-    static Key removedDirectory(long seq, long ino) {
+    public static Key removedDirectory(long seq, long ino) {
         return new Key(ZONE_REMOVED, seq, DIRECTORY, ino, 0);
     }
 
@@ -107,6 +107,11 @@ public final class Keys {
 
     public static Key gap(long seq) {
         return new Key(ZONE_GAP, seq, (byte) 0, 0, 0);
+    }
+
+    /// The inode that an item belongs to: of a name, its directory. 0 for items of indexes.
+    public static long inodeOf(Key item) {
+        return item.zone() == ZONE_FS ? item.first() : 0;
     }
 
     private Keys() {}

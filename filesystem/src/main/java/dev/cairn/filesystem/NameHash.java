@@ -9,11 +9,11 @@ import java.nio.ByteOrder;
 /// SipHash with one round for each word and three at the end, under a key that is no secret. Names of equal hash cost one
 /// more look each, and whoever may create files chooses the names: of a simple hash they could make thousands that
 /// collide, of this one not even with the key in hand.
-final class NameHash {
+public final class NameHash {
     private static final VarHandle U64 = MethodHandles.byteArrayViewVarHandle(long[].class, ByteOrder.LITTLE_ENDIAN);
     private static final long KEY_0 = 0x636169726e206e61L, KEY_1 = 0x6d65206861736820L;
 
-    static long of(byte[] name) {
+    public static long of(byte[] name) {
         long v0 = KEY_0 ^ 0x736f6d6570736575L, v1 = KEY_1 ^ 0x646f72616e646f6dL;
         long v2 = KEY_0 ^ 0x6c7967656e657261L, v3 = KEY_1 ^ 0x7465646279746573L;
         int words = name.length / 8;

@@ -3,7 +3,7 @@ package dev.cairn.filesystem;
 import dev.cairn.filesystem.values.Flags;
 import dev.cairn.transaction.mount.Operation.Hold;
 
-/// What each call of [FileSystem] does to space (section 6 of the map): the one table that says which calls an almost full
+/// What each call of the file system does to space (section 6 of the map): the one table that says which calls an almost full
 /// volume refuses. What may free space must never fail for lack of it, and rename must not either: it is how programs
 /// replace files safely.
 public enum OperationKind {

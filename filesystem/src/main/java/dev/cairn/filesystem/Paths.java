@@ -31,7 +31,7 @@ public final class Paths {
         var names = new ArrayList<byte[]>();
         byte[] above = NONE;
         for (long at = dir; at != top; ) {
-            if (names.size() > Namespace.DEPTH_MAX) throw Inode.damaged(dir, "its path has no end");
+            if (names.size() > Directories.DEPTH_MAX) throw Inode.damaged(dir, "its path has no end");
             if (known.containsKey(at)) {
                 above = known.get(at);
                 break;

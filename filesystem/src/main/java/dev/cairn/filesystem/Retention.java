@@ -15,11 +15,11 @@ import java.util.Arrays;
 ///
 ///     open --named below a retained directory--> settling --an hour--> retained --its date--> open
 ///       '----------------------- set -------------------------------------^
-final class Retention {
-    static final long WITHOUT_END = Long.MAX_VALUE;
+public final class Retention {
+    public static final long WITHOUT_END = Long.MAX_VALUE;
     static final long SETTLES_SECONDS = 3600;
 
-    static boolean holds(Tx tx, Inode inode) {
+    public static boolean holds(Tx tx, Inode inode) {
         if (inode.retainedUntil == 0) return false;
         long now = tx.volumeSeconds();
         return now < inode.retainedUntil && ((inode.flags & Inode.SETTLING) == 0
@@ -27,22 +27,22 @@ final class Retention {
     }
 
     /// For contents and attributes. Those of a directory may change: it gets new names all the time.
-    static void requireChangeable(Tx tx, Inode inode) {
+    public static void requireChangeable(Tx tx, Inode inode) {
         if (!inode.isDirectory() && holds(tx, inode)) throw EPERM.failure();
     }
 
     /// For what takes a name away.
-    static void requireNotNeeded(Tx tx, Inode inode) {
+    public static void requireNotNeeded(Tx tx, Inode inode) {
         if (holds(tx, inode)) throw EPERM.failure();
     }
 
     /// What is allowed all the same moves ctime. That must not make the inode settle anew.
-    static void stays(Tx tx, Inode inode) {
+    public static void stays(Tx tx, Inode inode) {
         if (holds(tx, inode)) inode.flags &= ~Inode.SETTLING;
     }
 
     /// An inode gets a name in a directory. Below one that has something in it nothing would be retained: EXDEV, and mv(1) copies.
-    static void inherit(Tx tx, Inode inode, Inode dir) {
+    public static void inherit(Tx tx, Inode inode, Inode dir) {
         if (dir.retainedUntil <= inode.retainedUntil || dir.retainedUntil <= tx.volumeSeconds()) return;
         if (inode.entries > 0) throw EXDEV.failure();
         if (!holds(tx, inode)) inode.flags |= Inode.SETTLING;
@@ -50,13 +50,16 @@ final class Retention {
     }
 
     /// @param until 0: not at all
-    static void set(Tx tx, Inode inode, long until) {
+    public static void set(Tx tx, Inode inode, long until) {
         if (until < inode.retainedUntil && tx.compliance() && holds(tx, inode)) throw EPERM.failure();
         inode.retainedUntil = until;
         inode.flags &= ~Inode.SETTLING;
     }
 
-    static void set(Tx tx, long[] inos, long until) {
+    /// Keeps inodes as they are up to a time, in seconds since 1970; 0: no longer. Also what gets a name in those of them that are
+    /// directories ([Retention]). Those that are gone are passed over. EPERM when it would end earlier, on a volume made with
+    /// `--compliance`.
+    public static void set(Tx tx, long[] inos, long until) {
         long[] sorted = inos.clone();
         Arrays.sort(sorted);
         for (long ino : sorted) {

@@ -20,13 +20,13 @@ import java.util.Set;
 ///
 /// @param total    null without `totl.`
 /// @param position major and minor; null without `indx.`
-record Tags(boolean hidden, boolean searched, Total total, long[] position) {
+public record Tags(boolean hidden, boolean searched, Total total, long[] position) {
     private static final byte[] PREFIX = "cairn.".getBytes(StandardCharsets.US_ASCII);
     private static final Set<String> KNOWN = Set.of("hide", "srch", "totl", "indx");
     private static final int MAJOR_MAX = 255, NUMBER_CHARS_MAX = 23;
 
     /// Null for other attributes. EINVAL without a tag, with one twice, or without its numbers.
-    static Tags of(byte[] name) {
+    public static Tags of(byte[] name) {
         if (name.length < PREFIX.length || !Arrays.equals(name, 0, PREFIX.length, PREFIX, 0, PREFIX.length)) return null;
         var parts = new String(name, StandardCharsets.ISO_8859_1).split("\\.", -1);
         var tags = new HashSet<String>();

@@ -1,7 +1,6 @@
 package dev.cairn.filesystem;
 
-import static dev.cairn.transaction.Errno.ESTALE;
-
+import dev.cairn.proto.SumTreeReply;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Tx;
@@ -19,7 +18,7 @@ import java.util.List;
 ///
 /// The item's value, little-endian: files, bytes, blocks online and offline, as [Total] has them, and how many of the files are
 /// directories. So a directory's items also lead to those below it ([GroupDirectories]).
-final class TreeUsage {
+public final class TreeUsage {
     static final int DIRECTORIES = Total.OFFLINE + 1;
     private static final int COUNTS = DIRECTORIES + 1;
     private static final int PASSED_MAX = 50;
@@ -54,7 +53,7 @@ final class TreeUsage {
     }
 
     /// The sums of some inodes, whatever their item says. For a volume that was damaged.
-    static void recount(Tx tx, long home, long group) {
+    public static void recount(Tx tx, long home, long group) {
         tx.lockInode(group * Inodes.GROUP + 1, LockMode.WRITE);
         for (long ino = group * Inodes.GROUP; ino < (group + 1) * Inodes.GROUP; ino++) tx.want(Keys.inode(ino));
         var counts = counted(tx, home, group);
@@ -65,9 +64,8 @@ final class TreeUsage {
     static long[] counted(Items items, long home, long group) {
         var counts = none();
         for (long ino = group * Inodes.GROUP; ino < (group + 1) * Inodes.GROUP; ino++) {
-            byte[] value = items.get(Keys.inode(ino));
-            if (value == null) continue;
-            var inode = Inode.decode(ino, value);
+            var inode = Inodes.stored(items, ino);
+            if (inode == null) continue;
             if (inode.counted.home() == home) add(counts, counts(inode, inode.counted, 1));
         }
         return counts;
@@ -91,21 +89,20 @@ final class TreeUsage {
     }
 
     /// Of a directory with all that is below it; of a file its own.
-    static long[] of(Items items, long ino) {
-        byte[] value = items.get(Keys.inode(ino));
-        var top = value == null ? null : Inode.decode(ino, value);
-        if (top == null || top.deleted()) throw ESTALE.failure();
+    public static SumTreeReply sum(Items items, long ino) {
+        var top = Inodes.load(items, ino);
         var all = counts(top, top.usage(), 1);
         var level = List.of(ino);
         var directories = new GroupDirectories(items);
         for (int depth = 0; !level.isEmpty(); depth++) {
-            if (depth == Namespace.DEPTH_MAX) throw Inode.damaged(ino, "has a directory below it that is its own ancestor");
+            if (depth == Directories.DEPTH_MAX) throw Inode.damaged(ino, "has a directory below it that is its own ancestor");
             var below = new ArrayList<Long>();
             for (int at = 0; at < level.size(); ) at = from(items, directories, level, at, all, below);
             Collections.sort(below);
             level = below;
         }
-        return all;
+        return SumTreeReply.newBuilder().setFiles(all[Total.FILES]).setDirectories(all[DIRECTORIES]).setBytes(all[Total.BYTES])
+                .setOnlineBlocks(all[Total.ONLINE]).setOfflineBlocks(all[Total.OFFLINE]).build();
     }
 
     /// Adds what some directories have, as long as their items lie near each other: passing those of others is faster than looking for each.

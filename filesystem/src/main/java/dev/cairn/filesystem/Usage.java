@@ -10,7 +10,7 @@ import dev.cairn.transaction.Tx;
 ///
 /// @param home  the directory in whose tree it counts ([TreeUsage]); 0: in none
 /// @param bytes sizes of regular files
-record Usage(int uid, int gid, long project, long home, long bytes, long online, long offline) {
+public record Usage(int uid, int gid, long project, long home, long bytes, long online, long offline) {
     /// Counted all the same, until it is freed: for root, who has no limits.
     Usage ofNobody() {
         return new Usage(0, 0, 0, 0, bytes, online, offline);
@@ -41,7 +41,7 @@ record Usage(int uid, int gid, long project, long home, long bytes, long online,
 
     /// EDQUOT when one of an inode's owners may not have so many blocks more. Its own, though it may have lost its last name: nobody shall fill
     /// the volume with a file that counts for root.
-    static void requireRoom(Tx tx, Inode inode, long blocks) {
+    public static void requireRoom(Tx tx, Inode inode, long blocks) {
         if (!tx.hasLimits()) return;
         for (var owner : new Usage(inode.uid, inode.gid, inode.project, 0, 0, 0, 0).owners()) tx.requireRoom(owner, blocks);
     }

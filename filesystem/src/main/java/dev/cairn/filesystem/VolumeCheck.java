@@ -148,26 +148,26 @@ public final class VolumeCheck {
             case Keys.ZONE_FS -> ofInode(key, value);
             case Keys.ZONE_META_SEQ -> {
                 metaSeqCount++;
-                var of = load(key.second());
+                var of = Inodes.stored(items, key.second());
                 if (of == null || of.deleted() || of.metaSeq != key.first())
                     problem("meta_seq has inode %d at %d, where it is not", key.second(), key.first());
             }
             case Keys.ZONE_DATA_SEQ -> {
                 dataSeqCount++;
-                var of = load(key.second());
+                var of = Inodes.stored(items, key.second());
                 if (of == null || of.deleted() || !of.isRegular() || of.dataSeq != key.first())
                     problem("data_seq has inode %d at %d, where it is not", key.second(), key.first());
             }
             case Keys.ZONE_ORPHAN -> {
                 orphanCount++;
-                var of = load(key.first());
+                var of = Inodes.stored(items, key.first());
                 if (of == null || of.deleted() || of.nlink != 0 && !of.truncating()) problem("inode %d is listed as an orphan but is not one", key.first());
                 if (value.length > 0) Entry.decode(key.first(), value, -1);
             }
             case Keys.ZONE_DELETED -> {
                 deletedCount++;
                 Entry.decode(key.second(), value, -1);
-                var of = load(key.second());
+                var of = Inodes.stored(items, key.second());
                 if (of == null || !of.deleted() || of.metaSeq != key.first()) problem("inode %d is listed as deleted but is not deleted", key.second());
             }
             case Keys.ZONE_SEARCH -> searched--;
@@ -180,7 +180,7 @@ public final class VolumeCheck {
             case Keys.ZONE_FORMER -> {
                 formerCount++;
                 Entry.decode(key.first(), value, -1);
-                var of = load(key.first());
+                var of = Inodes.stored(items, key.first());
                 if (of != null && of.nlink != 0) problem("directory %d is listed as removed, and has a name", key.first());
             }
             case Keys.ZONE_LASTING -> removedDirectories++;
@@ -190,18 +190,13 @@ public final class VolumeCheck {
                 if (stray >= 0) problem("inode %d has a checksum for block %d, which is not on the device", key.first(), stray);
             }
             case Keys.ZONE_DIGEST -> {
-                var of = load(key.first());
+                var of = Inodes.stored(items, key.first());
                 if (of == null || of.deleted() || of.dataVersion < Digests.dataVersion(key.first(), value))
                     problem("inode %d has a SHA-256 of contents that it does not have", key.first());
             }
             case Keys.ZONE_GAP, Keys.ZONE_FORMAT_1 -> {}
             default -> problem("item %s is in a zone that this version does not know", key);
         }
-    }
-
-    private Inode load(long of) {
-        byte[] value = items.get(Keys.inode(of));
-        return value == null ? null : Inode.decode(of, value);
     }
 
     private void ofInode(Key key, byte[] value) {
@@ -351,7 +346,7 @@ public final class VolumeCheck {
     /// Goes up from a directory. A parent that is missing is not said here: its names have said so.
     private void goUp(long from) {
         var way = new LinkedHashSet<Long>();
-        for (long dir = from; dir != Inode.ROOT_INO && !reached.contains(dir); dir = parent(dir)) {
+        for (long dir = from; dir != Inode.ROOT_INO && !reached.contains(dir); dir = Directories.parent(items, dir)) {
             if (dir == 0 || unreached.contains(dir)) {
                 unreached.addAll(way);
                 return;
@@ -365,12 +360,6 @@ public final class VolumeCheck {
         }
         if (reached.size() + way.size() > REACHED_MAX) reached.clear();
         if (way.size() <= REACHED_MAX) reached.addAll(way);
-    }
-
-    /// The directory that names this one, or 0.
-    private long parent(long dir) {
-        var names = items.scan(Keys.backref(dir, 0, 0), Keys.backref(dir, -1, -1));
-        return names.next() ? names.key().second() : 0;
     }
 
     private static String name(Entry entry) {

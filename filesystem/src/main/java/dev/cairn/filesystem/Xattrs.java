@@ -36,7 +36,7 @@ import java.util.function.Predicate;
 ///      2  u32  length of the value
 ///      6  u64  id               never reused within the inode
 ///     14       name, value
-final class Xattrs {
+public final class Xattrs {
     private static final int VERSION = 2;
     private static final int VERSION_AT = 0, NAME_LENGTH_AT = 1, VALUE_LENGTH_AT = 2, ID_AT = 6, NAME_AT = 14;
     private static final int PART_BYTES = Item.VALUE_BYTES_MAX;
@@ -44,7 +44,7 @@ final class Xattrs {
     /// Deleted by one operation.
     private static final int ITEMS_PER_STEP = 1000;
     /// Attributes that fit into one step, however large they are.
-    static final int PER_STEP = ITEMS_PER_STEP / parts(NAME_AT + NAME_BYTES_MAX + Sizes.XATTR_BYTES_MAX);
+    public static final int PER_STEP = ITEMS_PER_STEP / parts(NAME_AT + NAME_BYTES_MAX + Sizes.XATTR_BYTES_MAX);
     /// More names than a list has room for: the shortest one takes seven bytes.
     private static final int NAMES_MAX = Sizes.XATTR_LIST_BYTES_MAX / 7 + 1;
     /// A copy is one operation, and so is in memory at once.
@@ -83,7 +83,9 @@ final class Xattrs {
         return name.length >= prefix.length && Arrays.mismatch(name, 0, prefix.length, prefix, 0, prefix.length) < 0;
     }
 
-    private static Location find(Tx tx, long ino, byte[] name) {
+    private static Location find(Tx tx, Inode inode, byte[] name) {
+        if (inode.xattrs == 0) return null;
+        long ino = inode.ino;
         long hash = NameHash.of(name);
         for (long n = 0; ; n++) {
             byte[] head = tx.get(Keys.xattr(ino, hash, n, 0));
@@ -136,7 +138,8 @@ final class Xattrs {
         for (int part = from; part < to; part++) tx.delete(Keys.xattr(ino, hash, n, part));
     }
 
-    static byte[] get(Tx tx, long ino, byte[] name) {
+    /// ENODATA; the size check against the caller's buffer (ERANGE) is the bridge's.
+    public static byte[] get(Tx tx, long ino, byte[] name) {
         check(name);
         tx.lockInode(ino, LockMode.READ);
         byte[] value = valueOrNull(tx, Inodes.load(tx, ino), name);
@@ -144,14 +147,20 @@ final class Xattrs {
         return value;
     }
 
-    static void set(Tx tx, long ino, byte[] name, byte[] value, int flags, boolean killSgid, Time now) {
+    /// ACLs (`system.posix_acl_access`, `_default`) are xattrs too: EINVAL for what is no ACL, EACCES for a default one of
+    /// what is no directory. An access ACL changes the mode.
+    ///
+    /// @param flags    [Flags#XATTR_CREATE], [Flags#XATTR_REPLACE] or 0; with both nothing can succeed, and the error says whether it is
+    ///                 there
+    /// @param killSgid an ACL is set by somebody who must not leave set-group-id behind
+    public static void set(Tx tx, long ino, byte[] name, byte[] value, int flags, boolean killSgid, Time now) {
         boolean create = (flags & Flags.XATTR_CREATE) != 0, replace = (flags & Flags.XATTR_REPLACE) != 0;
         if ((flags & ~(Flags.XATTR_CREATE | Flags.XATTR_REPLACE)) != 0) throw EINVAL.failure();
         check(name);
         if (value.length > Sizes.XATTR_BYTES_MAX) throw E2BIG.failure();
         tx.lockInode(ino, LockMode.WRITE);
         var inode = loadToChange(tx, ino, name);
-        var old = inode.xattrs == 0 ? null : find(tx, ino, name);
+        var old = find(tx, inode, name);
         if (old != null && create) throw EEXIST.failure();
         if (old == null && replace) throw ENODATA.failure();
         if (Acls.isAcl(name)) {
@@ -185,7 +194,7 @@ final class Xattrs {
 
     /// Sets a value, new or not.
     static void put(Tx tx, Inode inode, byte[] name, byte[] value) {
-        put(tx, inode, inode.xattrs == 0 ? null : find(tx, inode.ino, name), name, value);
+        put(tx, inode, find(tx, inode, name), name, value);
     }
 
     private static void put(Tx tx, Inode inode, Location old, byte[] name, byte[] value) {
@@ -215,24 +224,24 @@ final class Xattrs {
     }
 
     /// The value of an attribute, or null when there is none.
-    static byte[] valueOrNull(Tx tx, Inode inode, byte[] name) {
-        var place = inode.xattrs == 0 ? null : find(tx, inode.ino, name);
+    public static byte[] valueOrNull(Tx tx, Inode inode, byte[] name) {
+        var place = find(tx, inode, name);
         if (place == null) return null;
         byte[] all = whole(tx, inode.ino, place);
         return Arrays.copyOfRange(all, NAME_AT + name.length, all.length);
     }
 
     /// New contents or a new owner take capabilities away, as they do set-user-id.
-    static void dropCapability(Tx tx, Inode inode) {
-        var place = inode.xattrs == 0 ? null : find(tx, inode.ino, CAPABILITY);
+    public static void dropCapability(Tx tx, Inode inode) {
+        var place = find(tx, inode, CAPABILITY);
         if (place != null) remove(tx, inode, place);
     }
 
-    static void remove(Tx tx, long ino, byte[] name, Time now) {
+    public static void remove(Tx tx, long ino, byte[] name, Time now) {
         check(name);
         tx.lockInode(ino, LockMode.WRITE);
         var inode = loadToChange(tx, ino, name);
-        var place = inode.xattrs == 0 ? null : find(tx, ino, name);
+        var place = find(tx, inode, name);
         // To have no ACL is what was wanted: other file systems say so too.
         if (place == null && Acls.isAcl(name)) return;
         if (place == null) throw ENODATA.failure();
@@ -249,8 +258,11 @@ final class Xattrs {
         return Arrays.copyOfRange(head, NAME_AT + (head[NAME_LENGTH_AT] & 0xff), head.length);
     }
 
+    /// A hidden attribute. A null `value` means that it goes, or is not there.
+    public record Note(byte[] name, byte[] value) {}
+
     /// An attribute whose name has tags.
-    record Tagged(Tags tags, long id, byte[] name, byte[] value) {}
+    public record Tagged(Tags tags, long id, byte[] name, byte[] value) {}
 
     /// Null when it has none.
     static Tagged tagged(byte[] head) {
@@ -284,8 +296,8 @@ final class Xattrs {
         inode.xattrs--;
     }
 
-    /// @param hidden those that are tagged so, or the others
-    static byte[] list(Tx tx, long ino, boolean hidden) {
+    /// The names, each followed by a NUL: those that are tagged `hide.`, or the others.
+    public static byte[] list(Tx tx, long ino, boolean hidden) {
         tx.lockInode(ino, LockMode.READ);
         var names = new ByteArrayOutputStream();
         for (var row : select(tx, Inodes.load(tx, ino), 0, NAMES_MAX, hidden ? HIDDEN_NAMES : VISIBLE_NAMES)) {
@@ -300,7 +312,7 @@ final class Xattrs {
     ///
     /// @param from 0, or what the step before returned
     /// @return where the next step goes on, a number below [Outcome#STEPS_DONE]; or that
-    static long deleteStep(Tx tx, Inode inode, long from) {
+    public static long deleteStep(Tx tx, Inode inode, long from) {
         var rows = select(tx, inode, from, ITEMS_PER_STEP, KEYS);
         for (var row : rows) if (isHead(row.key())) tx.want(row.key());
         for (var row : rows) {
@@ -312,9 +324,9 @@ final class Xattrs {
     }
 
     /// As [#deleteStep], but of whole attributes without tags, so that the inode stays valid. Storing it is the caller's.
-    static long removeUntaggedStep(Tx tx, Inode inode, long from) {
+    public static long removeUntaggedStep(Tx tx, Inode inode, long from) {
         var rows = select(tx, inode, from, PER_STEP, UNTAGGED_NAMES);
-        for (var row : rows) remove(tx, inode, find(tx, inode.ino, row.picked()));
+        for (var row : rows) remove(tx, inode, find(tx, inode, row.picked()));
         return nextStep(rows, PER_STEP);
     }
 
@@ -324,18 +336,18 @@ final class Xattrs {
     }
 
     /// Whether an inode's attributes are no more than so many items.
-    static boolean areFew(Tx tx, Inode inode, int most) {
+    public static boolean areFew(Tx tx, Inode inode, int most) {
         return inode.xattrs <= most && select(tx, inode, 0, most + 1, KEYS).size() <= most;
     }
 
     /// The file is deleted: see [Tags#outliveFile].
-    static void fileDeleted(Tx tx, Inode inode) {
+    public static void fileDeleted(Tx tx, Inode inode) {
         for (var tagged : allTagged(tx, inode))
             if (!tagged.tags.outliveFile()) tagged.tags.changed(tx, inode.ino, tagged.id, tagged.name, tagged.value, null);
     }
 
     /// Gives a new inode all that another one has. E2BIG when that is too much for one operation.
-    static void copy(Tx tx, Inode from, Inode to) {
+    public static void copy(Tx tx, Inode from, Inode to) {
         long bytes = 0;
         for (var row : select(tx, from, 0, Integer.MAX_VALUE, NAMES)) {
             byte[] value = valueOrNull(tx, from, row.picked());
@@ -346,14 +358,14 @@ final class Xattrs {
     }
 
     /// A hidden attribute goes, if it is there. Storing the inode is the caller's.
-    static void removeNote(Tx tx, Inode inode, byte[] name) {
+    public static void removeNote(Tx tx, Inode inode, byte[] name) {
         if (!Tags.isNote(name)) throw EINVAL.failure();
-        var place = inode.xattrs == 0 ? null : find(tx, inode.ino, name);
+        var place = find(tx, inode, name);
         if (place != null) remove(tx, inode, place);
     }
 
     /// The notes that archives have in an inode.
-    static List<Tagged> notes(Items items, Inode inode) {
+    public static List<Tagged> notes(Items items, Inode inode) {
         return allTagged(items, inode).stream().filter(tagged -> tagged.tags.hidden()).toList();
     }
 

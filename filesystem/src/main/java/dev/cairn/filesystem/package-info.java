@@ -1,9 +1,12 @@
 /// POSIX and archive semantics as straight code over items: what a call does to a volume, with no FUSE, no actors, no
 /// clocks and no I/O of its own.
 ///
-/// Start at [FileSystem]: every method is one restartable attempt on a [dev.cairn.transaction.Tx], for the body of an
-/// [dev.cairn.transaction.mount.Operation] whose hold [OperationKind] names. [Keys] has all key shapes, [Inode] the layout of
-/// inodes. File data goes beside: a [DataPlan] says where the bytes are, [DataIo] moves them.
+/// A call is a static method and one restartable attempt on a [dev.cairn.transaction.Tx]. It throws the errno of the man page, and
+/// [OperationKind] says what it does to space. Each package knows only those below it:
 ///
-/// `values` has the arguments and constants of the calls, `feed` the readers behind `cairn changes` and `cairn find`.
+///     feed    indexes, `cairn changes`, `cairn find`
+///     data    read, write, fallocate; release and stage
+///     names   lookup, create, link, unlink, rename; orphans and deleted files
+///     (here)  items and their bytes: [Keys], [Inode], [Directories], [Extents]; getattr and setattr ([Attributes]); [Xattrs]; the check
+///     values  arguments and constants of the calls
 package dev.cairn.filesystem;

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.SetAttr;
 import dev.cairn.filesystem.values.Time;
@@ -18,7 +19,6 @@ import org.junit.jupiter.api.Test;
 /// ACLs and the mode are one truth in two places; capabilities go with the contents they were given for.
 class AclTest {
     private final MemoryVolume volume = new MemoryVolume(1000, 1);
-    private final FileSystem fs = volume.fs;
 
     /// Tag, permissions and id, three numbers for each entry.
     static byte[] acl(int... entries) {
@@ -32,20 +32,20 @@ class AclTest {
     }
 
     private long make(long dir, String name, int mode, int umask) {
-        return volume.calling(tx -> fs.create(tx, dir, CallsTest.n(name), mode, new Creator(0, 0, umask), volume.now())).ino;
+        return volume.calling(tx -> Namespace.create(tx, dir, CallsTest.n(name), mode, new Creator(0, 0, umask), volume.now())).ino;
     }
 
     private long makeDirectory(String name) {
-        return volume.calling(tx -> fs.mkdir(tx, 1, CallsTest.n(name), 0755, Creator.ROOT, volume.now())).ino;
+        return volume.calling(tx -> Namespace.mkdir(tx, 1, CallsTest.n(name), 0755, Creator.ROOT, volume.now())).ino;
     }
 
     private void set(long ino, byte[] name, byte[] value) {
-        volume.doing(tx -> fs.setxattr(tx, ino, name, value, 0, volume.now()));
+        volume.doing(tx -> Xattrs.set(tx, ino, name, value, 0, false, volume.now()));
     }
 
     private byte[] get(long ino, byte[] name) {
         try {
-            return volume.calling(tx -> fs.getxattr(tx, ino, name));
+            return volume.calling(tx -> Xattrs.get(tx, ino, name));
         } catch (Errno.Failure e) {
             assertEquals(Errno.ENODATA, e.errno());
             return null;
@@ -69,8 +69,8 @@ class AclTest {
         assertThat(get(file, Acls.ACCESS)).isEqualTo(named(6, 7, 4, 4, 0));
         volume.setattr(file, SetAttr.NONE.uid(5));
         assertEquals(0640, mode(file));
-        volume.doing(tx -> fs.removexattr(tx, file, Acls.ACCESS, volume.now()));
-        volume.doing(tx -> fs.removexattr(tx, file, Acls.ACCESS, volume.now()));
+        volume.doing(tx -> Xattrs.remove(tx, file, Acls.ACCESS, volume.now()));
+        volume.doing(tx -> Xattrs.remove(tx, file, Acls.ACCESS, volume.now()));
         assertEquals(0640, mode(file));
         assertEquals(0, volume.inode(file).xattrs);
         Checker.check(volume);
@@ -99,13 +99,13 @@ class AclTest {
         assertEquals(0640, mode(file));
         assertThat(get(file, Acls.ACCESS)).isEqualTo(named(6, 7, 5, 4, 0));
         assertThat(get(file, Acls.DEFAULT)).isNull();
-        var sub = volume.calling(tx -> fs.mkdir(tx, dir, CallsTest.n("s"), 0777, new Creator(0, 0, 022), volume.now()));
+        var sub = volume.calling(tx -> Namespace.mkdir(tx, dir, CallsTest.n("s"), 0777, new Creator(0, 0, 022), volume.now()));
         assertEquals(0775, sub.mode & 0777);
         assertThat(get(sub.ino, Acls.DEFAULT)).isEqualTo(inherited);
         assertThat(get(sub.ino, Acls.ACCESS)).isEqualTo(inherited);
-        var unnamed = volume.calling(tx -> fs.tmpfile(tx, dir, 0660, new Creator(0, 0, 077), volume.now()));
+        var unnamed = volume.calling(tx -> Namespace.tmpfile(tx, dir, 0660, new Creator(0, 0, 077), volume.now()));
         assertEquals(0660, unnamed.mode & 0777);
-        var link = volume.calling(tx -> fs.symlink(tx, dir, CallsTest.n("l"), CallsTest.n("x"), Creator.ROOT, volume.now()));
+        var link = volume.calling(tx -> Namespace.symlink(tx, dir, CallsTest.n("l"), CallsTest.n("x"), Creator.ROOT, volume.now()));
         assertEquals(0, link.xattrs);
         set(dir, Acls.DEFAULT, acl(1, 7, -1, 4, 5, -1, 32, 0, -1));
         long plain = make(dir, "g", 0666, 077);
@@ -120,8 +120,8 @@ class AclTest {
         for (var wrong : new byte[][] {{}, {2, 0, 0}, {1, 0, 0, 0}, {2, 0, 0, 0, 1}, acl(1, 7, -1), acl(1, 7, -1, 4, 7, -1),
             acl(4, 7, -1, 1, 7, -1, 32, 7, -1), acl(1, 8, -1, 4, 7, -1, 32, 7, -1), acl(1, 7, -1, 1, 7, -1, 4, 7, -1, 32, 7, -1),
             acl(1, 7, -1, 2, 7, 5, 4, 7, -1, 32, 7, -1), acl(1, 7, -1, 4, 7, -1, 32, 7, -1, 64, 7, -1), acl(1, 7, -1, 4, 7, -1, 3, 7, -1, 32, 7, -1)})
-            assertEquals(Errno.EINVAL, errno(tx -> fs.setxattr(tx, file, Acls.ACCESS, wrong, 0, Time.ZERO)));
-        assertEquals(Errno.EACCES, errno(tx -> fs.setxattr(tx, file, Acls.DEFAULT, named(7, 7, 7, 7, 7), 0, Time.ZERO)));
+            assertEquals(Errno.EINVAL, errno(tx -> Xattrs.set(tx, file, Acls.ACCESS, wrong, 0, false, Time.ZERO)));
+        assertEquals(Errno.EACCES, errno(tx -> Xattrs.set(tx, file, Acls.DEFAULT, named(7, 7, 7, 7, 7), 0, false, Time.ZERO)));
         assertEquals(0600, mode(file));
     }
 
@@ -146,9 +146,9 @@ class AclTest {
     void set_group_id_goes_when_its_setter_is_not_of_the_group() {
         long file = make(1, "f", 0600, 0);
         volume.setattr(file, SetAttr.NONE.mode(02755));
-        volume.doing(tx -> fs.setxattr(tx, file, Acls.ACCESS, named(7, 7, 7, 7, 7), 0, false, volume.now()));
+        volume.doing(tx -> Xattrs.set(tx, file, Acls.ACCESS, named(7, 7, 7, 7, 7), 0, false, volume.now()));
         assertEquals(02777, mode(file));
-        volume.doing(tx -> fs.setxattr(tx, file, Acls.ACCESS, named(7, 7, 7, 7, 7), 0, true, volume.now()));
+        volume.doing(tx -> Xattrs.set(tx, file, Acls.ACCESS, named(7, 7, 7, 7, 7), 0, true, volume.now()));
         assertEquals(0777, mode(file));
     }
 

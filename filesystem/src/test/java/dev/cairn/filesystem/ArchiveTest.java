@@ -5,6 +5,9 @@ import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import dev.cairn.filesystem.data.Archive;
+import dev.cairn.filesystem.data.FileData;
+import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.Restored;
@@ -21,11 +24,10 @@ class ArchiveTest {
     private static final int BLOCK = 4096;
 
     private final MemoryVolume volume = new MemoryVolume(8000, 1);
-    private final FileSystem fs = volume.fs;
     private final List<String> wanted = new ArrayList<>();
 
     private long file(String name, int size) {
-        long ino = volume.calling(tx -> fs.create(tx, 1, CallsTest.n(name), 0644, Creator.ROOT, volume.now())).ino;
+        long ino = volume.calling(tx -> Namespace.create(tx, 1, CallsTest.n(name), 0644, Creator.ROOT, volume.now())).ino;
         for (int done = 0; done < size; ) done += (int) volume.write(ino, done, contents(done, size));
         return ino;
     }
@@ -53,11 +55,11 @@ class ArchiveTest {
     @Test
     void a_slow_agent_does_not_replace_a_copy_that_it_has_not_seen() {
         long file = file("f", 100), version = volume.inode(file).dataVersion;
-        var none = List.of(new FileSystem.Note(CallsTest.n("cairn.hide.copy.a"), null));
-        var copy = List.of(new FileSystem.Note(CallsTest.n("cairn.hide.copy.a"), new byte[] {1}));
-        volume.doing(tx -> fs.note(tx, file, version, 0, none, copy, volume.now()));
-        fails(Errno.ESTALE, () -> volume.doing(tx -> fs.note(tx, file, version, 0, none, copy, volume.now())));
-        volume.doing(tx -> fs.note(tx, file, version, 0, copy, none, volume.now()));
+        var none = List.of(new Xattrs.Note(CallsTest.n("cairn.hide.copy.a"), null));
+        var copy = List.of(new Xattrs.Note(CallsTest.n("cairn.hide.copy.a"), new byte[] {1}));
+        volume.doing(tx -> Archive.note(tx, file, version, 0, none, copy, volume.now()));
+        fails(Errno.ESTALE, () -> volume.doing(tx -> Archive.note(tx, file, version, 0, none, copy, volume.now())));
+        volume.doing(tx -> Archive.note(tx, file, version, 0, copy, none, volume.now()));
     }
 
     @Test
@@ -74,7 +76,7 @@ class ArchiveTest {
         assertEquals(0, inode.onlineBlocks);
         assertEquals(88, inode.sectors());
         assertEquals(1, inode.extents);
-        assertEquals(0L, (long) volume.calling(tx -> fs.lseek(tx, file, 0, Flags.SEEK_DATA)), "archived data is data");
+        assertEquals(0L, (long) volume.calling(tx -> FileData.lseek(tx, file, 0, Flags.SEEK_DATA)), "archived data is data");
         Checker.check(volume);
     }
 
@@ -161,10 +163,10 @@ class ArchiveTest {
         long version = volume.inode(file).dataVersion;
         volume.release(file, version, 0, 8 * BLOCK);
         long scratch = file("scratch", 5000);
-        fails(Errno.EINVAL, () -> volume.calling(tx -> fs.stage(tx, scratch, 0, file, 0, 2 * BLOCK, version, volume.now())));
-        fails(Errno.EINVAL, () -> volume.calling(tx -> fs.stage(tx, scratch, 0, file, 0, 5000, version, volume.now())));
+        fails(Errno.EINVAL, () -> volume.calling(tx -> Archive.stage(tx, scratch, 0, file, 0, 2 * BLOCK, version, volume.now())));
+        fails(Errno.EINVAL, () -> volume.calling(tx -> Archive.stage(tx, scratch, 0, file, 0, 5000, version, volume.now())));
         volume.setattr(scratch, SetAttr.NONE.size(2 * BLOCK));
-        fails(Errno.EINVAL, () -> volume.calling(tx -> fs.stage(tx, scratch, 0, file, 0, 2 * BLOCK, version, volume.now())));
+        fails(Errno.EINVAL, () -> volume.calling(tx -> Archive.stage(tx, scratch, 0, file, 0, 2 * BLOCK, version, volume.now())));
         volume.stage(file, version, 0, contents(0, BLOCK));
         assertEquals(7, volume.inode(file).offlineBlocks);
         Checker.check(volume);
@@ -229,21 +231,21 @@ class ArchiveTest {
     void a_file_begins_offline_as_a_catalogue_has_it() {
         long file = file("f", 0);
         var archived = new Restored(7L, 3L * BLOCK + 5, true, new Time(1000, 5), new Time(900, 0), 42L, null);
-        volume.doing(tx -> fs.restore(tx, file, archived));
+        volume.doing(tx -> Archive.restore(tx, file, archived));
         var inode = volume.inode(file);
         assertEquals(List.of(7L, 3L * BLOCK + 5, 4L, 1000L, 5, 900L, 42L),
                 List.of(inode.dataVersion, inode.size, inode.offlineBlocks, inode.ctimeSec, inode.ctimeNsec, inode.crtimeSec, inode.project));
-        volume.inSteps(2 * BLOCK, (tx, done) -> fs.punchOffline(tx, file, 7, BLOCK + done, 2 * BLOCK - done));
-        fails(Errno.ESTALE, () -> volume.calling(tx -> fs.punchOffline(tx, file, 8, 0, BLOCK)));
+        volume.inSteps(2 * BLOCK, (tx, done) -> Archive.punch(tx, file, 7, BLOCK + done, 2 * BLOCK - done));
+        fails(Errno.ESTALE, () -> volume.calling(tx -> Archive.punch(tx, file, 8, 0, BLOCK)));
         archiveOf(3 * BLOCK + 5);
         var expected = contents(0, 3 * BLOCK + 5);
         Arrays.fill(expected, BLOCK, 3 * BLOCK, (byte) 0);
         assertArrayEquals(expected, volume.read(file, 0, 100_000));
-        fails(Errno.EINVAL, () -> volume.calling(tx -> fs.punchOffline(tx, file, 7, 0, BLOCK)));
-        fails(Errno.EINVAL, () -> volume.doing(tx -> fs.restore(tx, file, archived)));
+        fails(Errno.EINVAL, () -> volume.calling(tx -> Archive.punch(tx, file, 7, 0, BLOCK)));
+        fails(Errno.EINVAL, () -> volume.doing(tx -> Archive.restore(tx, file, archived)));
         long empty = file("g", 0);
-        fails(Errno.EINVAL, () -> volume.doing(tx -> fs.restore(tx, empty, new Restored(0L, 5L, true, null, null, null, null))));
-        fails(Errno.EINVAL, () -> volume.doing(tx -> fs.restore(tx, empty, new Restored(1L, null, true, null, null, null, null))));
+        fails(Errno.EINVAL, () -> volume.doing(tx -> Archive.restore(tx, empty, new Restored(0L, 5L, true, null, null, null, null))));
+        fails(Errno.EINVAL, () -> volume.doing(tx -> Archive.restore(tx, empty, new Restored(1L, null, true, null, null, null, null))));
         Checker.check(volume);
     }
 
@@ -251,17 +253,18 @@ class ArchiveTest {
     void blocks_move_between_files_without_a_copy() {
         long from = file("from", 5 * BLOCK + 10), to = file("to", 2 * BLOCK);
         int writes = volume.writes;
-        volume.inSteps(4 * BLOCK + 10, (tx, done) -> fs.moveBlocks(tx, from, BLOCK + done, to, 2 * BLOCK + done, 4 * BLOCK + 10 - done, volume.now()));
+        volume.inSteps(4 * BLOCK + 10, (tx, done) ->
+                Archive.move(tx, from, BLOCK + done, to, 2 * BLOCK + done, 4 * BLOCK + 10 - done, volume.now()));
         assertEquals(writes, volume.writes);
         var expected = Arrays.copyOf(contents(0, 2 * BLOCK), 6 * BLOCK + 10);
         System.arraycopy(contents(BLOCK, 5 * BLOCK + 10), 0, expected, 2 * BLOCK, 4 * BLOCK + 10);
         assertArrayEquals(expected, volume.read(to, 0, 100_000));
         assertArrayEquals(Arrays.copyOf(contents(0, BLOCK), 5 * BLOCK + 10), volume.read(from, 0, 100_000));
-        fails(Errno.EINVAL, () -> volume.calling(tx -> fs.moveBlocks(tx, from, 0, to, 0, BLOCK, volume.now())));
-        fails(Errno.EINVAL, () -> volume.calling(tx -> fs.moveBlocks(tx, from, 0, to, 7 * BLOCK, BLOCK, volume.now())));
-        fails(Errno.EINVAL, () -> volume.calling(tx -> fs.moveBlocks(tx, from, 0, from, 7 * BLOCK, BLOCK, volume.now())));
+        fails(Errno.EINVAL, () -> volume.calling(tx -> Archive.move(tx, from, 0, to, 0, BLOCK, volume.now())));
+        fails(Errno.EINVAL, () -> volume.calling(tx -> Archive.move(tx, from, 0, to, 7 * BLOCK, BLOCK, volume.now())));
+        fails(Errno.EINVAL, () -> volume.calling(tx -> Archive.move(tx, from, 0, from, 7 * BLOCK, BLOCK, volume.now())));
         volume.release(from, volume.inode(from).dataVersion, 0, BLOCK);
-        fails(Errno.ENODATA, () -> volume.calling(tx -> fs.moveBlocks(tx, from, 0, to, 8 * BLOCK, BLOCK, volume.now())));
+        fails(Errno.ENODATA, () -> volume.calling(tx -> Archive.move(tx, from, 0, to, 8 * BLOCK, BLOCK, volume.now())));
         Checker.check(volume);
     }
 
@@ -271,14 +274,18 @@ class ArchiveTest {
         long file = file("f", 100), version = volume.inode(file).dataVersion;
         var copy = CallsTest.n("cairn.hide.copy.a");
         var position = CallsTest.n("cairn.hide.indx.a.7.1");
-        volume.doing(tx -> fs.note(tx, file, version, 1, List.of(new FileSystem.Note(copy, new byte[] {1}), new FileSystem.Note(position, new byte[0])), volume.now()));
-        volume.doing(tx -> fs.note(tx, file, version, 1, List.of(new FileSystem.Note(position, null), new FileSystem.Note(position, null)), volume.now()));
+        volume.doing(tx -> Archive.note(tx, file, version, 1, List.of(),
+                List.of(new Xattrs.Note(copy, new byte[] {1}), new Xattrs.Note(position, new byte[0])), volume.now()));
+        volume.doing(tx -> Archive.note(tx, file, version, 1, List.of(),
+                List.of(new Xattrs.Note(position, null), new Xattrs.Note(position, null)), volume.now()));
         volume.write(file, 0, new byte[1]);
-        fails(Errno.ESTALE, () -> volume.doing(tx -> fs.note(tx, file, version, 1, List.of(new FileSystem.Note(copy, null)), volume.now())));
-        fails(Errno.EINVAL, () -> volume.doing(tx -> fs.note(tx, file, version + 1, 0,
-                List.of(new FileSystem.Note(copy, null), new FileSystem.Note(CallsTest.n("user.a"), new byte[0])), volume.now())));
-        fails(Errno.ESTALE, () -> volume.doing(tx -> fs.note(tx, file, version + 1, 9999, List.of(new FileSystem.Note(copy, null)), volume.now())));
-        byte[] notes = volume.calling(tx -> fs.hiddenXattrs(tx, file));
+        fails(Errno.ESTALE, () ->
+                volume.doing(tx -> Archive.note(tx, file, version, 1, List.of(), List.of(new Xattrs.Note(copy, null)), volume.now())));
+        fails(Errno.EINVAL, () -> volume.doing(tx -> Archive.note(tx, file, version + 1, 0, List.of(),
+                List.of(new Xattrs.Note(copy, null), new Xattrs.Note(CallsTest.n("user.a"), new byte[0])), volume.now())));
+        fails(Errno.ESTALE, () -> volume.doing(tx ->
+                Archive.note(tx, file, version + 1, 9999, List.of(), List.of(new Xattrs.Note(copy, null)), volume.now())));
+        byte[] notes = volume.calling(tx -> Xattrs.list(tx, file, true));
         assertEquals("cairn.hide.copy.a\0", new String(notes));
     }
 }

@@ -3,6 +3,10 @@ package dev.cairn.filesystem;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import dev.cairn.filesystem.feed.Changes;
+import dev.cairn.filesystem.names.Namespace;
+import dev.cairn.filesystem.names.Orphans;
+import dev.cairn.filesystem.names.RemovedNames;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.SetAttr;
@@ -31,7 +35,6 @@ class ChangesTest {
 
     private SplittableRandom random = new SplittableRandom(1);
     private MemoryVolume volume = new MemoryVolume(3000, 1);
-    private FileSystem fs = volume.fs;
     /// The seq with which another mount will write. It may have been given it long ago.
     private long othersSeq;
 
@@ -50,7 +53,7 @@ class ChangesTest {
             var items = volume.committed();
             var asked = ListChanges.newBuilder().setSince(since).setFrom(from);
             if (at != null) asked.setAt(at);
-            var reply = fs.changes(items, asked.build(), horizon, Inode.ROOT_INO, bytes);
+            var reply = Changes.list(items, asked.build(), horizon, Inode.ROOT_INO, bytes);
             if (reply.getGap() != 0) {
                 names.clear();
                 contents.clear();
@@ -117,7 +120,6 @@ class ChangesTest {
         int seed = run.getCurrentRepetition();
         random = new SplittableRandom(seed);
         volume = new MemoryVolume(3000, seed);
-        fs = volume.fs;
         othersSeq = volume.seq + 5;
         var readers = List.of(new Reader(), new Reader());
         for (int step = 0; step < 400; step++) {
@@ -161,34 +163,35 @@ class ChangesTest {
         long dir = any(true), other = any(true), file = any(false);
         byte[] name = bytes("n" + random.nextInt(5)), newName = bytes("n" + random.nextInt(5));
         switch (file == 0 ? 0 : random.nextInt(14)) {
-            case 0, 1, 2 -> volume.doing(tx -> fs.create(tx, dir, name, 0644, Creator.ROOT, volume.now()));
-            case 3 -> volume.doing(tx -> fs.mkdir(tx, dir, name, 0755, Creator.ROOT, volume.now()));
-            case 4 -> volume.doing(tx -> fs.unlink(tx, dir, name, volume.now()));
-            case 5 -> volume.doing(tx -> fs.rmdir(tx, dir, name, volume.now()));
-            case 6, 7, 8 -> volume.doing(tx -> fs.rename(tx, dir, name, other, newName, new int[] {0, 0, 0, 2, 4}[random.nextInt(5)], Creator.ROOT, volume.now()));
-            case 9 -> volume.doing(tx -> fs.link(tx, file, dir, name, volume.now()));
+            case 0, 1, 2 -> volume.doing(tx -> Namespace.create(tx, dir, name, 0644, Creator.ROOT, volume.now()));
+            case 3 -> volume.doing(tx -> Namespace.mkdir(tx, dir, name, 0755, Creator.ROOT, volume.now()));
+            case 4 -> volume.doing(tx -> Namespace.unlink(tx, dir, name, volume.now()));
+            case 5 -> volume.doing(tx -> Namespace.rmdir(tx, dir, name, volume.now()));
+            case 6, 7, 8 -> volume.doing(tx -> Namespace.rename(tx, dir, name, other, newName, new int[] {0, 0, 0, 2, 4}[random.nextInt(5)],
+                    Creator.ROOT, volume.now()));
+            case 9 -> volume.doing(tx -> Namespace.link(tx, file, dir, name, volume.now()));
             case 10, 11 -> volume.write(file, 0, new byte[10]);
             case 12 -> volume.setattr(random.nextBoolean() ? file : dir, SetAttr.NONE.mode(random.nextInt(512)));
             default -> {
-                if (random.nextInt(10) == 0) volume.doing(tx -> fs.forgetNames(tx, random.nextLong(volume.seq)));
+                if (random.nextInt(10) == 0) volume.doing(tx -> RemovedNames.forget(tx, random.nextLong(volume.seq)));
                 for (long orphan = 0; (orphan = next(orphan)) != 0; ) delete(orphan);
             }
         }
     }
 
     private long next(long after) {
-        return volume.calling(tx -> fs.nextOrphan(tx, after));
+        return volume.calling(tx -> Orphans.next(tx, after));
     }
 
     private void delete(long ino) {
-        for (long[] from = {0}; from[0] != Outcome.STEPS_DONE; ) from[0] = volume.calling(tx -> fs.deleteOrphanStep(tx, ino, from[0]));
+        for (long[] from = {0}; from[0] != Outcome.STEPS_DONE; ) from[0] = volume.calling(tx -> Orphans.deleteStep(tx, ino, from[0]));
     }
 
     // ---- what is told, by example
 
     private List<String> told(long since, long below) {
         var asked = ListChanges.newBuilder().setSince(since).setBelow(true).build();
-        var reply = fs.changes(volume.committed(), asked, volume.seq - 1, below, ALL);
+        var reply = Changes.list(volume.committed(), asked, volume.seq - 1, below, ALL);
         assertEquals(0, reply.getGap());
         return reply.getRowsList().stream().map(ChangesTest::line).toList();
     }
@@ -199,12 +202,12 @@ class ChangesTest {
     }
 
     private long make(long dir, String name, boolean directory) {
-        return volume.calling(tx -> directory ? fs.mkdir(tx, dir, bytes(name), 0755, Creator.ROOT, volume.now())
-                : fs.create(tx, dir, bytes(name), 0644, Creator.ROOT, volume.now())).ino;
+        return volume.calling(tx -> directory ? Namespace.mkdir(tx, dir, bytes(name), 0755, Creator.ROOT, volume.now())
+                : Namespace.create(tx, dir, bytes(name), 0644, Creator.ROOT, volume.now())).ino;
     }
 
     private void rename(long from, String name, long to, String newName) {
-        volume.doing(tx -> fs.rename(tx, from, bytes(name), to, bytes(newName), 0, Creator.ROOT, volume.now()));
+        volume.doing(tx -> Namespace.rename(tx, from, bytes(name), to, bytes(newName), 0, Creator.ROOT, volume.now()));
     }
 
     @Test
@@ -213,7 +216,7 @@ class ChangesTest {
         volume.commit();
         long since = volume.seq - 1;
         make(1, "temporary", false);
-        volume.doing(tx -> fs.unlink(tx, 1, bytes("temporary"), volume.now()));
+        volume.doing(tx -> Namespace.unlink(tx, 1, bytes("temporary"), volume.now()));
         make(1, "new", false);
         rename(1, "new", 1, "kept");
         delete(kept);
@@ -228,13 +231,13 @@ class ChangesTest {
         long dir = make(1, "dir", true), below = make(dir, "below", true), file = make(below, "file", false);
         volume.commit();
         long since = volume.seq - 1;
-        volume.doing(tx -> fs.unlink(tx, below, bytes("file"), volume.now()));
+        volume.doing(tx -> Namespace.unlink(tx, below, bytes("file"), volume.now()));
         volume.commit();
-        volume.doing(tx -> fs.rmdir(tx, dir, bytes("below"), volume.now()));
+        volume.doing(tx -> Namespace.rmdir(tx, dir, bytes("below"), volume.now()));
         volume.commit();
         rename(1, "dir", 1, "moved");
         volume.commit();
-        volume.doing(tx -> fs.rmdir(tx, 1, bytes("moved"), volume.now()));
+        volume.doing(tx -> Namespace.rmdir(tx, 1, bytes("moved"), volume.now()));
         for (long ino : new long[] {dir, below, file}) delete(ino);
         volume.commit();
         assertEquals(List.of("deleted moved/below/file ", "deleted moved/below ", "deleted dir ", "deleted moved ", "attributes "), told(since, 1));
@@ -262,12 +265,12 @@ class ChangesTest {
         long since = volume.seq - 1;
         volume.metadataScarce = true;
         int items = volume.items.size();
-        for (var name : List.of("a", "b")) volume.doing(tx -> fs.unlink(tx, 1, bytes(name), volume.now()));
+        for (var name : List.of("a", "b")) volume.doing(tx -> Namespace.unlink(tx, 1, bytes(name), volume.now()));
         assertTrue(volume.items.size() <= items - 2 * 3 + 3, "names, for two orphans and a gap");
         volume.commit();
         long gap = volume.items.lastKey().first();
         for (long from : new long[] {since, gap - 1, gap}) {
-            var reply = fs.changes(volume.committed(), ListChanges.newBuilder().setSince(from).build(), volume.seq - 1, 1, ALL);
+            var reply = Changes.list(volume.committed(), ListChanges.newBuilder().setSince(from).build(), volume.seq - 1, 1, ALL);
             assertEquals(from < gap ? gap : 0, reply.getGap());
         }
         assertEquals(List.of("created "), told(0, 1));
@@ -279,14 +282,14 @@ class ChangesTest {
         volume.commit();
         for (int i = 0; i < 40; i++) {
             var name = bytes("n" + i);
-            volume.doing(tx -> fs.unlink(tx, 1, name, volume.now()));
+            volume.doing(tx -> Namespace.unlink(tx, 1, name, volume.now()));
             volume.commit();
         }
-        assertEquals(0, fs.surplusNames(volume.committed(), 40));
-        long through = fs.surplusNames(volume.committed(), 10);
-        volume.doing(tx -> fs.forgetNames(tx, through));
+        assertEquals(0, RemovedNames.surplus(volume.committed(), 40));
+        long through = RemovedNames.surplus(volume.committed(), 10);
+        volume.doing(tx -> RemovedNames.forget(tx, through));
         volume.commit();
         assertEquals(10, volume.items.keySet().stream().filter(key -> key.zone() == Keys.ZONE_REMOVED).count());
-        assertEquals(0, fs.surplusNames(volume.committed(), 10));
+        assertEquals(0, RemovedNames.surplus(volume.committed(), 10));
     }
 }

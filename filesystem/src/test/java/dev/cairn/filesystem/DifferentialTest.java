@@ -6,6 +6,11 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
 import dev.cairn.block.Formats;
+import dev.cairn.filesystem.data.FileData;
+import dev.cairn.filesystem.feed.Indexes;
+import dev.cairn.filesystem.names.Namespace;
+import dev.cairn.filesystem.names.Orphans;
+import dev.cairn.filesystem.names.RemovedNames;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.Offline;
@@ -56,7 +61,6 @@ class DifferentialTest {
 
     private SplittableRandom random;
     private MemoryVolume volume;
-    private FileSystem fs;
     private Node root;
     private List<Node> all;
     private final List<Node> orphans = new ArrayList<>();
@@ -73,7 +77,6 @@ class DifferentialTest {
         volume.fragmentMax = seed % 5 == 0 ? 3 : 1000;
         volume.format = seed % 7 == 0 ? Formats.V2 : Formats.NEWEST;
         volume.archive = this::stage;
-        fs = volume.fs;
         root = new Node(1, Inode.S_IFDIR);
         root.parent = root;
         all = new ArrayList<>(List.of(root));
@@ -85,12 +88,12 @@ class DifferentialTest {
         compare();
         // Everything goes: every block and every item comes back.
         wipe(root);
-        for (var name : root.xattrs.keySet()) volume.doing(tx -> fs.removexattr(tx, 1, bytes(name), volume.now()));
+        for (var name : root.xattrs.keySet()) volume.doing(tx -> Xattrs.remove(tx, 1, bytes(name), volume.now()));
         deleteOrphans();
         volume.commit();
         Checker.check(volume);
         assertEquals(free, volume.free());
-        while (volume.calling(tx -> fs.forgetNames(tx, tx.horizon()))) {}
+        while (volume.calling(tx -> RemovedNames.forget(tx, tx.horizon()))) {}
         volume.items.keySet().removeIf(key -> key.zone() == Keys.ZONE_GAP);
         assertEquals(2, volume.items.size(), () -> "left: " + volume.items.keySet());
     }
@@ -153,7 +156,7 @@ class DifferentialTest {
             case 23 -> {
                 var node = any();
                 node.project = random.nextInt(3);
-                volume.doing(tx -> fs.setProject(tx, new long[] {node.ino}, node.project));
+                volume.doing(tx -> Attributes.setProject(tx, new long[] {node.ino}, node.project));
             }
             case 22 -> volume.setattr(any().ino, SetAttr.NONE.uid(random.nextInt(3)).gid(random.nextInt(3)));
             // Where it is narrow nothing could be brought back.
@@ -175,9 +178,9 @@ class DifferentialTest {
         var expected = livingDirectory(dir);
         if (expected == null && dir.names.containsKey(name)) expected = Errno.EEXIST;
         var inode = same(expected, () -> volume.calling(tx -> switch (type) {
-            case Inode.S_IFREG -> fs.create(tx, dir.ino, bytes(name), 0644, Creator.ROOT, volume.now());
-            case Inode.S_IFDIR -> fs.mkdir(tx, dir.ino, bytes(name), 0755, Creator.ROOT, volume.now());
-            default -> fs.symlink(tx, dir.ino, bytes(name), bytes("to " + name), Creator.ROOT, volume.now());
+            case Inode.S_IFREG -> Namespace.create(tx, dir.ino, bytes(name), 0644, Creator.ROOT, volume.now());
+            case Inode.S_IFDIR -> Namespace.mkdir(tx, dir.ino, bytes(name), 0755, Creator.ROOT, volume.now());
+            default -> Namespace.symlink(tx, dir.ino, bytes(name), bytes("to " + name), Creator.ROOT, volume.now());
         }));
         if (inode == null) return;
         var node = new Node(inode.ino, type);
@@ -198,7 +201,7 @@ class DifferentialTest {
         if (expected == null && node.links == 0) expected = Errno.ENOENT;
         if (expected == null && dir.names.containsKey(name)) expected = Errno.EEXIST;
         if (expected == null && node.project != dir.project) expected = Errno.EXDEV;
-        if (same(expected, () -> volume.calling(tx -> fs.link(tx, node.ino, dir.ino, bytes(name), volume.now()))) == null) return;
+        if (same(expected, () -> volume.calling(tx -> Namespace.link(tx, node.ino, dir.ino, bytes(name), volume.now()))) == null) return;
         node.links++;
         dir.names.put(name, node);
     }
@@ -210,8 +213,8 @@ class DifferentialTest {
         var expected = node == null ? Errno.ENOENT : directory && !node.directory() ? Errno.ENOTDIR
                 : !directory && node.directory() ? Errno.EISDIR
                 : directory && !node.names.isEmpty() ? Errno.ENOTEMPTY : null;
-        same(expected, () -> volume.calling(tx -> directory ? fs.rmdir(tx, dir.ino, bytes(name), volume.now())
-                : fs.unlink(tx, dir.ino, bytes(name), volume.now())));
+        same(expected, () -> volume.calling(tx -> directory ? Namespace.rmdir(tx, dir.ino, bytes(name), volume.now())
+                : Namespace.unlink(tx, dir.ino, bytes(name), volume.now())));
         if (expected != null) return;
         dir.names.remove(name);
         dropped(node);
@@ -251,7 +254,7 @@ class DifferentialTest {
                 else if (!other.names.isEmpty()) expected = Errno.ENOTEMPTY;
             }
         }
-        same(expected, () -> volume.calling(tx -> fs.rename(tx, from.ino, bytes(fromName), to.ino, bytes(toName), flags,
+        same(expected, () -> volume.calling(tx -> Namespace.rename(tx, from.ino, bytes(fromName), to.ino, bytes(toName), flags,
                 Creator.ROOT, volume.now())));
         if (expected != null || moved == other) return;
         // A name that is there keeps its place whatever it comes to name, and so does an entry whatever it comes to be named.
@@ -278,7 +281,7 @@ class DifferentialTest {
     }
 
     private void leaveWhiteout(Node dir, String name) {
-        var inode = volume.calling(tx -> fs.lookup(tx, dir.ino, bytes(name)));
+        var inode = volume.calling(tx -> Namespace.lookup(tx, dir.ino, bytes(name)));
         assertEquals(Inode.S_IFCHR, inode.mode);
         assertEquals(0, inode.rdev);
         var node = new Node(inode.ino, Inode.S_IFCHR);
@@ -424,7 +427,7 @@ class DifferentialTest {
         if (random.nextInt(3) == 0) {
             var expected = node.xattrs.containsKey(name) ? null : Errno.ENODATA;
             same(expected, () -> {
-                volume.doing(tx -> fs.removexattr(tx, node.ino, bytes(name), volume.now()));
+                volume.doing(tx -> Xattrs.remove(tx, node.ino, bytes(name), volume.now()));
                 return null;
             });
             node.xattrs.remove(name);
@@ -436,7 +439,7 @@ class DifferentialTest {
         boolean there = node.xattrs.containsKey(name);
         var expected = flags == 1 && there ? Errno.EEXIST : flags == 2 && !there ? Errno.ENODATA : null;
         same(expected, () -> {
-            volume.doing(tx -> fs.setxattr(tx, node.ino, bytes(name), value, flags, volume.now()));
+            volume.doing(tx -> Xattrs.set(tx, node.ino, bytes(name), value, flags, false, volume.now()));
             return null;
         });
         if (expected == null) node.xattrs.put(name, value);
@@ -445,13 +448,13 @@ class DifferentialTest {
     private void deleteOrphans() {
         if (random.nextBoolean()) {
             long[] some = orphans.stream().filter(_ -> random.nextInt(3) > 0).mapToLong(node -> node.ino).toArray();
-            volume.calling(tx -> fs.deleteSmallOrphans(tx, some));
+            volume.calling(tx -> Orphans.deleteSmall(tx, some));
         }
         for (long ino = 0; (ino = next(ino)) != 0; ) {
             long orphan = ino;
             for (long from = 0; from != Outcome.STEPS_DONE; ) {
                 long at = from;
-                from = volume.calling(tx -> fs.deleteOrphanStep(tx, orphan, at));
+                from = volume.calling(tx -> Orphans.deleteStep(tx, orphan, at));
             }
         }
         all.removeAll(orphans);
@@ -460,15 +463,15 @@ class DifferentialTest {
     }
 
     private long next(long after) {
-        return volume.calling(tx -> fs.nextOrphan(tx, after));
+        return volume.calling(tx -> Orphans.next(tx, after));
     }
 
     private void wipe(Node dir) {
         for (var name : List.copyOf(dir.names.keySet())) {
             var node = dir.names.get(name);
             if (node.directory()) wipe(node);
-            volume.calling(tx -> node.directory() ? fs.rmdir(tx, dir.ino, bytes(name), volume.now())
-                    : fs.unlink(tx, dir.ino, bytes(name), volume.now()));
+            volume.calling(tx -> node.directory() ? Namespace.rmdir(tx, dir.ino, bytes(name), volume.now())
+                    : Namespace.unlink(tx, dir.ino, bytes(name), volume.now()));
         }
     }
 
@@ -500,27 +503,27 @@ class DifferentialTest {
             case Inode.S_IFDIR -> {
                 if (node != root && node.links == 0) break;
                 list(node);
-                var parent = volume.calling(tx -> fs.lookup(tx, node.ino, bytes("..")));
+                var parent = volume.calling(tx -> Namespace.lookup(tx, node.ino, bytes("..")));
                 assertEquals(node.parent.ino, parent.ino);
                 for (int i = 0; i < 12; i++) {
                     String name = "n" + i;
                     var expected = node.names.get(name);
                     var found = same(expected == null ? Errno.ENOENT : null,
-                            () -> volume.calling(tx -> fs.lookup(tx, node.ino, bytes(name))));
+                            () -> volume.calling(tx -> Namespace.lookup(tx, node.ino, bytes(name))));
                     if (expected != null) assertEquals(expected.ino, found.ino);
                 }
             }
             case Inode.S_IFCHR -> assertEquals(node.links, inode.nlink);
             default -> assertEquals(node.target,
-                    new String(volume.calling(tx -> fs.readlink(tx, node.ino)), StandardCharsets.UTF_8));
+                    new String(volume.calling(tx -> Namespace.readlink(tx, node.ino)), StandardCharsets.UTF_8));
         }
         var names = new TreeSet<String>();
-        byte[] list = volume.calling(tx -> fs.listxattr(tx, node.ino));
+        byte[] list = volume.calling(tx -> Xattrs.list(tx, node.ino, false));
         for (var name : new String(list).split("\0"))
             if (!name.isEmpty()) names.add(name);
         assertEquals(node.xattrs.keySet(), names);
         node.xattrs.forEach((name, value) -> assertArrayEquals(value,
-                volume.calling(tx -> fs.getxattr(tx, node.ino, bytes(name)))));
+                volume.calling(tx -> Xattrs.get(tx, node.ino, bytes(name)))));
     }
 
     // Bytes that are not zero must never be in what SEEK_HOLE and SEEK_DATA call a hole.
@@ -530,7 +533,7 @@ class DifferentialTest {
             long from = at;
             long data;
             try {
-                data = volume.calling(tx -> fs.lseek(tx, node.ino, from, Flags.SEEK_DATA));
+                data = volume.calling(tx -> FileData.lseek(tx, node.ino, from, Flags.SEEK_DATA));
             } catch (Errno.Failure failure) {
                 assertEquals(Errno.ENXIO, failure.errno());
                 data = node.contents.length;
@@ -538,7 +541,7 @@ class DifferentialTest {
             for (long i = at; i < data; i++) assertEquals(0, node.contents[(int) i], "data in a hole");
             if (data == node.contents.length) break;
             long dataAt = data;
-            at = volume.calling(tx -> fs.lseek(tx, node.ino, dataAt, Flags.SEEK_HOLE));
+            at = volume.calling(tx -> FileData.lseek(tx, node.ino, dataAt, Flags.SEEK_HOLE));
             assertEquals(true, at > data);
         }
     }
@@ -554,7 +557,7 @@ class DifferentialTest {
             long[] last = {after[0]};
             volume.doing(tx -> {
                 part.clear();
-                fs.readdir(tx, node.ino, after[0], plus, 3, (ino, type, cookie, name, inode) -> {
+                Directories.readdir(tx, node.ino, after[0], plus, 3, (ino, type, cookie, name, inode) -> {
                     if (part.size() == room) return false;
                     part.add(new String(name) + "=" + ino);
                     if (plus && cookie > 2) assertEquals(ino, inode.ino);
@@ -579,7 +582,7 @@ class DifferentialTest {
             var found = new TreeSet<String>();
             long[] after = {0, 0};
             while (true) {
-                var path = volume.calling(tx -> fs.inoPath(tx, node.ino, after[0], after[1]));
+                var path = volume.calling(tx -> Indexes.path(tx, node.ino, after[0], after[1]));
                 if (path == null) break;
                 found.add(new String(path.bytes()));
                 after[0] = path.dir();
@@ -603,7 +606,7 @@ class DifferentialTest {
             volume.doing(tx -> {
                 found.clear();
                 long[] before = {0};
-                fs.walkInodes(tx, data, new FileSystem.Change(0, 0), new FileSystem.Change(-1, -1), change -> {
+                Indexes.walk(tx, data, new Indexes.Change(0, 0), new Indexes.Change(-1, -1), change -> {
                     assertEquals(null, found.put(change.ino(), change.seq()));
                     assertEquals(true, change.seq() >= before[0]);
                     before[0] = change.seq();

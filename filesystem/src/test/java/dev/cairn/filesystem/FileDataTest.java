@@ -7,6 +7,12 @@ import static org.junit.jupiter.api.Assertions.assertFalse;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
+import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.data.FileData;
+import dev.cairn.filesystem.data.Preallocation;
+import dev.cairn.filesystem.data.Writes;
+import dev.cairn.filesystem.names.Namespace;
+import dev.cairn.filesystem.names.Orphans;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.Outcome;
@@ -19,10 +25,9 @@ import org.junit.jupiter.api.Test;
 /// File data where it is delicate: crashes, changes between plan and finish, a full volume, steps of large work.
 class FileDataTest {
     private final MemoryVolume volume = new MemoryVolume(8000, 1);
-    private final FileSystem fs = volume.fs;
 
     private long file(String name) {
-        return volume.calling(tx -> fs.create(tx, 1, CallsTest.n(name), 0644, Creator.ROOT, volume.now())).ino;
+        return volume.calling(tx -> Namespace.create(tx, 1, CallsTest.n(name), 0644, Creator.ROOT, volume.now())).ino;
     }
 
     private static byte[] of(int length, int value) {
@@ -119,9 +124,9 @@ class FileDataTest {
 
     private boolean needsFileAlone(long file, long offset, long length) {
         var plan = new DataPlan();
-        volume.calling(tx -> fs.planWrite(tx, file, offset, length, plan));
+        volume.calling(tx -> Writes.plan(tx, file, offset, length, plan, Preallocation.DEFAULT));
         volume.calling(tx -> {
-            fs.abandonWrite(tx, plan);
+            Writes.abandon(tx, plan);
             return null;
         });
         plan.release();
@@ -134,9 +139,9 @@ class FileDataTest {
         var before = volume.inode(file).encode();
         int free = volume.free();
         var plan = new DataPlan();
-        volume.doing(tx -> fs.planWrite(tx, file, 0, 50_000, plan));
+        volume.doing(tx -> Writes.plan(tx, file, 0, 50_000, plan, Preallocation.DEFAULT));
         assertEquals(free - 13, volume.free());
-        volume.doing(tx -> fs.abandonWrite(tx, plan));
+        volume.doing(tx -> Writes.abandon(tx, plan));
         plan.release();
         plan.release();
         assertEquals(free, volume.free());
@@ -147,7 +152,7 @@ class FileDataTest {
     @Test
     void a_full_volume_gives_a_short_write_and_then_ENOSPC() {
         var small = new MemoryVolume(11, 3);
-        long file = small.calling(tx -> small.fs.create(tx, 1, CallsTest.n("f"), 0644, Creator.ROOT, small.now())).ino;
+        long file = small.calling(tx -> Namespace.create(tx, 1, CallsTest.n("f"), 0644, Creator.ROOT, small.now())).ino;
         assertEquals(40_960 - 10, small.write(file, 10, of(50_000, 1)));
         assertEquals(Errno.ENOSPC, assertThrows(Errno.Failure.class, () -> small.write(file, 40_960, of(1, 1))).errno());
         small.setattr(file, SetAttr.NONE.size(0));
@@ -188,29 +193,29 @@ class FileDataTest {
         volume.commit();
         volume.crash();
         Checker.check(volume);
-        volume.doing(tx -> assertEquals(file, fs.nextOrphan(tx, 0)));
-        volume.doing(tx -> assertTrue(fs.isNamed(tx, file)));
-        volume.doing(tx -> assertEquals(Outcome.STEPS_DONE, fs.deleteOrphanStep(tx, file, 0)));
+        volume.doing(tx -> assertEquals(file, Orphans.next(tx, 0)));
+        volume.doing(tx -> assertTrue(Orphans.isNamed(tx, file)));
+        volume.doing(tx -> assertEquals(Outcome.STEPS_DONE, Orphans.deleteStep(tx, file, 0)));
         assertTrue(volume.inode(file).truncating());
         for (long from = 0; from != Outcome.STEPS_DONE; ) {
             long at = from;
-            from = volume.calling(tx -> fs.truncateStep(tx, file, at));
+            from = volume.calling(tx -> Attributes.truncateStep(tx, file, at));
         }
         assertFalse(volume.inode(file).truncating());
         assertEquals(1, volume.inode(file).nlink);
-        volume.doing(tx -> assertEquals(0, fs.nextOrphan(tx, 0)));
+        volume.doing(tx -> assertEquals(0, Orphans.next(tx, 0)));
         volume.commit();
         assertEquals(7999 - 1, volume.free());
         Checker.check(volume);
         // What has no name when it is being cut is listed once, and stays so until it is gone.
         for (int i = 0; i < 2500; i++) volume.write(other, i * 8192L, of(1, 1));
         volume.setattr(other, SetAttr.NONE.size(10));
-        volume.doing(tx -> fs.unlink(tx, 1, CallsTest.n("other"), volume.now()));
+        volume.doing(tx -> Namespace.unlink(tx, 1, CallsTest.n("other"), volume.now()));
         Checker.check(volume);
         volume.setattr(other, SetAttr.NONE.size(20));
         assertFalse(volume.inode(other).truncating());
-        volume.doing(tx -> assertEquals(other, fs.nextOrphan(tx, 0)));
-        volume.doing(tx -> assertFalse(fs.isNamed(tx, other)));
+        volume.doing(tx -> assertEquals(other, Orphans.next(tx, 0)));
+        volume.doing(tx -> assertFalse(Orphans.isNamed(tx, other)));
         Checker.check(volume);
     }
 
@@ -219,26 +224,26 @@ class FileDataTest {
         long small = file("small"), large = file("large"), tagged = file("tagged"), heavy = file("heavy"), many = file("many"), named = file("named"), empty = file("empty");
         volume.write(small, 0, of(3 * 4096, 1));
         for (int i = 0; i < 40; i++) volume.write(large, i * 8192L, of(1, 1));
-        volume.doing(tx -> fs.setxattr(tx, tagged, CallsTest.n("user.x"), new byte[100], 0, volume.now()));
-        volume.doing(tx -> fs.setxattr(tx, heavy, CallsTest.n("user.x"), new byte[60_000], 0, volume.now()));
+        volume.doing(tx -> Xattrs.set(tx, tagged, CallsTest.n("user.x"), new byte[100], 0, false, volume.now()));
+        volume.doing(tx -> Xattrs.set(tx, heavy, CallsTest.n("user.x"), new byte[60_000], 0, false, volume.now()));
         for (int i = 0; i < 9; i++) {
             var name = CallsTest.n("user." + i);
-            volume.doing(tx -> fs.setxattr(tx, many, name, new byte[100], 0, volume.now()));
+            volume.doing(tx -> Xattrs.set(tx, many, name, new byte[100], 0, false, volume.now()));
         }
         for (var name : new String[] {"small", "large", "tagged", "heavy", "many", "empty"})
-            volume.doing(tx -> fs.unlink(tx, 1, CallsTest.n(name), volume.now()));
+            volume.doing(tx -> Namespace.unlink(tx, 1, CallsTest.n(name), volume.now()));
         long[] all = {small, named, large, 5000, tagged, heavy, many, empty}, others = {large, heavy, many};
-        assertArrayEquals(others, volume.calling(tx -> fs.deleteSmallOrphans(tx, all)));
-        volume.doing(tx -> assertEquals(large, fs.nextOrphan(tx, 0)));
-        volume.doing(tx -> assertEquals(heavy, fs.nextOrphan(tx, large)));
-        volume.doing(tx -> assertEquals(many, fs.nextOrphan(tx, heavy)));
-        volume.doing(tx -> assertEquals(0, fs.nextOrphan(tx, many)));
+        assertArrayEquals(others, volume.calling(tx -> Orphans.deleteSmall(tx, all)));
+        volume.doing(tx -> assertEquals(large, Orphans.next(tx, 0)));
+        volume.doing(tx -> assertEquals(heavy, Orphans.next(tx, large)));
+        volume.doing(tx -> assertEquals(many, Orphans.next(tx, heavy)));
+        volume.doing(tx -> assertEquals(0, Orphans.next(tx, many)));
         assertEquals(1, volume.read(large, 39 * 8192L, 1)[0]);
         assertEquals(1, volume.inode(named).nlink);
         volume.commit();
         assertEquals(7999 - 40, volume.free());
         Checker.check(volume);
-        assertArrayEquals(others, volume.calling(tx -> fs.deleteSmallOrphans(tx, all)));
+        assertArrayEquals(others, volume.calling(tx -> Orphans.deleteSmall(tx, all)));
     }
 
     @Test
@@ -247,26 +252,26 @@ class FileDataTest {
         for (int i = 0; i < 1200; i++) volume.write(file, i * 8192L, of(1, 1));
         for (int i = 0; i < 1100; i++) {
             var name = CallsTest.n("user." + i);
-            volume.doing(tx -> fs.setxattr(tx, file, name, new byte[1], 0, volume.now()));
+            volume.doing(tx -> Xattrs.set(tx, file, name, new byte[1], 0, false, volume.now()));
         }
-        volume.doing(tx -> fs.unlink(tx, 1, CallsTest.n("f"), volume.now()));
+        volume.doing(tx -> Namespace.unlink(tx, 1, CallsTest.n("f"), volume.now()));
         volume.commit();
         assertEquals(1, volume.read(file, 0, 1)[0]);
         int steps = 1;
         var from = new long[1];
-        while ((from[0] = volume.calling(tx -> fs.deleteOrphanStep(tx, file, from[0]))) != Outcome.STEPS_DONE) {
+        while ((from[0] = volume.calling(tx -> Orphans.deleteStep(tx, file, from[0]))) != Outcome.STEPS_DONE) {
             // After a crash nobody knows how far it was.
             if (steps++ % 2 == 0) from[0] = 0;
             volume.commit();
             volume.crash();
-            volume.doing(tx -> assertEquals(file, fs.nextOrphan(tx, 0)));
+            volume.doing(tx -> assertEquals(file, Orphans.next(tx, 0)));
         }
         volume.commit();
         assertThat(steps).isGreaterThanOrEqualTo(3);
         assertEquals(7999, volume.free());
         Checker.check(volume);
-        volume.doing(tx -> assertEquals(0, fs.nextOrphan(tx, 0)));
-        volume.doing(tx -> assertEquals(Outcome.STEPS_DONE, fs.deleteOrphanStep(tx, file, 0)));
+        volume.doing(tx -> assertEquals(0, Orphans.next(tx, 0)));
+        volume.doing(tx -> assertEquals(Outcome.STEPS_DONE, Orphans.deleteStep(tx, file, 0)));
     }
 
     @Test
@@ -280,13 +285,13 @@ class FileDataTest {
             // Others carry out the first one.
             for (long from = 0; from != Outcome.STEPS_DONE; ) {
                 long at = from;
-                from = volume.calling(tx -> fs.truncateStep(tx, file, at));
+                from = volume.calling(tx -> Attributes.truncateStep(tx, file, at));
             }
         }
         assertTrue(volume.inode(file).truncating());
         for (long from = 2400 * 2; from != Outcome.STEPS_DONE; ) {
             long at = from;
-            from = volume.calling(tx -> fs.truncateStep(tx, file, at));
+            from = volume.calling(tx -> Attributes.truncateStep(tx, file, at));
         }
         assertFalse(volume.inode(file).truncating());
         assertEquals(1, volume.inode(file).extents);
@@ -321,8 +326,8 @@ class FileDataTest {
         assertThat(volume.inode(file).mtimeSec).isPositive();
         volume.write(file, 50_001, of(10, 1));
         assertEquals(1, volume.inode(file).onlineBlocks);
-        assertEquals(49_152L, (long) volume.calling(tx -> fs.lseek(tx, file, 0, Flags.SEEK_DATA)));
-        assertEquals(53_248L, (long) volume.calling(tx -> fs.lseek(tx, file, 50_000, Flags.SEEK_HOLE)));
+        assertEquals(49_152L, (long) volume.calling(tx -> FileData.lseek(tx, file, 0, Flags.SEEK_DATA)));
+        assertEquals(53_248L, (long) volume.calling(tx -> FileData.lseek(tx, file, 50_000, Flags.SEEK_HOLE)));
         volume.fallocate(file, Flags.FALLOC_ZERO_RANGE, 0, 200_000);
         assertEquals(0, volume.inode(file).onlineBlocks);
         assertArrayEquals(new byte[200_000], volume.read(file, 0, 1 << 20));
@@ -375,9 +380,9 @@ class FileDataTest {
         file("other");
         volume.metadataLow = volume.metadataScarce = true;
         assertEquals(Errno.ENOSPC, assertThrows(Errno.Failure.class, () -> volume.doing(tx ->
-                fs.rename(tx, 1, CallsTest.n("f"), 1, CallsTest.n("longer"), 0, Creator.ROOT, volume.now()))).errno());
-        volume.doing(tx -> fs.rename(tx, 1, CallsTest.n("f"), 1, CallsTest.n("g"), 0, Creator.ROOT, volume.now()));
-        volume.doing(tx -> fs.rename(tx, 1, CallsTest.n("g"), 1, CallsTest.n("other"), 0, Creator.ROOT, volume.now()));
+                Namespace.rename(tx, 1, CallsTest.n("f"), 1, CallsTest.n("longer"), 0, Creator.ROOT, volume.now()))).errno());
+        volume.doing(tx -> Namespace.rename(tx, 1, CallsTest.n("f"), 1, CallsTest.n("g"), 0, Creator.ROOT, volume.now()));
+        volume.doing(tx -> Namespace.rename(tx, 1, CallsTest.n("g"), 1, CallsTest.n("other"), 0, Creator.ROOT, volume.now()));
         Checker.check(volume);
     }
 }

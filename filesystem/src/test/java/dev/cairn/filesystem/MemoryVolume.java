@@ -7,6 +7,16 @@ import dev.cairn.block.BlockDevice;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.block.simulated.SimulatedDevice;
+import dev.cairn.filesystem.data.Allocation;
+import dev.cairn.filesystem.data.Archive;
+import dev.cairn.filesystem.data.DataIo;
+import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.data.FileData;
+import dev.cairn.filesystem.data.Plans;
+import dev.cairn.filesystem.data.Preallocation;
+import dev.cairn.filesystem.data.Writes;
+import dev.cairn.filesystem.names.Namespace;
+import dev.cairn.filesystem.names.Orphans;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.KillPriv;
@@ -53,7 +63,6 @@ import java.util.function.Function;
 ///
 /// The tests of `fuse-bridge` use it too, from several threads: its public methods are for them.
 public final class MemoryVolume {
-    final FileSystem fs = new FileSystem();
     final MemorySegment bytes;
     final int blocks;
     final SplittableRandom random;
@@ -88,7 +97,7 @@ public final class MemoryVolume {
         this.bytes = bytes;
         blocks = (int) (bytes.byteSize() / 4096);
         random = new SplittableRandom(seed);
-        doing(tx -> fs.format(tx, Time.ZERO));
+        doing(tx -> Namespace.makeRoot(tx, Time.ZERO, 0, 0));
         commit();
     }
 
@@ -188,19 +197,20 @@ public final class MemoryVolume {
     long writeHooked(long ino, long offset, byte[] data, Runnable beforeFinish) {
         var plan = new DataPlan();
         for (int tries = 0; tries < 10_000; tries++) {
-            if (calling(tx -> fs.planWrite(tx, ino, offset, data.length, plan)) == Outcome.AGAIN) continue;
+            if (calling(tx -> Writes.plan(tx, ino, offset, data.length, plan, Preallocation.DEFAULT)) == Outcome.AGAIN) continue;
             try {
                 var buffer = Arena.ofAuto().allocate(Math.max(1, data.length));
                 MemorySegment.copy(data, 0, buffer, java.lang.foreign.ValueLayout.JAVA_BYTE, 0, data.length);
                 DataIo.write(plan, buffer);
                 beforeFinish.run();
-                if (calling(tx -> fs.finishWrite(tx, plan, now(), KillPriv.BY_MEMBER)) == Outcome.AGAIN) continue;
+                if (calling(tx -> Writes.finish(tx, plan, now(), KillPriv.BY_MEMBER)) == Outcome.AGAIN) continue;
                 // The plan has ended before the block that it settled. The bridge goes on as well.
-                if (plan.bytes() < data.length && plan.end() == plan.settledBlock * 4096)
-                    return plan.bytes() + write(ino, plan.end(), Arrays.copyOfRange(data, (int) plan.bytes(), data.length));
+                long end = plan.offset() + plan.bytes();
+                if (plan.bytes() < data.length && Plans.endsBeforeSettledBlock(plan))
+                    return plan.bytes() + write(ino, end, Arrays.copyOfRange(data, (int) plan.bytes(), data.length));
                 return plan.bytes();
             } catch (java.io.IOException e) {
-                doing(tx -> fs.abandonWrite(tx, plan));
+                doing(tx -> Writes.abandon(tx, plan));
                 throw new AssertionError(e);
             } finally {
                 plan.release();
@@ -211,7 +221,7 @@ public final class MemoryVolume {
 
     byte[] read(long ino, long offset, int length) {
         var plan = new DataPlan();
-        doing(tx -> fs.planRead(tx, ino, offset, length, plan));
+        doing(tx -> FileData.planRead(tx, ino, offset, length, plan));
         try {
             var buffer = Arena.ofAuto().allocate(Math.max(1, plan.bytes()));
             buffer.fill((byte) 0x77);
@@ -232,19 +242,19 @@ public final class MemoryVolume {
     void fallocateHooked(long ino, int mode, long offset, long length, Runnable afterZeros) {
         if ((mode & (Flags.FALLOC_PUNCH_HOLE | Flags.FALLOC_ZERO_RANGE)) != 0)
             zeroEnds(ino, offset, length, (mode & Flags.FALLOC_PUNCH_HOLE) != 0, afterZeros);
-        inSteps(length, (tx, at) -> fs.fallocate(tx, ino, mode, offset + at, length - at, now(), KillPriv.BY_MEMBER));
+        inSteps(length, (tx, at) -> Allocation.fallocate(tx, ino, mode, offset + at, length - at, now(), KillPriv.BY_MEMBER));
     }
 
     private void zeroEnds(long ino, long offset, long length, boolean punch, Runnable beforeFinish) {
         var plan = new DataPlan();
-        doing(tx -> fs.planZero(tx, ino, offset, length, punch, plan));
+        doing(tx -> Allocation.planZero(tx, ino, offset, length, punch, plan));
         try {
             DataIo.write(plan, null);
         } catch (java.io.IOException e) {
             throw new AssertionError(e);
         }
         beforeFinish.run();
-        var outcome = calling(tx -> fs.finishWrite(tx, plan, now(), KillPriv.BY_MEMBER));
+        var outcome = calling(tx -> Writes.finish(tx, plan, now(), KillPriv.BY_MEMBER));
         plan.release();
         if (outcome == Outcome.AGAIN) zeroEnds(ino, offset, length, punch, () -> {});
     }
@@ -255,7 +265,7 @@ public final class MemoryVolume {
         long done = 0;
         while (done < length) {
             long before = done;
-            doing(tx -> fs.planCopy(tx, from, fromOffset + before, length - before, 10_000, plan));
+            doing(tx -> FileData.planCopy(tx, from, fromOffset + before, length - before, 10_000, plan));
             if (plan.bytes() == 0) break;
             if (plan.segments() > 0) {
                 plan.release();
@@ -266,7 +276,7 @@ public final class MemoryVolume {
             zeroEnds(to, toOffset + before, end - before, true, () -> {});
             while (done < end) {
                 long at = done;
-                done += calling(tx -> fs.copyHole(tx, to, toOffset + at, end - at, now(), KillPriv.BY_MEMBER));
+                done += calling(tx -> Allocation.copyHole(tx, to, toOffset + at, end - at, now(), KillPriv.BY_MEMBER));
             }
         }
         return done;
@@ -281,30 +291,30 @@ public final class MemoryVolume {
     }
 
     void release(long ino, long version, long offset, long length) {
-        inSteps(length, (tx, done) -> fs.release(tx, ino, version, offset + done, length - done));
+        inSteps(length, (tx, done) -> Archive.release(tx, ino, version, offset + done, length - done));
     }
 
     /// As an agent does it: the bytes are written to a file without a name, and handed over.
     void stage(long ino, long version, long offset, byte[] data) {
-        long scratch = calling(tx -> fs.tmpfile(tx, 1, 0600, Creator.ROOT, now())).ino;
+        long scratch = calling(tx -> Namespace.tmpfile(tx, 1, 0600, Creator.ROOT, now())).ino;
         try {
             for (int done = 0; done < data.length; )
                 done += (int) write(scratch, done, Arrays.copyOfRange(data, done, data.length));
-            inSteps(data.length, (tx, done) -> fs.stage(tx, scratch, done, ino, offset + done, data.length - done, version, now()));
+            inSteps(data.length, (tx, done) -> Archive.stage(tx, scratch, done, ino, offset + done, data.length - done, version, now()));
         } finally {
             for (long from = 0; from != Outcome.STEPS_DONE; ) {
                 long at = from;
-                from = calling(tx -> fs.deleteOrphanStep(tx, scratch, at));
+                from = calling(tx -> Orphans.deleteStep(tx, scratch, at));
             }
         }
     }
 
     void setattr(long ino, SetAttr change) {
-        while (calling(tx -> fs.setattr(tx, ino, change, now())) == Outcome.AGAIN) {}
+        while (calling(tx -> Attributes.set(tx, ino, change, now())) == Outcome.AGAIN) {}
     }
 
     Inode inode(long ino) {
-        return calling(tx -> fs.getattr(tx, ino));
+        return calling(tx -> Attributes.get(tx, ino));
     }
 
     long clock;

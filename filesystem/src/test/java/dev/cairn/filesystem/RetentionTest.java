@@ -6,6 +6,12 @@ import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import dev.cairn.filesystem.data.Allocation;
+import dev.cairn.filesystem.data.Archive;
+import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.data.Preallocation;
+import dev.cairn.filesystem.data.Writes;
+import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.Restored;
@@ -22,24 +28,23 @@ class RetentionTest {
     private static final long HOUR = 3600, YEAR = 365 * 24 * HOUR;
 
     private final MemoryVolume volume = new MemoryVolume(1000, 1);
-    private final FileSystem fs = volume.fs;
 
     private long file(long dir, String name) {
-        long ino = volume.calling(tx -> fs.create(tx, dir, n(name), 0644, Creator.ROOT, volume.now())).ino;
+        long ino = volume.calling(tx -> Namespace.create(tx, dir, n(name), 0644, Creator.ROOT, volume.now())).ino;
         volume.write(ino, 0, new byte[3 * BLOCK]);
         return ino;
     }
 
     private long dir(long dir, String name) {
-        return volume.calling(tx -> fs.mkdir(tx, dir, n(name), 0755, Creator.ROOT, volume.now())).ino;
+        return volume.calling(tx -> Namespace.mkdir(tx, dir, n(name), 0755, Creator.ROOT, volume.now())).ino;
     }
 
     private void retain(long ino, long until) {
-        volume.doing(tx -> fs.setRetention(tx, new long[] {ino}, until));
+        volume.doing(tx -> Retention.set(tx, new long[] {ino}, until));
     }
 
     private boolean retained(long ino) {
-        return volume.calling(tx -> fs.isRetained(tx, fs.getattr(tx, ino)));
+        return volume.calling(tx -> Retention.holds(tx, Attributes.get(tx, ino)));
     }
 
     private void refused(Errno errno, Consumer<Tx> call) {
@@ -57,40 +62,40 @@ class RetentionTest {
     @Test
     void a_retained_file_does_not_change_until_its_date() {
         long file = file(1, "f"), other = file(1, "other"), dir = dir(1, "d");
-        volume.doing(tx -> fs.setxattr(tx, file, n("user.a"), n("1"), 0, volume.now()));
+        volume.doing(tx -> Xattrs.set(tx, file, n("user.a"), n("1"), 0, false, volume.now()));
         var before = volume.inode(file);
         retain(file, volume.seconds() + YEAR);
         passes(YEAR - 1000);
         var plan = new DataPlan();
         var now = volume.now();
         int punch = Flags.FALLOC_PUNCH_HOLE | Flags.FALLOC_KEEP_SIZE;
-        refused(tx -> fs.planWrite(tx, file, 0, 1, plan));
-        refused(tx -> fs.planAppend(tx, file, 1, plan));
-        refused(tx -> fs.planZero(tx, file, 1, 10, true, plan));
-        refused(tx -> fs.fallocate(tx, file, punch, 0, BLOCK, now));
-        refused(tx -> fs.fallocate(tx, file, 0, 0, 100 * BLOCK, now));
-        refused(tx -> fs.setattr(tx, file, SetAttr.NONE.size(0), now));
-        refused(tx -> fs.setattr(tx, file, SetAttr.NONE.mode(0777), now));
-        refused(tx -> fs.setattr(tx, file, SetAttr.NONE.uid(5), now));
-        refused(tx -> fs.setattr(tx, file, SetAttr.NONE.mtime(now), now));
-        refused(tx -> fs.setProject(tx, new long[] {file}, 7));
-        refused(tx -> fs.setxattr(tx, file, n("user.a"), n("2"), 0, now));
-        refused(tx -> fs.removexattr(tx, file, n("user.a"), now));
-        refused(tx -> fs.unlink(tx, 1, n("f"), now));
-        refused(tx -> fs.rename(tx, 1, n("f"), 1, n("g"), 0, Creator.ROOT, now));
-        refused(tx -> fs.rename(tx, 1, n("other"), 1, n("f"), 0, Creator.ROOT, now));
-        refused(tx -> fs.rename(tx, 1, n("f"), dir, n("f"), Flags.RENAME_NOREPLACE, Creator.ROOT, now));
-        refused(tx -> fs.rename(tx, 1, n("other"), 1, n("f"), Flags.RENAME_EXCHANGE, Creator.ROOT, now));
-        refused(tx -> fs.moveBlocks(tx, file, 0, other, 4 * BLOCK, BLOCK, now));
-        refused(tx -> fs.moveBlocks(tx, other, 0, file, 4 * BLOCK, BLOCK, now));
-        refused(tx -> fs.restore(tx, file, new Restored(null, null, false, now, null, null, null)));
+        refused(tx -> Writes.plan(tx, file, 0, 1, plan, Preallocation.DEFAULT));
+        refused(tx -> Writes.planAppend(tx, file, 1, plan, Preallocation.DEFAULT));
+        refused(tx -> Allocation.planZero(tx, file, 1, 10, true, plan));
+        refused(tx -> Allocation.fallocate(tx, file, punch, 0, BLOCK, now, null));
+        refused(tx -> Allocation.fallocate(tx, file, 0, 0, 100 * BLOCK, now, null));
+        refused(tx -> Attributes.set(tx, file, SetAttr.NONE.size(0), now));
+        refused(tx -> Attributes.set(tx, file, SetAttr.NONE.mode(0777), now));
+        refused(tx -> Attributes.set(tx, file, SetAttr.NONE.uid(5), now));
+        refused(tx -> Attributes.set(tx, file, SetAttr.NONE.mtime(now), now));
+        refused(tx -> Attributes.setProject(tx, new long[] {file}, 7));
+        refused(tx -> Xattrs.set(tx, file, n("user.a"), n("2"), 0, false, now));
+        refused(tx -> Xattrs.remove(tx, file, n("user.a"), now));
+        refused(tx -> Namespace.unlink(tx, 1, n("f"), now));
+        refused(tx -> Namespace.rename(tx, 1, n("f"), 1, n("g"), 0, Creator.ROOT, now));
+        refused(tx -> Namespace.rename(tx, 1, n("other"), 1, n("f"), 0, Creator.ROOT, now));
+        refused(tx -> Namespace.rename(tx, 1, n("f"), dir, n("f"), Flags.RENAME_NOREPLACE, Creator.ROOT, now));
+        refused(tx -> Namespace.rename(tx, 1, n("other"), 1, n("f"), Flags.RENAME_EXCHANGE, Creator.ROOT, now));
+        refused(tx -> Archive.move(tx, file, 0, other, 4 * BLOCK, BLOCK, now));
+        refused(tx -> Archive.move(tx, other, 0, file, 4 * BLOCK, BLOCK, now));
+        refused(tx -> Archive.restore(tx, file, new Restored(null, null, false, now, null, null, null)));
         var after = volume.inode(file);
         after.retainedUntil = 0;
         assertArrayEquals(before.encode(), withIndexes(after, before).encode());
 
         passes(1000);
         volume.write(file, 0, new byte[1]);
-        volume.doing(tx -> fs.unlink(tx, 1, n("f"), now));
+        volume.doing(tx -> Namespace.unlink(tx, 1, n("f"), now));
         Checker.check(volume);
     }
 
@@ -105,13 +110,13 @@ class RetentionTest {
         long version = volume.inode(file).dataVersion;
         retain(file, Retention.WITHOUT_END);
         volume.release(file, version, 0, 3 * BLOCK);
-        refused(tx -> fs.punchOffline(tx, file, version, 0, BLOCK));
+        refused(tx -> Archive.punch(tx, file, version, 0, BLOCK));
         volume.stage(file, version, 0, new byte[3 * BLOCK]);
         assertEquals(3, volume.inode(file).onlineBlocks);
-        volume.doing(tx -> fs.link(tx, file, 1, n("second"), volume.now()));
-        refused(tx -> fs.unlink(tx, 1, n("second"), volume.now()));
-        volume.doing(tx -> fs.setxattr(tx, file, n("trusted.copies"), n("2"), 0, volume.now()));
-        volume.doing(tx -> fs.removexattr(tx, file, n("trusted.copies"), volume.now()));
+        volume.doing(tx -> Namespace.link(tx, file, 1, n("second"), volume.now()));
+        refused(tx -> Namespace.unlink(tx, 1, n("second"), volume.now()));
+        volume.doing(tx -> Xattrs.set(tx, file, n("trusted.copies"), n("2"), 0, false, volume.now()));
+        volume.doing(tx -> Xattrs.remove(tx, file, n("trusted.copies"), volume.now()));
         Checker.check(volume);
     }
 
@@ -119,13 +124,13 @@ class RetentionTest {
     @Test
     void the_bit_has_no_date_and_ends_by_hand() {
         long file = file(1, "f"), dir = dir(1, "d");
-        volume.doing(tx -> fs.restore(tx, file, bit(true, null)));
+        volume.doing(tx -> Archive.restore(tx, file, bit(true, null)));
         assertEquals(Retention.WITHOUT_END, volume.inode(file).retainedUntil);
-        refused(tx -> fs.restore(tx, file, bit(true, 5L)));
-        refused(Errno.EINVAL, tx -> fs.restore(tx, dir, bit(true, null)));
-        volume.doing(tx -> fs.restore(tx, file, bit(false, 5L)));
+        refused(tx -> Archive.restore(tx, file, bit(true, 5L)));
+        refused(Errno.EINVAL, tx -> Archive.restore(tx, dir, bit(true, null)));
+        volume.doing(tx -> Archive.restore(tx, file, bit(false, 5L)));
         assertEquals(5, volume.inode(file).project);
-        volume.doing(tx -> fs.restore(tx, file, bit(true, 6L)));
+        volume.doing(tx -> Archive.restore(tx, file, bit(true, 6L)));
         assertThat(retained(file)).isTrue();
     }
 
@@ -140,9 +145,9 @@ class RetentionTest {
         retain(file, until - 1);
         retain(file, until + 1);
         volume.compliance = true;
-        refused(tx -> fs.setRetention(tx, new long[] {file}, until));
-        refused(tx -> fs.setRetention(tx, new long[] {file}, 0));
-        refused(tx -> fs.restore(tx, file, bit(false, null)));
+        refused(tx -> Retention.set(tx, new long[] {file}, until));
+        refused(tx -> Retention.set(tx, new long[] {file}, 0));
+        refused(tx -> Archive.restore(tx, file, bit(false, null)));
         retain(file, until + 2);
         assertEquals(until + 2, volume.inode(file).retainedUntil);
         passes(YEAR + 2);
@@ -156,8 +161,8 @@ class RetentionTest {
         file(full, "f");
         long until = volume.seconds() + YEAR;
         retain(dir, until);
-        refused(tx -> fs.rmdir(tx, 1, n("2024"), volume.now()));
-        refused(tx -> fs.rename(tx, 1, n("2024"), 1, n("2025"), 0, Creator.ROOT, volume.now()));
+        refused(tx -> Namespace.rmdir(tx, 1, n("2024"), volume.now()));
+        refused(tx -> Namespace.rename(tx, 1, n("2024"), 1, n("2025"), 0, Creator.ROOT, volume.now()));
         volume.setattr(dir, SetAttr.NONE.mode(0700));
 
         long sub = dir(dir, "sub"), file = file(sub, ".tmp");
@@ -165,25 +170,25 @@ class RetentionTest {
         volume.write(file, 0, new byte[1]);
         volume.setattr(file, SetAttr.NONE.mtime(Time.ZERO));
         passes(HOUR / 2);
-        volume.doing(tx -> fs.rename(tx, sub, n(".tmp"), sub, n("final"), 0, Creator.ROOT, volume.now()));
-        volume.doing(tx -> fs.rename(tx, 1, n("outside"), dir, n("moved"), 0, Creator.ROOT, volume.now()));
-        refused(Errno.EXDEV, tx -> fs.rename(tx, 1, n("full"), dir, n("full"), 0, Creator.ROOT, volume.now()));
+        volume.doing(tx -> Namespace.rename(tx, sub, n(".tmp"), sub, n("final"), 0, Creator.ROOT, volume.now()));
+        volume.doing(tx -> Namespace.rename(tx, 1, n("outside"), dir, n("moved"), 0, Creator.ROOT, volume.now()));
+        refused(Errno.EXDEV, tx -> Namespace.rename(tx, 1, n("full"), dir, n("full"), 0, Creator.ROOT, volume.now()));
         assertThat(retained(file)).isFalse();
         assertThat(retained(sub)).isTrue();
 
         passes(HOUR);
-        refused(tx -> fs.unlink(tx, sub, n("final"), volume.now()));
-        refused(tx -> fs.unlink(tx, dir, n("moved"), volume.now()));
-        refused(tx -> fs.rename(tx, dir, n("sub"), 1, n("sub"), 0, Creator.ROOT, volume.now()));
+        refused(tx -> Namespace.unlink(tx, sub, n("final"), volume.now()));
+        refused(tx -> Namespace.unlink(tx, dir, n("moved"), volume.now()));
+        refused(tx -> Namespace.rename(tx, dir, n("sub"), 1, n("sub"), 0, Creator.ROOT, volume.now()));
         assertEquals(until, volume.inode(outside).retainedUntil);
         // What is still allowed does not open it again.
-        volume.doing(tx -> fs.link(tx, file, 1, n("link"), volume.now()));
-        volume.doing(tx -> fs.setxattr(tx, outside, n("trusted.a"), n("1"), 0, volume.now()));
-        refused(tx -> fs.unlink(tx, sub, n("final"), volume.now()));
-        refused(tx -> fs.unlink(tx, dir, n("moved"), volume.now()));
+        volume.doing(tx -> Namespace.link(tx, file, 1, n("link"), volume.now()));
+        volume.doing(tx -> Xattrs.set(tx, outside, n("trusted.a"), n("1"), 0, false, volume.now()));
+        refused(tx -> Namespace.unlink(tx, sub, n("final"), volume.now()));
+        refused(tx -> Namespace.unlink(tx, dir, n("moved"), volume.now()));
 
         passes(YEAR);
-        volume.doing(tx -> fs.unlink(tx, sub, n("final"), volume.now()));
+        volume.doing(tx -> Namespace.unlink(tx, sub, n("final"), volume.now()));
         assertEquals(0, volume.inode(file(sub, "new")).retainedUntil);
         Checker.check(volume);
     }

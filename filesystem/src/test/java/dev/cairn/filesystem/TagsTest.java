@@ -5,6 +5,9 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertNull;
 import static org.junit.jupiter.api.Assertions.assertThrows;
 
+import dev.cairn.filesystem.feed.Indexes;
+import dev.cairn.filesystem.names.Namespace;
+import dev.cairn.filesystem.names.Orphans;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.proto.TotalCounts.Kind;
@@ -45,13 +48,12 @@ class TagsTest {
         var volume = new MemoryVolume(1000, seed);
         volume.notReady = seed % 2 * 30;
         volume.collide = seed % 3 == 0;
-        var fs = volume.fs;
         var expected = new TreeMap<Long, TreeMap<String, Long>>();
         for (int step = 0; step < 200; step++) {
             var inos = new ArrayList<>(expected.keySet());
             if (inos.size() < 5) {
                 var name = bytes("f" + step);
-                expected.put(volume.calling(tx -> fs.create(tx, 1, name, 0644, Creator.ROOT, volume.now())).ino, new TreeMap<>());
+                expected.put(volume.calling(tx -> Namespace.create(tx, 1, name, 0644, Creator.ROOT, volume.now())).ino, new TreeMap<>());
                 continue;
             }
             long ino = inos.get(random.nextInt(inos.size()));
@@ -59,17 +61,17 @@ class TagsTest {
             long value = random.nextLong(100);
             switch (random.nextInt(12)) {
                 case 0 -> {
-                    var path = volume.calling(tx -> fs.inoPath(tx, ino, 0, 0)).bytes();
-                    volume.doing(tx -> fs.unlink(tx, 1, path, volume.now()));
-                    while (volume.calling(tx -> fs.deleteOrphanStep(tx, ino, 0)) != Outcome.STEPS_DONE) {}
+                    var path = volume.calling(tx -> Indexes.path(tx, ino, 0, 0)).bytes();
+                    volume.doing(tx -> Namespace.unlink(tx, 1, path, volume.now()));
+                    while (volume.calling(tx -> Orphans.deleteStep(tx, ino, 0)) != Outcome.STEPS_DONE) {}
                     expected.remove(ino);
                 }
                 case 1, 2, 3 -> {
-                    if (expected.get(ino).remove(name) != null) volume.doing(tx -> fs.removexattr(tx, ino, bytes(name), volume.now()));
+                    if (expected.get(ino).remove(name) != null) volume.doing(tx -> Xattrs.remove(tx, ino, bytes(name), volume.now()));
                 }
                 default -> {
                     var text = name.contains("indx") ? "" : String.valueOf(value);
-                    volume.doing(tx -> fs.setxattr(tx, ino, bytes(name), bytes(text), 0, volume.now()));
+                    volume.doing(tx -> Xattrs.set(tx, ino, bytes(name), bytes(text), 0, false, volume.now()));
                     expected.get(ino).put(name, value);
                 }
             }
@@ -92,7 +94,7 @@ class TagsTest {
         var found = new TreeSet<String>();
         volume.doing(tx -> {
             found.clear();
-            volume.fs.walkPositions(tx, new FileSystem.Position(0, 0, 0), new FileSystem.Position(-1, -1, -1),
+            Indexes.positions(tx, new Indexes.Position(0, 0, 0), new Indexes.Position(-1, -1, -1),
                     at -> found.add(at.major() + "." + at.minor() + " " + at.ino()));
         });
         assertEquals(positions, found);
@@ -101,9 +103,9 @@ class TagsTest {
             counted.put(total.getId() + "." + total.getSecond() + "." + total.getThird(), total.getCountsList());
         assertEquals(totals, counted);
         for (long ino : expected.keySet()) {
-            var hidden = new String(volume.calling(tx -> volume.fs.hiddenXattrs(tx, ino)), StandardCharsets.UTF_8);
+            var hidden = new String(volume.calling(tx -> Xattrs.list(tx, ino, true)), StandardCharsets.UTF_8);
             assertThat(hidden).doesNotContain("cairn.srch.a").matches(names -> names.contains("cairn.hide.srch.b") == expected.get(ino).containsKey("cairn.hide.srch.b"));
-            assertThat(new String(volume.calling(tx -> volume.fs.listxattr(tx, ino)), StandardCharsets.UTF_8)).doesNotContain("hide");
+            assertThat(new String(volume.calling(tx -> Xattrs.list(tx, ino, false)), StandardCharsets.UTF_8)).doesNotContain("hide");
         }
     }
 
@@ -111,16 +113,15 @@ class TagsTest {
     @Test
     void a_hidden_attribute_is_no_change_of_the_file() {
         var volume = new MemoryVolume(1000, 1);
-        var fs = volume.fs;
-        long ino = volume.calling(tx -> fs.create(tx, 1, bytes("f"), 0644, Creator.ROOT, volume.now())).ino;
+        long ino = volume.calling(tx -> Namespace.create(tx, 1, bytes("f"), 0644, Creator.ROOT, volume.now())).ino;
         volume.commit();
         var before = volume.inode(ino);
         for (var name : List.of("cairn.hide.copy.a", "cairn.srch.a")) {
             boolean hidden = name.contains("hide");
-            volume.doing(tx -> fs.setxattr(tx, ino, bytes(name), bytes("7"), 0, volume.now()));
+            volume.doing(tx -> Xattrs.set(tx, ino, bytes(name), bytes("7"), 0, false, volume.now()));
             volume.commit();
-            assertEquals("7", new String(volume.calling(tx -> fs.getxattr(tx, ino, bytes(name))), StandardCharsets.UTF_8));
-            volume.doing(tx -> fs.removexattr(tx, ino, bytes(name), volume.now()));
+            assertEquals("7", new String(volume.calling(tx -> Xattrs.get(tx, ino, bytes(name))), StandardCharsets.UTF_8));
+            volume.doing(tx -> Xattrs.remove(tx, ino, bytes(name), volume.now()));
             var after = volume.inode(ino);
             assertEquals(hidden, after.metaSeq == before.metaSeq, name);
             assertEquals(hidden, after.ctimeSec == before.ctimeSec && after.ctimeNsec == before.ctimeNsec, name);
@@ -132,7 +133,7 @@ class TagsTest {
         var found = new ArrayList<Long>();
         volume.doing(tx -> {
             found.clear();
-            volume.fs.searchXattrs(tx, bytes(name), 0, found::add);
+            Indexes.search(tx, bytes(name), 0, found::add);
         });
         return found;
     }

@@ -4,7 +4,9 @@ import static dev.cairn.filesystem.CallsTest.n;
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import static org.junit.jupiter.api.Assertions.assertEquals;
 
+import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Creator;
+import dev.cairn.transaction.items.Items;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
@@ -16,26 +18,30 @@ import org.junit.jupiter.api.Test;
 /// What du(1) would say. That the sums are right after any calls is in [DifferentialTest], by [Checker].
 class TreeUsageTest {
     private final MemoryVolume volume = new MemoryVolume(1000, 1);
-    private final FileSystem fs = volume.fs;
 
     private long file(long dir, String name, int size) {
-        long ino = volume.calling(tx -> fs.create(tx, dir, n(name), 0644, Creator.ROOT, volume.now())).ino;
+        long ino = volume.calling(tx -> Namespace.create(tx, dir, n(name), 0644, Creator.ROOT, volume.now())).ino;
         volume.write(ino, 0, new byte[size]);
         return ino;
     }
 
     private long dir(long dir, String name) {
-        return volume.calling(tx -> fs.mkdir(tx, dir, n(name), 0755, Creator.ROOT, volume.now())).ino;
+        return volume.calling(tx -> Namespace.mkdir(tx, dir, n(name), 0755, Creator.ROOT, volume.now())).ino;
     }
 
     private void rename(long from, String name, long to, String newName) {
-        volume.doing(tx -> fs.rename(tx, from, n(name), to, n(newName), 0, Creator.ROOT, volume.now()));
+        volume.doing(tx -> Namespace.rename(tx, from, n(name), to, n(newName), 0, Creator.ROOT, volume.now()));
+    }
+
+    private static long[] sums(Items items, long dir) {
+        var sum = TreeUsage.sum(items, dir);
+        return new long[] {sum.getFiles(), sum.getBytes(), sum.getOnlineBlocks(), sum.getOfflineBlocks(), sum.getDirectories()};
     }
 
     /// @param counts files, bytes, blocks online and offline, directories
     private void has(long dir, long... counts) {
         volume.commit();
-        assertEquals(Arrays.toString(counts), Arrays.toString(TreeUsage.of(volume.committed(), dir)));
+        assertEquals(Arrays.toString(counts), Arrays.toString(sums(volume.committed(), dir)));
     }
 
     @Test
@@ -51,7 +57,7 @@ class TreeUsageTest {
         has(a, 2, 1, 1, 0, 1);
         has(b, 3, 5000, 0, 2, 2);
         has(1, 6, 5001, 1, 2, 4);
-        volume.doing(tx -> fs.unlink(tx, below, n("file"), volume.now()));
+        volume.doing(tx -> Namespace.unlink(tx, below, n("file"), volume.now()));
         has(1, 5, 1, 1, 0, 4);
         Checker.check(volume);
     }
@@ -66,7 +72,8 @@ class TreeUsageTest {
             long parent = dirs.get(random.nextInt(random.nextBoolean() ? dirs.size() : Math.min(5, dirs.size())));
             boolean directory = random.nextBoolean();
             var name = "n" + i;
-            long made = directory ? dir(parent, name) : volume.calling(tx -> fs.create(tx, parent, n(name), 0644, Creator.ROOT, volume.now())).ino;
+            long made = directory ? dir(parent, name)
+                    : volume.calling(tx -> Namespace.create(tx, parent, n(name), 0644, Creator.ROOT, volume.now())).ino;
             if (directory) {
                 dirs.add(made);
                 parents.put(made, parent);
@@ -76,17 +83,17 @@ class TreeUsageTest {
         }
         volume.commit();
         var items = volume.committed();
-        for (long dir : dirs) assertArrayEquals(expected.get(dir), TreeUsage.of(items, dir));
+        for (long dir : dirs) assertArrayEquals(expected.get(dir), sums(items, dir));
     }
 
     @Test
     void a_file_with_two_names_counts_once() {
         long a = dir(1, "a"), b = dir(1, "b");
         long file = file(a, "file", 100);
-        volume.doing(tx -> fs.link(tx, file, b, n("link"), volume.now()));
+        volume.doing(tx -> Namespace.link(tx, file, b, n("link"), volume.now()));
         has(a, 2, 100, 1, 0, 1);
         has(b, 1, 0, 0, 0, 1);
-        volume.doing(tx -> fs.unlink(tx, a, n("file"), volume.now()));
+        volume.doing(tx -> Namespace.unlink(tx, a, n("file"), volume.now()));
         has(a, 1, 0, 0, 0, 1);
         has(b, 2, 100, 1, 0, 1);
     }

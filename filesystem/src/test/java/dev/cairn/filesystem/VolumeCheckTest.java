@@ -4,6 +4,8 @@ import static org.junit.jupiter.api.Assertions.assertEquals;
 import static org.junit.jupiter.api.Assertions.assertTrue;
 
 import dev.cairn.block.Extent;
+import dev.cairn.filesystem.names.Namespace;
+import dev.cairn.filesystem.names.Orphans;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.proto.TreeCounts;
@@ -37,28 +39,29 @@ class VolumeCheckTest {
         below = directory(dir, "below");
         file = regular(below, "file", 20_000);
         other = regular(dir, "other", 9_000);
-        volume.doing(tx -> volume.fs.setxattr(tx, file, bytes("user.a"), new byte[5000], 0, volume.now()));
-        volume.doing(tx -> volume.fs.link(tx, other, below, bytes("again"), volume.now()));
-        link = volume.calling(tx -> volume.fs.symlink(tx, dir, bytes("link"), bytes("other"), Creator.ROOT, volume.now())).ino;
-        volume.doing(tx -> volume.fs.setxattr(tx, below, bytes("cairn.srch.a"), new byte[0], 0, volume.now()));
-        volume.doing(tx -> volume.fs.setxattr(tx, below, bytes("cairn.indx.5.6"), new byte[0], 0, volume.now()));
-        volume.doing(tx -> volume.fs.setxattr(tx, below, bytes("cairn.totl.5.6.7"), bytes("8"), 0, volume.now()));
+        volume.doing(tx -> Xattrs.set(tx, file, bytes("user.a"), new byte[5000], 0, false, volume.now()));
+        volume.doing(tx -> Namespace.link(tx, other, below, bytes("again"), volume.now()));
+        link = volume.calling(tx -> Namespace.symlink(tx, dir, bytes("link"), bytes("other"), Creator.ROOT, volume.now())).ino;
+        volume.doing(tx -> Xattrs.set(tx, below, bytes("cairn.srch.a"), new byte[0], 0, false, volume.now()));
+        volume.doing(tx -> Xattrs.set(tx, below, bytes("cairn.indx.5.6"), new byte[0], 0, false, volume.now()));
+        volume.doing(tx -> Xattrs.set(tx, below, bytes("cairn.totl.5.6.7"), bytes("8"), 0, false, volume.now()));
         deleted = regular(dir, "deleted", 5000);
         for (var xattr : List.of("cairn.hide.copy.tape", "cairn.hide.totl.7.7.7", "cairn.srch.b"))
-            volume.doing(tx -> volume.fs.setxattr(tx, deleted, bytes(xattr), bytes(xattr.contains("copy") ? "1 5000 object" : "3"), 0, volume.now()));
-        volume.doing(tx -> volume.fs.unlink(tx, dir, bytes("deleted"), volume.now()));
-        volume.doing(tx -> volume.fs.deleteOrphanStep(tx, deleted, 0));
+            volume.doing(tx -> Xattrs.set(tx, deleted, bytes(xattr), bytes(xattr.contains("copy") ? "1 5000 object" : "3"), 0, false,
+                    volume.now()));
+        volume.doing(tx -> Namespace.unlink(tx, dir, bytes("deleted"), volume.now()));
+        volume.doing(tx -> Orphans.deleteStep(tx, deleted, 0));
         volume.commit();
         totals = volume.totals;
         for (int block = DATA_FIRST; block < BLOCKS; block++) if (!volume.referred.get(block)) unused.add(new Extent(block, 1));
     }
 
     private long directory(long in, String name) {
-        return volume.calling(tx -> volume.fs.mkdir(tx, in, bytes(name), 0755, Creator.ROOT, volume.now())).ino;
+        return volume.calling(tx -> Namespace.mkdir(tx, in, bytes(name), 0755, Creator.ROOT, volume.now())).ino;
     }
 
     private long regular(long in, String name, int size) {
-        long ino = volume.calling(tx -> volume.fs.create(tx, in, bytes(name), 0644, Creator.ROOT, volume.now())).ino;
+        long ino = volume.calling(tx -> Namespace.create(tx, in, bytes(name), 0644, Creator.ROOT, volume.now())).ino;
         volume.write(ino, 0, new byte[size]);
         return ino;
     }
@@ -195,7 +198,8 @@ class VolumeCheckTest {
         volume.items.put(Keys.tree(Inode.ROOT_INO, group), volume.items.remove(Keys.tree(dir, group)));
         var wrong = new long[] {dir, Inode.ROOT_INO};
         for (long in : wrong) reports("the usage of directory " + in + " is wrong about the inodes from " + group * 1024 + " on");
-        for (long in : wrong) volume.doing(tx -> volume.fs.recountTree(tx, TreeCounts.newBuilder().setDir(in).setGroup(group).build()));
+        for (long in : wrong) volume.doing(tx -> TreeUsage.recount(tx, TreeCounts.newBuilder().setDir(in).setGroup(group).build().getDir(),
+                TreeCounts.newBuilder().setDir(in).setGroup(group).build().getGroup()));
         assertEquals(List.of(), check());
     }
 
@@ -218,7 +222,7 @@ class VolumeCheckTest {
 
     @Test
     void a_copy_that_says_nothing() {
-        volume.doing(tx -> volume.fs.setxattr(tx, file, bytes("cairn.hide.copy.tape"), bytes("five bytes"), 0, volume.now()));
+        volume.doing(tx -> Xattrs.set(tx, file, bytes("cairn.hide.copy.tape"), bytes("five bytes"), 0, false, volume.now()));
         reports("inode " + file + ": its xattr cairn.hide.copy.tape does not say which contents");
     }
 

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 
 import dev.cairn.block.Formats;
+import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Flags;
@@ -23,7 +24,7 @@ class WriteOnceTest {
 
     private final SplittableRandom random = new SplittableRandom(1);
     private final MemoryVolume volume = new MemoryVolume(2000, 1);
-    private final long file = volume.calling(tx -> volume.fs.create(tx, 1, CallsTest.n("f"), 0644, Creator.ROOT, volume.now())).ino;
+    private final long file = volume.calling(tx -> Namespace.create(tx, 1, CallsTest.n("f"), 0644, Creator.ROOT, volume.now())).ino;
     private byte[] model = {};
 
     private void write(int offset, int length, Runnable beforeFinish) {
@@ -84,7 +85,7 @@ class WriteOnceTest {
 
     private void flip(long offset) {
         long at = offset % BLOCK + BLOCK * volume.calling(tx ->
-                Extents.at(tx, volume.fs.getattr(tx, file), offset / BLOCK).physicalAt(offset / BLOCK));
+                Extents.at(tx, Attributes.get(tx, file), offset / BLOCK).physicalAt(offset / BLOCK));
         volume.bytes.set(JAVA_BYTE, at, (byte) (volume.bytes.get(JAVA_BYTE, at) ^ 4));
     }
 

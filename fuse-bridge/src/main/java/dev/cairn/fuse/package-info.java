@@ -4,6 +4,7 @@
 /// Start at [dev.cairn.fuse.mount.FuseSession]. Each package knows only those behind it:
 ///
 ///     mount      mounting, options, the session
+///     admin      the requests of the command line
 ///     calls      what each request does
 ///     cache      what the kernel has cached, and keeping that true
 ///     transport  /dev/fuse and io_uring: how requests come, and replies and notices go

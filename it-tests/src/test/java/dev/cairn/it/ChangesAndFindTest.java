@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigFactory;
-import dev.cairn.fuse.calls.AdminIoctl;
+import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.Environment;
 import java.io.ByteArrayOutputStream;

@@ -11,9 +11,13 @@ import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.simulated.SimulatedDevice;
-import dev.cairn.filesystem.DataIo;
-import dev.cairn.filesystem.DataPlan;
+import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.Xattrs;
+import dev.cairn.filesystem.data.Allocation;
+import dev.cairn.filesystem.data.DataIo;
+import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.SetAttr;
@@ -73,7 +77,7 @@ class DataIntegrityTest {
     }
 
     private Inode inode() {
-        return volume.run(Hold.READ, tx -> volume.files.getattr(tx, file));
+        return volume.run(Hold.READ, tx -> Attributes.get(tx, file));
     }
 
     private long free() {
@@ -108,7 +112,7 @@ class DataIntegrityTest {
 
     private byte[] read(Tx tx) throws DeviceException {
         var plan = new DataPlan();
-        volume.files.planRead(tx, file, 0, buffer.byteSize(), plan);
+        FileData.planRead(tx, file, 0, buffer.byteSize(), plan);
         DataIo.read(plan, buffer);
         return buffer.asSlice(0, plan.bytes()).toArray(JAVA_BYTE);
     }
@@ -123,7 +127,7 @@ class DataIntegrityTest {
         for (int step = 0; step < 200; step++) {
             int offset = random.nextInt(3) == 0 ? model.length : random.nextInt(6 * BLOCK);
             if (step % 7 == 6) {
-                volume.run(Hold.MODIFY, tx -> volume.files.setattr(tx, file, SetAttr.NONE.size(offset), SimulatedVolume.now()));
+                volume.run(Hold.MODIFY, tx -> Attributes.set(tx, file, SetAttr.NONE.size(offset), SimulatedVolume.now()));
                 model = Arrays.copyOf(model, offset);
             } else {
                 // Within one block, so that it is one plan and one version.
@@ -140,7 +144,7 @@ class DataIntegrityTest {
             var manifest = manifestAt(instant);
             for (var tearing : SimulatedDevice.Tearing.values()) {
                 var tx = reader(manifest, volume.metadata.crash(instant, random, tearing), volume.data.crash(instant, random, tearing));
-                long version = volume.files.getattr(tx, file).dataVersion;
+                long version = Attributes.get(tx, file).dataVersion;
                 assertArrayEquals(versions.get(version), read(tx), "instant " + instant + ", " + tearing);
                 seen.add(version);
             }
@@ -171,7 +175,7 @@ class DataIntegrityTest {
         // Too much for a commit's message: the file's items go to the metadata device.
         byte[] ballast = bytes(50_000);
         volume.run(Hold.ALLOCATE, tx -> {
-            volume.files.setxattr(tx, file, new byte[] {'u', 's', 'e', 'r', '.', 'x'}, ballast, 0, SimulatedVolume.now());
+            Xattrs.set(tx, file, new byte[] {'u', 's', 'e', 'r', '.', 'x'}, ballast, 0, false, SimulatedVolume.now());
             return null;
         });
         volume.commit();
@@ -180,7 +184,7 @@ class DataIntegrityTest {
         var metadata = volume.metadata.crash(instant, random, SimulatedDevice.Tearing.values()[0]);
         var runs = manifest.getRunsList().stream().flatMap(run -> run.getExtentsList().stream()).toList();
         var places = new ArrayList<Long>();
-        volume.files.mapExtents(reader(manifest, metadata, volume.data), file, 0, (_, place, _, _, _) -> places.add(place));
+        FileData.mapExtents(reader(manifest, metadata, volume.data), file, 0, (_, place, _, _, _) -> places.add(place));
         assertThat(places).hasSize(1);
         cacheLog.setLevel(Level.ERROR);
         int refused = 0;
@@ -200,7 +204,7 @@ class DataIntegrityTest {
     }
 
     private void fill(long ino) {
-        long size = volume.run(Hold.READ, tx -> volume.files.getattr(tx, ino)).size;
+        long size = volume.run(Hold.READ, tx -> Attributes.get(tx, ino)).size;
         assertThatThrownBy(() -> {
             for (long at = size; at < 1L << 30; at += 64 * BLOCK) volume.write(ino, at, new byte[64 * BLOCK]);
         }).isSameAs(Errno.ENOSPC.failure());
@@ -236,8 +240,8 @@ class DataIntegrityTest {
             long sieve = allocateAll(large, "sieve");
             for (long block = 0; block < 20_000; block += 2) {
                 long offset = block * BLOCK;
-                large.run(Hold.MODIFY, tx -> large.files.fallocate(tx, sieve, Flags.FALLOC_PUNCH_HOLE | Flags.FALLOC_KEEP_SIZE,
-                        offset, BLOCK, SimulatedVolume.now()));
+                large.run(Hold.MODIFY, tx -> Allocation.fallocate(tx, sieve, Flags.FALLOC_PUNCH_HOLE | Flags.FALLOC_KEEP_SIZE,
+                        offset, BLOCK, SimulatedVolume.now(), null));
             }
             large.commit();
             assertThat(large.mount.stop()).succeedsWithin(Duration.ofSeconds(30));
@@ -251,7 +255,8 @@ class DataIntegrityTest {
         long ino = on.create(Inode.ROOT_INO, name);
         assertThatThrownBy(() -> {
             for (int step = 0; step < 10_000; step++) {
-                on.run(Hold.ALLOCATE, tx -> on.files.fallocate(tx, ino, 0, on.files.getattr(tx, ino).size, 1 << 30, SimulatedVolume.now()));
+                on.run(Hold.ALLOCATE, tx ->
+                        Allocation.fallocate(tx, ino, 0, Attributes.get(tx, ino).size, 1 << 30, SimulatedVolume.now(), null));
             }
         }).isSameAs(Errno.ENOSPC.failure());
         assertThat(on.run(Hold.READ, Tx::space).getData().getFree()).isZero();

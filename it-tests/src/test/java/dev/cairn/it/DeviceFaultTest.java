@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.block.Extent;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.data.Allocation;
+import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.proto.RunRef;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.mount.Operation;
@@ -56,7 +58,7 @@ class DeviceFaultTest {
 
     private static boolean readable(SimulatedVolume volume, String name) {
         try {
-            volume.run(dev.cairn.transaction.mount.Operation.Hold.READ, tx -> volume.files.lookup(tx, ROOT, name.getBytes()));
+            volume.run(dev.cairn.transaction.mount.Operation.Hold.READ, tx -> Namespace.lookup(tx, ROOT, name.getBytes()));
             return true;
         } catch (Errno.Failure failure) {
             assertThat(failure.errno()).isEqualTo(Errno.EIO);
@@ -109,7 +111,7 @@ class DeviceFaultTest {
     void what_is_written_into_allocated_blocks_is_safe_after_a_commit() {
         try (var volume = SimulatedVolume.fresh(1024, 16384)) {
             long ino = volume.create(ROOT, "log");
-            volume.run(Operation.Hold.ALLOCATE, tx -> volume.files.fallocate(tx, ino, 0, 0, 1 << 20, volume.now()));
+            volume.run(Operation.Hold.ALLOCATE, tx -> Allocation.fallocate(tx, ino, 0, 0, 1 << 20, volume.now(), null));
             volume.write(ino, 0, "entry".repeat(100).getBytes());
             volume.commit();
             long instant = volume.metadata.recording().now();

@@ -3,8 +3,8 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import dev.cairn.fuse.calls.AdminIoctl;
-import dev.cairn.fuse.calls.FullVolume;
+import dev.cairn.fuse.admin.AdminIoctl;
+import dev.cairn.fuse.admin.FullVolume;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.Release;
@@ -47,11 +47,11 @@ class FullVolumeTest {
                 var full = new FullVolume(volume.mount);
                 try {
                     while (released.get() < FILES) {
-                        full.await(true);
+                        full.await(true, false);
                         for (int i = 0; i < 5; i++) release(volume.mount.resolve("old" + released.getAndIncrement()));
                     }
                     // It is busy with something for ever.
-                    full.await(true);
+                    full.await(true, false);
                 } catch (IOException e) {
                     throw new AssertionError(e);
                 }

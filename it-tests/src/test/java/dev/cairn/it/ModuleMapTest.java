@@ -63,11 +63,13 @@ class ModuleMapTest {
                 .layer("transport").definedBy("dev.cairn.fuse.transport")
                 .layer("cache").definedBy("dev.cairn.fuse.cache")
                 .layer("calls").definedBy("dev.cairn.fuse.calls")
+                .layer("admin").definedBy("dev.cairn.fuse.admin")
                 .layer("mount").definedBy("dev.cairn.fuse.mount")
                 .whereLayer("wire").mayNotAccessAnyLayer()
                 .whereLayer("transport").mayOnlyAccessLayers("wire")
                 .whereLayer("cache").mayOnlyAccessLayers("wire", "transport")
                 .whereLayer("calls").mayOnlyAccessLayers("wire", "transport", "cache")
+                .whereLayer("admin").mayOnlyAccessLayers("wire", "transport", "cache", "calls")
                 .check(classes);
     }
 
@@ -85,19 +87,39 @@ class ModuleMapTest {
                 .layer("run").definedBy("dev.cairn.transaction.run")
                 .layer("table").definedBy("dev.cairn.transaction.table")
                 .layer("shared").definedBy("dev.cairn.transaction")
+                .layer("state").definedBy("dev.cairn.transaction.state")
                 .layer("mount").definedBy("dev.cairn.transaction.mount")
+                .layer("client").definedBy("dev.cairn.transaction.client")
                 .whereLayer("items").mayNotAccessAnyLayer()
                 .whereLayer("run").mayOnlyAccessLayers("items")
                 .whereLayer("table").mayOnlyAccessLayers("items", "run")
                 .whereLayer("shared").mayOnlyAccessLayers("items", "run")
+                .whereLayer("state").mayOnlyAccessLayers("items", "run", "table", "shared")
+                .whereLayer("client").mayNotBeAccessedByAnyLayer()
                 .check(classes);
+        ArchRuleDefinition.classes().that().resideInAPackage("dev.cairn.transaction.state").should().onlyHaveDependentClassesThat()
+                .resideInAnyPackage("dev.cairn.transaction.state", "dev.cairn.transaction.mount").check(classes);
     }
 
     @Test
-    void values_are_the_bottom_of_the_file_system_and_only_its_front_door_calls_the_feeds() {
-        ArchRuleDefinition.noClasses().that().resideInAPackage("dev.cairn.filesystem.values")
-                .should().dependOnClassesThat().resideInAnyPackage("dev.cairn.filesystem", "dev.cairn.filesystem.feed").check(classes);
-        ArchRuleDefinition.noClasses().that().resideInAPackage("dev.cairn.filesystem").and().doNotHaveSimpleName("FileSystem")
-                .should().dependOnClassesThat().resideInAPackage("dev.cairn.filesystem.feed").check(classes);
+    void packages_of_the_file_system_know_only_those_below_them() {
+        Architectures.layeredArchitecture().consideringOnlyDependenciesInLayers()
+                .layer("values").definedBy("dev.cairn.filesystem.values")
+                .layer("items").definedBy("dev.cairn.filesystem")
+                .layer("names").definedBy("dev.cairn.filesystem.names")
+                .layer("data").definedBy("dev.cairn.filesystem.data")
+                .layer("feed").definedBy("dev.cairn.filesystem.feed")
+                .whereLayer("values").mayNotAccessAnyLayer()
+                .whereLayer("items").mayOnlyAccessLayers("values")
+                .whereLayer("names").mayOnlyAccessLayers("values", "items")
+                .whereLayer("data").mayOnlyAccessLayers("values", "items", "names")
+                .check(classes);
+    }
+
+    /// These are public for the packages of their module. They store items without keeping the others in step.
+    @Test
+    void other_modules_change_files_only_by_whole_calls() {
+        ArchRuleDefinition.noClasses().that().resideOutsideOfPackage("dev.cairn.filesystem..").should().dependOnClassesThat()
+                .haveNameMatching("dev\\.cairn\\.filesystem\\.(Inodes|Extents|Checksums|Entry|Tags|Usage)(\\$.*)?").check(classes);
     }
 }

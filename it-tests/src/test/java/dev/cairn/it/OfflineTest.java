@@ -2,8 +2,8 @@ package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.fuse.calls.AdminIoctl;
-import dev.cairn.fuse.calls.StagingFile;
+import dev.cairn.fuse.admin.AdminIoctl;
+import dev.cairn.fuse.admin.StagingFile;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;

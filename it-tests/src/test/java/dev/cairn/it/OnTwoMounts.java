@@ -2,7 +2,7 @@ package dev.cairn.it;
 
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import dev.cairn.fuse.calls.AdminIoctl;
+import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.linux.Libc;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.Environment;

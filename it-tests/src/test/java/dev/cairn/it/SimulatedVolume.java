@@ -4,9 +4,15 @@ import dev.cairn.block.DeviceGate;
 import dev.cairn.block.Formats;
 import dev.cairn.block.simulated.Recording;
 import dev.cairn.block.simulated.SimulatedDevice;
-import dev.cairn.filesystem.DataIo;
-import dev.cairn.filesystem.DataPlan;
-import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.Attributes;
+import dev.cairn.filesystem.Directories;
+import dev.cairn.filesystem.data.DataIo;
+import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.data.FileData;
+import dev.cairn.filesystem.data.Preallocation;
+import dev.cairn.filesystem.data.Writes;
+import dev.cairn.filesystem.names.Namespace;
+import dev.cairn.filesystem.names.Orphans;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Time;
@@ -22,9 +28,9 @@ import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.client.MountClient;
 import dev.cairn.transaction.items.Key;
-import dev.cairn.transaction.mount.Coordinator;
-import dev.cairn.transaction.mount.MountClient;
+import dev.cairn.transaction.mount.MountEvent;
 import dev.cairn.transaction.mount.MountListener;
 import dev.cairn.transaction.mount.Operation;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
@@ -63,7 +69,6 @@ final class SimulatedVolume implements AutoCloseable {
     final SimulatedDevice metadata;
     final SimulatedDevice data;
     final List<Journalled> journal = new CopyOnWriteArrayList<>();
-    final FileSystem files = new FileSystem();
     private final ActorTestKit kit = ActorTestKit.create();
     private final Recording recording;
     private final DeviceGate metadataGate, dataGate;
@@ -82,7 +87,7 @@ final class SimulatedVolume implements AutoCloseable {
         dataGate = DeviceGate.start(kit.system(), data);
         mount = mount(incarnation, cacheBytes, dirtyBytes, () -> {});
         run(Operation.Hold.ALLOCATE, tx -> {
-            files.format(tx, now());
+            Namespace.makeRoot(tx, now(), 0, 0);
             return null;
         });
     }
@@ -250,18 +255,18 @@ final class SimulatedVolume implements AutoCloseable {
     void commit() {
         var outcome = new CompletableFuture<Errno>();
         Consumer<Errno> done = outcome::complete;
-        mount.submit(new Coordinator.Commit(done));
+        mount.submit(new MountEvent.Commit(done));
         var error = await(outcome);
         if (error != null) throw error.failure();
     }
 
     long create(long dir, String name) {
-        return run(Operation.Hold.ALLOCATE, tx -> files.create(tx, dir, name.getBytes(), 0100644, Creator.ROOT, now())).ino;
+        return run(Operation.Hold.ALLOCATE, tx -> Namespace.create(tx, dir, name.getBytes(), 0100644, Creator.ROOT, now())).ino;
     }
 
     boolean exists(long ino) {
         try {
-            run(Operation.Hold.READ, tx -> files.getattr(tx, ino));
+            run(Operation.Hold.READ, tx -> Attributes.get(tx, ino));
             return true;
         } catch (Errno.Failure gone) {
             return false;
@@ -269,25 +274,25 @@ final class SimulatedVolume implements AutoCloseable {
     }
 
     long mkdir(long dir, String name) {
-        return run(Operation.Hold.ALLOCATE, tx -> files.mkdir(tx, dir, name.getBytes(), 0755, Creator.ROOT, now())).ino;
+        return run(Operation.Hold.ALLOCATE, tx -> Namespace.mkdir(tx, dir, name.getBytes(), 0755, Creator.ROOT, now())).ino;
     }
 
     /// Removes a name, and the inode when that was its last.
     void unlink(long dir, String name) {
-        var inode = run(Operation.Hold.MODIFY, tx -> files.unlink(tx, dir, name.getBytes(), now()));
+        var inode = run(Operation.Hold.MODIFY, tx -> Namespace.unlink(tx, dir, name.getBytes(), now()));
         if (inode.nlink == 0) deleteOrphan(inode.ino);
     }
 
     void rename(long dir, String from, String to) {
         var replaced = run(Operation.Hold.MODIFY,
-                tx -> files.rename(tx, dir, from.getBytes(), dir, to.getBytes(), 0, Creator.ROOT, now()));
+                tx -> Namespace.rename(tx, dir, from.getBytes(), dir, to.getBytes(), 0, Creator.ROOT, now()));
         if (replaced != null && replaced.nlink == 0) deleteOrphan(replaced.ino);
     }
 
     private void deleteOrphan(long ino) {
         for (long from = 0; from != Outcome.STEPS_DONE; ) {
             long at = from;
-            from = run(Operation.Hold.MODIFY, tx -> files.deleteOrphanStep(tx, ino, at));
+            from = run(Operation.Hold.MODIFY, tx -> Orphans.deleteStep(tx, ino, at));
         }
     }
 
@@ -295,7 +300,7 @@ final class SimulatedVolume implements AutoCloseable {
     void deleteOrphans() {
         for (long ino = 0; ; ) {
             long after = ino;
-            ino = run(Operation.Hold.READ, tx -> files.nextOrphan(tx, after));
+            ino = run(Operation.Hold.READ, tx -> Orphans.next(tx, after));
             if (ino == 0) return;
             deleteOrphan(ino);
         }
@@ -311,12 +316,13 @@ final class SimulatedVolume implements AutoCloseable {
             for (int done = 0; done < bytes.length; ) {
                 int from = done;
                 plan.release();
-                if (run(through, Operation.Hold.ALLOCATE, null, tx -> files.planWrite(tx, ino, offset + from, bytes.length - from, plan)) == Outcome.AGAIN)
+                if (run(through, Operation.Hold.ALLOCATE, null, tx ->
+                        Writes.plan(tx, ino, offset + from, bytes.length - from, plan, Preallocation.DEFAULT)) == Outcome.AGAIN)
                     continue;
                 var part = arena.allocate(plan.bytes(), 4096);
                 MemorySegment.copy(bytes, from, part, ValueLayout.JAVA_BYTE, 0, (int) plan.bytes());
                 DataIo.write(plan, part);
-                if (run(through, Operation.Hold.MODIFY, plan.pin(), tx -> files.finishWrite(tx, plan, now(), null)) == Outcome.DONE)
+                if (run(through, Operation.Hold.MODIFY, plan.pin(), tx -> Writes.finish(tx, plan, now(), null)) == Outcome.DONE)
                     done += (int) plan.bytes();
             }
         } catch (IOException e) {
@@ -329,13 +335,13 @@ final class SimulatedVolume implements AutoCloseable {
     byte[] read(long ino) {
         var plan = new DataPlan();
         try (var arena = Arena.ofConfined()) {
-            long size = run(Operation.Hold.READ, tx -> files.getattr(tx, ino)).size;
+            long size = run(Operation.Hold.READ, tx -> Attributes.get(tx, ino)).size;
             var bytes = new byte[(int) size];
             for (int done = 0; done < size; ) {
                 int from = done;
                 plan.release();
                 run(Operation.Hold.READ, tx -> {
-                    files.planRead(tx, ino, from, size - from, plan);
+                    FileData.planRead(tx, ino, from, size - from, plan);
                     return null;
                 });
                 var part = arena.allocate(plan.bytes(), 4096);
@@ -355,7 +361,7 @@ final class SimulatedVolume implements AutoCloseable {
     Map<String, Long> list(long dir) {
         return run(Operation.Hold.READ, tx -> {
             var names = new HashMap<String, Long>();
-            files.readdir(tx, dir, 2, false, 1000, (ino, _, _, name, _) -> {
+            Directories.readdir(tx, dir, 2, false, 1000, (ino, _, _, name, _) -> {
                 names.put(new String(name), ino);
                 return true;
             });

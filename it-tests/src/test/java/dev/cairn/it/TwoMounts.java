@@ -1,12 +1,11 @@
 package dev.cairn.it;
 
-import dev.cairn.filesystem.FileSystem;
 import dev.cairn.fuse.mount.FuseSession;
 import dev.cairn.fuse.mount.KernelListener;
 import dev.cairn.fuse.mount.MountOptions;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.Transport;
-import dev.cairn.transaction.mount.MountClient;
+import dev.cairn.transaction.client.MountClient;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -68,7 +67,7 @@ final class TwoMounts implements AutoCloseable {
         side.registered.get(20, TimeUnit.SECONDS);
         side.session = FuseSession.start(new FuseSession.Settings(at, MountOptions.of("two-mounts"), Transport.DEV_FUSE, CpuLatency.OFF,
                 fsid, () -> side.client.status().rid(), new FuseSession.Locks(side, side.client::leaseEndNanos, false)),
-                new FileSystem(), side.client::submit, side.meters, _ -> {});
+                side.client, side.meters, _ -> {});
         return side;
     }
 

@@ -2,7 +2,7 @@ package dev.cairn.node;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.values.Sizes;
-import dev.cairn.fuse.calls.AdminIoctl;
+import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.WriteNotes;

@@ -1,5 +1,6 @@
 package dev.cairn.node;
 
+import dev.cairn.filesystem.TreeUsage;
 import dev.cairn.fuse.mount.FuseSession;
 import dev.cairn.fuse.mount.MountOptions;
 import dev.cairn.fuse.transport.Transport;
@@ -52,7 +53,7 @@ final class LocalMount {
     /// @param source what the kernel's table names as the device
     static LocalMount start(NodeConfig.Mount mount, String source, LocalVolume volume, MeterRegistry meters, Consumer<LocalMount> onEnd) throws IOException {
         var before = new HashSet<>(meters.getMeters());
-        var client = volume.client(mount.dir().toString(), mount.preallocation());
+        var client = volume.client(mount.dir().toString());
         try {
             var made = new CompletableFuture<LocalMount>();
             // Over a ring, a program cannot be killed while its write waits for the network.
@@ -60,7 +61,7 @@ final class LocalMount {
             var settings = new FuseSession.Settings(mount.dir(), mountOptions(mount, source), transport, mount.cpuLatency(),
                     volume.devices().label().fsid(), () -> client.mount().status().rid(),
                     new FuseSession.Locks(client.listener(), client.mount()::leaseEndNanos, volume.devices().label().exclusive()));
-            var session = FuseSession.start(settings, client.fileSystem(), client.mount()::submit, meters,
+            var session = FuseSession.start(settings, client.mount(), meters,
                     _ -> made.thenAccept(self -> self.sessionEnded(onEnd)));
             var scrubber = Scrubber.open(client.mount(), mount.readOnly(), volume.scrubState(), meters);
             session.onDamage(damage -> scrubber.suspect(damage.ino(), damage.offset()));
@@ -74,8 +75,8 @@ final class LocalMount {
     }
 
     private static MountOptions mountOptions(NodeConfig.Mount mount, String source) {
-        return MountOptions.of(source).readOnly(mount.readOnly()).allowOther(mount.allowOther()).acl(mount.acl())
-                .parallelDirectWrites(mount.parallelDirectWrites()).localLocks(mount.localLocks()).flags(mount.flags());
+        return new MountOptions(source, mount.allowOther(), mount.readOnly(), mount.acl(), mount.parallelDirectWrites(), mount.localLocks(),
+                mount.flags(), mount.preallocation());
     }
 
     Path dir() {
@@ -102,7 +103,7 @@ final class LocalMount {
     /// Counts anew in directories whose usage is wrong.
     void recount(List<TreeCounts> wrong) throws IOException {
         for (var tree : wrong)
-            client.run("recount", Operation.Hold.MODIFY, tx -> client.fileSystem().recountTree(tx, tree), ENDED_WITHIN,
+            client.run("recount", Operation.Hold.MODIFY, tx -> TreeUsage.recount(tx, tree.getDir(), tree.getGroup()), ENDED_WITHIN,
                     () -> "the usage of directory " + tree.getDir() + " cannot be counted");
     }
 

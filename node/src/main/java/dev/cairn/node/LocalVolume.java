@@ -4,7 +4,6 @@ import com.typesafe.config.ConfigFactory;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
-import dev.cairn.filesystem.Preallocation;
 import dev.cairn.proto.Introduce;
 import dev.cairn.quorum.access.FencingCommand;
 import dev.cairn.quorum.access.Neighbours;
@@ -215,9 +214,9 @@ final class LocalVolume {
     }
 
     /// @param who for the log and for errors
-    VolumeClient client(String who, Preallocation preallocation) throws IOException {
+    VolumeClient client(String who) throws IOException {
         long cacheBytes = config.cacheBytes() > 0 ? config.cacheBytes() : Runtime.getRuntime().maxMemory() / DEFAULT_PART_OF_HEAP;
-        return VolumeClient.start(who, devices, identity, server, cacheBytes, preallocation, meters, () -> mountingCancelled);
+        return VolumeClient.start(who, devices, identity, server, cacheBytes, meters, () -> mountingCancelled);
     }
 
     /// The node is about to end: a [#mount] that waits for the server, now or later, throws a CancellationException.

@@ -5,7 +5,7 @@ import com.typesafe.config.ConfigException;
 import com.typesafe.config.ConfigRenderOptions;
 import com.typesafe.config.ConfigValueFactory;
 import dev.cairn.block.QuorumSlot;
-import dev.cairn.filesystem.Preallocation;
+import dev.cairn.filesystem.data.Preallocation;
 import dev.cairn.fuse.mount.MountFlag;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.Transport;

@@ -6,7 +6,6 @@ import dev.cairn.block.LocalDevice;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.block.VolumeDevices;
-import dev.cairn.filesystem.Preallocation;
 import dev.cairn.proto.FormatRaised;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.journal.JournalException;
@@ -59,7 +58,7 @@ public final class StoppedVolume {
         try {
             var volume = LocalVolume.open(config, state, new SimpleMeterRegistry(), _ -> {});
             try {
-                var stopped = volume.client("the conversion", Preallocation.DEFAULT).mount().stop().toCompletableFuture();
+                var stopped = volume.client("the conversion").mount().stop().toCompletableFuture();
                 VolumeClient.await(stopped, STOPPED_WITHIN, () -> "the volume is converted, but its client does not stop");
             } finally {
                 volume.close();

@@ -1,8 +1,9 @@
 package dev.cairn.node;
 
 import dev.cairn.filesystem.Inode;
-import dev.cairn.filesystem.Preallocation;
+import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.quorum.journal.FileTree;
@@ -181,16 +182,15 @@ final class Training {
     }
 
     private static void useClient(LocalVolume volume) throws IOException {
-        var client = volume.client("training", Preallocation.DEFAULT);
-        var files = client.fileSystem();
+        var client = volume.client("training");
         var caller = new Creator(ThisUser.uid(), ThisUser.gid(), 0);
         for (long end = System.nanoTime() + WORK.toNanos(); System.nanoTime() < end; ) {
             byte[] name = "new".getBytes(StandardCharsets.UTF_8), other = "old".getBytes(StandardCharsets.UTF_8);
-            var now = VolumeClient.now();
-            call(client, tx -> files.create(tx, Inode.ROOT_INO, name, 0644, caller, now));
-            call(client, tx -> files.lookup(tx, Inode.ROOT_INO, name));
-            call(client, tx -> files.rename(tx, Inode.ROOT_INO, name, Inode.ROOT_INO, other, 0, caller, now));
-            call(client, tx -> files.unlink(tx, Inode.ROOT_INO, other, now));
+            var now = Time.now();
+            call(client, tx -> Namespace.create(tx, Inode.ROOT_INO, name, 0644, caller, now));
+            call(client, tx -> Namespace.lookup(tx, Inode.ROOT_INO, name));
+            call(client, tx -> Namespace.rename(tx, Inode.ROOT_INO, name, Inode.ROOT_INO, other, 0, caller, now));
+            call(client, tx -> Namespace.unlink(tx, Inode.ROOT_INO, other, now));
         }
         client.commit(WORK, () -> "the training's changes");
         client.mount().stop().toCompletableFuture().join();

@@ -1,9 +1,8 @@
 package dev.cairn.node;
 
-import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Format1Items;
 import dev.cairn.filesystem.Inode;
-import dev.cairn.filesystem.Preallocation;
+import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.mount.KernelListener;
 import dev.cairn.proto.Resize;
@@ -11,16 +10,13 @@ import dev.cairn.quorum.access.NodeIdentity;
 import dev.cairn.quorum.access.ServerAccess;
 import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.server.ServerStatus;
-import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
-import dev.cairn.transaction.mount.Coordinator;
-import dev.cairn.transaction.mount.MountClient;
+import dev.cairn.transaction.client.MountClient;
 import dev.cairn.transaction.mount.Operation;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.time.Duration;
-import java.time.Instant;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -38,9 +34,8 @@ import org.slf4j.LoggerFactory;
 /// the kernel in front of one.
 ///
 /// @param mount      takes operations
-/// @param fileSystem what operations are made of
 /// @param listener   hears of locks and lease; nobody else, as long as it serves no kernel
-record VolumeClient(MountClient mount, FileSystem fileSystem, KernelListener listener) {
+record VolumeClient(MountClient mount, KernelListener listener) {
     private static final Logger LOG = LoggerFactory.getLogger(VolumeClient.class);
     private static final Duration REGISTERED_WITHIN = Duration.ofSeconds(60);
     /// What a power cut may cost those who do not sync.
@@ -52,7 +47,7 @@ record VolumeClient(MountClient mount, FileSystem fileSystem, KernelListener lis
     ///
     /// @param who for the log and for errors
     static VolumeClient start(String who, NodeDevices devices, NodeIdentity identity, ServerAccess server, long cacheBytes,
-                              Preallocation preallocation, MeterRegistry meters, BooleanSupplier cancelled) throws IOException {
+                              MeterRegistry meters, BooleanSupplier cancelled) throws IOException {
         var registered = new CompletableFuture<Void>();
         var listener = listener(who, registered);
         long latest = System.nanoTime() + REGISTERED_WITHIN.toNanos();
@@ -72,15 +67,15 @@ record VolumeClient(MountClient mount, FileSystem fileSystem, KernelListener lis
             if (registered.isCompletedExceptionally()) throw new IOException(registered.exceptionNow().getMessage());
             await(registered, Duration.ZERO, () -> "the server of the volume does not answer within " + REGISTERED_WITHIN.toSeconds() + " s"
                     + server.status().problem().map(problem -> ": " + problem).orElse(""));
-            var client = new VolumeClient(mount, new FileSystem(preallocation), listener);
+            var client = new VolumeClient(mount,  listener);
             // Finds the root directory in all volumes but a new one. Not allocating, although it is once in a volume's life: a full
             // volume must mount.
-            var now = now();
+            var now = Time.now();
             var old = new AtomicBoolean();
             client.run("make-root", Operation.Hold.MODIFY, tx -> {
                 tx.lockInode(Inode.ROOT_INO, LockMode.WRITE);
                 old.set(Format1Items.remain(tx));
-                if (!old.get()) client.fileSystem.format(tx, now, ThisUser.uid(), ThisUser.gid());
+                if (!old.get()) Namespace.makeRoot(tx, now, ThisUser.uid(), ThisUser.gid());
             }, REGISTERED_WITHIN,
                     () -> "the volume's root directory cannot be read from " + devices.metadata().name() + "; the log says which block");
             if (old.get()) Format1Conversion.items(client, () -> {
@@ -111,55 +106,21 @@ record VolumeClient(MountClient mount, FileSystem fileSystem, KernelListener lis
         };
     }
 
-    static Time now() {
-        var instant = Instant.now();
-        return new Time(instant.getEpochSecond(), instant.getNano());
-    }
-
     /// Returns when the operation has been done; it may be run several times, as all are.
     ///
     /// @param what for the error when it fails
     void run(String name, Operation.Hold hold, Consumer<Tx> body, Duration within, Supplier<String> what) throws IOException {
-        var outcome = new CompletableFuture<Void>();
-        mount.submit(new Operation() {
-            @Override
-            public String name() {
-                return name;
-            }
-
-            @Override
-            public Hold hold() {
-                return hold;
-            }
-
-            @Override
-            public void run(Tx tx) {
-                body.accept(tx);
-            }
-
-            @Override
-            public void done() {
-                outcome.complete(null);
-            }
-
-            @Override
-            public void failed(Errno errno) {
-                finish(outcome, errno);
-            }
-        });
-        await(outcome, within, what);
+        await(mount.start(name, hold, null, tx -> {
+            body.accept(tx);
+            return null;
+        }), within, what);
     }
 
     /// Everything done so far is durable when it returns.
     void commit(Duration within, Supplier<String> what) throws IOException {
-        var committed = new CompletableFuture<Void>();
-        mount.submit(new Coordinator.Commit(errno -> finish(committed, errno)));
-        await(committed, within, what);
-    }
-
-    private static void finish(CompletableFuture<Void> future, Errno errno) {
-        if (errno == null) future.complete(null);
-        else future.completeExceptionally(new IOException(errno.name()));
+        await(mount.commit().thenAccept(errno -> {
+            if (errno != null) throw errno.failure();
+        }), within, what);
     }
 
     static void await(CompletableFuture<?> future, Duration within, Supplier<String> what) throws IOException {

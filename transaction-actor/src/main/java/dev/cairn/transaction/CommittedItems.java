@@ -90,7 +90,7 @@ public final class CommittedItems implements Items {
         private Key key;
         private byte[] value;
 
-        Walk(Key first, Key last) {
+        public Walk(Key first, Key last) {
             from = first;
             this.last = last;
         }

@@ -3,11 +3,11 @@ package dev.cairn.filesystem.feed;
 import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.Directories;
 import dev.cairn.filesystem.Entry;
-import dev.cairn.filesystem.Indexes;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.Paths;
-import dev.cairn.filesystem.RemovedNames;
+import dev.cairn.filesystem.names.RemovedNames;
+import dev.cairn.filesystem.values.Page;
 import dev.cairn.proto.ChangesPlace;
 import dev.cairn.proto.ListChanges;
 import dev.cairn.proto.ListChangesReply;
@@ -26,8 +26,6 @@ import dev.cairn.transaction.items.Key;
 public final class Changes {
     /// Of a large volume little may be below the directory that is asked about.
     private static final int VISITS_MAX = 20_000;
-    /// Tag and length of a row.
-    private static final int ROW_EXTRA_BYTES = 4;
 
     private final Items items;
     private final ListChanges asked;
@@ -37,7 +35,8 @@ public final class Changes {
     /// Null: everything is asked for.
     private final Paths below;
     private final long top;
-    private int bytesLeft, visitsLeft = VISITS_MAX;
+    private final Page<Row> page;
+    private int visitsLeft = VISITS_MAX;
     private Cursor gone;
     private boolean anyGone;
 
@@ -45,7 +44,7 @@ public final class Changes {
         this.items = items;
         this.asked = asked;
         this.top = top;
-        bytesLeft = bytesMax;
+        page = new Page<>(bytesMax);
         paths = new Paths(items, Inode.ROOT_INO, _ -> {});
         below = top == Inode.ROOT_INO ? null : new Paths(items, top, _ -> {});
         if (asked.hasAt()) {
@@ -58,10 +57,12 @@ public final class Changes {
         at = ChangesPlace.newBuilder().setHorizon(horizon).setSeq(from).setGone(ByteString.copyFrom(goneFrom.toBytes()));
     }
 
-    /// @param horizon for a pass that begins
-    /// @param top     the directory below which it is asked for
+    /// What has happened since the reader last asked, as many rows as fit in `bytesMax`.
+    ///
+    /// @param horizon for a pass that begins: of the attempt that `items` are from
+    /// @param top     the directory that it is asked on
     public static ListChangesReply list(Items items, ListChanges asked, long horizon, long top, int bytesMax) {
-        return new Changes(items, asked, horizon, top, bytesMax).list();
+        return new Changes(items, asked, horizon, asked.getBelow() ? top : Inode.ROOT_INO, bytesMax).list();
     }
 
     private ListChangesReply list() {
@@ -75,6 +76,7 @@ public final class Changes {
         gone = items.scan(goneAt.next(), Keys.removedFrom(horizon + 1));
         anyGone = gone.next();
         boolean done = Indexes.changed(items, at.getSeq(), at.getIno(), at.getDir(), at.getPos(), this::tell) && tellGone(horizon);
+        reply.addAllRows(page.rows());
         if (!done) return reply.setMore(at).build();
         // A reader never goes back.
         long reached = Math.max(horizon, Math.max(asked.getSince(), asked.getFrom() - 1));
@@ -133,10 +135,6 @@ public final class Changes {
 
     private boolean add(Row.Builder row) {
         var built = row.build();
-        int bytes = built.getSerializedSize() + ROW_EXTRA_BYTES;
-        if (bytes > bytesLeft && reply.getRowsCount() > 0) return false;
-        reply.addRows(built);
-        bytesLeft -= bytes;
-        return true;
+        return page.add(built, built.getSerializedSize());
     }
 }

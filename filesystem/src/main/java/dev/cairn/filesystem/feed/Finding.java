@@ -4,10 +4,11 @@ import static dev.cairn.transaction.Errno.ESTALE;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.Entry;
-import dev.cairn.filesystem.Indexes;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.Paths;
+import dev.cairn.filesystem.values.Page;
 import dev.cairn.proto.Find;
 import dev.cairn.proto.FindReply;
 import dev.cairn.proto.FindTest;
@@ -29,7 +30,6 @@ public final class Finding {
     private static final int VISITS_MAX = 50_000;
     /// Directories of the way that questions and answers have room for.
     private static final int WAY_MAX = 250;
-    private static final int ROW_EXTRA_BYTES = 4;
 
     /// One name of one inode.
     final class Found {
@@ -43,7 +43,8 @@ public final class Finding {
             if (inode.ino == top) return start;
             byte[] path = paths.of(dir, name);
             if (path == null) return null;
-            return start[start.length - 1] != '/' ? Paths.join(start, List.of(path)) : concat(start, path);
+            return start[start.length - 1] != '/' ? Paths.join(start, List.of(path))
+                    : ByteString.copyFrom(start).concat(ByteString.copyFrom(path)).toByteArray();
         }
     }
 
@@ -54,8 +55,8 @@ public final class Finding {
     private final Predicate<Found> test;
     private final Paths paths;
     private final Found found = new Found();
-    private final FindReply.Builder reply = FindReply.newBuilder();
-    private int bytesLeft, visitsLeft = VISITS_MAX;
+    private final Page<FindReply.Row> page;
+    private int visitsLeft = VISITS_MAX;
     /// Where the next answer goes on.
     private List<Long> place;
 
@@ -63,19 +64,21 @@ public final class Finding {
         this.items = items;
         this.asked = asked;
         this.top = top;
-        bytesLeft = bytesMax;
+        page = new Page<>(bytesMax);
         place = new ArrayList<>(asked.getPlaceList());
         start = asked.getStart().isEmpty() ? new byte[] {'.'} : asked.getStart().toByteArray();
         test = FindTests.of(asked.getTest());
         paths = new Paths(items, top, _ -> {});
     }
 
-    /// @param top the directory where the search begins
+    /// Files as find(1) finds them, as many as fit in `bytesMax`, and at least one. EINVAL for a pattern that is none.
+    ///
+    /// @param top where the search begins
     public static FindReply find(Items items, Find asked, long top, int bytesMax) {
         var find = new Finding(items, asked, top, bytesMax);
         long since = asked.hasDepthMax() ? 0 : changedSince(asked.getTest());
         boolean done = since > 0 ? find.amongChanged(since) : top == Inode.ROOT_INO && !asked.hasDepthMax() ? find.amongAll() : find.fromDirectoryToDirectory();
-        return done ? find.reply.build() : find.reply.addAllPlace(find.place).build();
+        return FindReply.newBuilder().addAllRows(find.page.rows()).addAllPlace(done ? List.of() : find.place).build();
     }
 
     /// What has not changed after this seq does not pass the test.
@@ -137,9 +140,8 @@ public final class Finding {
     private boolean directory(long depth, long dir) {
         for (var names = items.scan(Keys.readdir(dir, place.getLast() + 1), Keys.readdir(dir, -1)); names.next(); ) {
             var entry = Entry.decode(dir, names.value(), -1);
-            byte[] value = items.get(Keys.inode(entry.ino()));
-            if (value == null) throw Inode.damaged(dir, "names inode %d, which is not there".formatted(entry.ino()));
-            var inode = Inode.decode(entry.ino(), value);
+            var inode = Inodes.stored(items, entry.ino());
+            if (inode == null) throw Inode.damaged(dir, "names inode %d, which is not there".formatted(entry.ino()));
             if (!passes(inode, dir, entry.name())) return false;
             place.set(place.size() - 1, entry.pos());
             if (!inode.isDirectory() || asked.hasDepthMax() && depth >= asked.getDepthMax()) continue;
@@ -170,11 +172,7 @@ public final class Finding {
         byte[] path = found.path();
         if (path == null) return true;
         var row = FindReply.Row.newBuilder().setPath(ByteString.copyFrom(path)).setIno(inode.ino).setType(String.valueOf(FindTests.letter(inode.mode))).setSize(inode.size).build();
-        int bytes = row.getSerializedSize() + ROW_EXTRA_BYTES;
-        if (bytes > bytesLeft && reply.getRowsCount() > 0) return false;
-        reply.addRows(row);
-        bytesLeft -= bytes;
-        return true;
+        return page.add(row, row.getSerializedSize());
     }
 
     private static byte[] lastOf(byte[] path) {
@@ -183,11 +181,5 @@ public final class Finding {
         int from = end - 1;
         while (from > 0 && path[from - 1] != '/') from--;
         return Arrays.copyOfRange(path, from, end);
-    }
-
-    private static byte[] concat(byte[] first, byte[] second) {
-        byte[] both = Arrays.copyOf(first, first.length + second.length);
-        System.arraycopy(second, 0, both, first.length, second.length);
-        return both;
     }
 }

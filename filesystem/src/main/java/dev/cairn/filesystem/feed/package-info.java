@@ -1,3 +1,2 @@
-/// `cairn changes` and `cairn find`: long reads of committed items, without locks. They change nothing, and only
-/// [dev.cairn.filesystem.FileSystem] calls them.
+/// What is asked of a volume as a whole: [Indexes], and the long reads behind `cairn changes` and `cairn find`. They change nothing.
 package dev.cairn.filesystem.feed;

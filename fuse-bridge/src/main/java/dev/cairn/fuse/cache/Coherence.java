@@ -1,6 +1,6 @@
 package dev.cairn.fuse.cache;
 
-import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.Keys;
 import dev.cairn.fuse.transport.KernelCache;
 import dev.cairn.transaction.items.Key;
 import java.time.Duration;
@@ -94,7 +94,7 @@ public final class Coherence {
 
     public void lost(Iterable<Key> items) {
         for (var item : items) {
-            long ino = FileSystem.inodeOf(item);
+            long ino = Keys.inodeOf(item);
             if (ino != 0) lost.add(ino);
         }
         leaseOver();

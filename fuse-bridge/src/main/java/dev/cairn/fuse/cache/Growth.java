@@ -3,7 +3,8 @@ package dev.cairn.fuse.cache;
 import dev.cairn.proto.FileGrew;
 import dev.cairn.proto.FindUsers;
 import dev.cairn.proto.ServerRequest;
-import dev.cairn.transaction.mount.Coordinator;
+import dev.cairn.transaction.mount.MountEvent;
+import dev.cairn.transaction.mount.Submitter;
 import java.time.Duration;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -47,7 +48,7 @@ public final class Growth {
                 then.run();
             });
             var request = ServerRequest.newBuilder().setFindUsers(FindUsers.newBuilder().setGrew(grew)).build();
-            submitter.submit(new Coordinator.Ask(request, reply -> {
+            submitter.submit(new MountEvent.Ask(request, reply -> {
                 if (reply != null) {
                     group.openElsewhere = Set.copyOf(reply.getUsersFound().getInosList());
                 }

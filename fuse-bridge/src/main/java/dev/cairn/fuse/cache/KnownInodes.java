@@ -75,10 +75,6 @@ public final class KnownInodes {
         return tables[(int) (ino ^ ino >>> 10) & STRIPES - 1];
     }
 
-    public void given(long ino) {
-        given(ino, 0, false);
-    }
-
     /// The kernel is told of `ino` once more, attributes included. Before the reply is sent: a FORGET may follow it at once.
     ///
     /// @param size of a regular file, otherwise 0

@@ -2,7 +2,9 @@ package dev.cairn.fuse.calls;
 
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
+import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import java.io.IOException;
@@ -41,15 +43,15 @@ final class AccessTimes {
     /// @param attempt does not return null
     <T> T read(Request request, OperationKind kind, Function<Tx, T> attempt, Consumer<T> done) {
         if (!moves(request)) return request.run(kind, attempt, done);
-        var files = request.calls.fileSystem;
         long ino = request.buffer.node();
-        T result = request.run(kind, tx -> files.accessDue(tx, ino, System.currentTimeMillis() / 1000) ? null : attempt.apply(tx), read -> {
+        T result = request.run(kind, tx -> Attributes.accessDue(tx, ino, System.currentTimeMillis() / 1000) ? null : attempt.apply(tx),
+                read -> {
             if (read != null) done.accept(read);
         });
         if (result != null) return result;
         try {
             request.run(OperationKind.NOTE_ACCESS, tx -> {
-                files.noteAccess(tx, ino, Calls.now());
+                Attributes.noteAccess(tx, ino, Time.now());
                 return null;
             });
         } catch (Errno.Failure e) {

@@ -3,7 +3,9 @@ package dev.cairn.fuse.calls;
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
 import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.data.Allocation;
 import dev.cairn.filesystem.values.Flags;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 
@@ -49,7 +51,7 @@ final class AllocateCall implements Call {
     }
 
     private long step(Tx tx) {
-        return calls.fileSystem.fallocate(tx, ino, mode, offset + done, length - done, Calls.now(), request.killPriv());
+        return Allocation.fallocate(tx, ino, mode, offset + done, length - done, Time.now(), request.killPriv());
     }
 
     private void grew(long stepBytes) {

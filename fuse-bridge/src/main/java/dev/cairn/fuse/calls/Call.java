@@ -3,7 +3,7 @@ package dev.cairn.fuse.calls;
 /// What one request of the kernel does. The constructor reads the arguments and runs once. [#serve] leaves the reply in the request's
 /// buffer, or throws [Errno.Failure].
 @FunctionalInterface
-interface Call {
+public interface Call {
     /// Runs on the reader's thread first. If it has to wait, it ends there with [WouldBlock] and begins again on a thread that may wait.
     /// So a call that waits after a change either calls [Request#mayWait] before that change, or keeps its progress in a field.
     void serve();

@@ -1,16 +1,14 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.block.DeviceException;
-import dev.cairn.filesystem.DataPlan;
-import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.data.Preallocation;
 import dev.cairn.filesystem.values.ChecksumException;
-import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.cache.Coherence;
 import dev.cairn.fuse.cache.Growth;
 import dev.cairn.fuse.cache.KnownInodes;
 import dev.cairn.fuse.cache.Reclaimer;
 import dev.cairn.fuse.cache.StalePages;
-import dev.cairn.fuse.cache.Submitter;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.KernelCache;
 import dev.cairn.fuse.transport.ReplyLine;
@@ -22,11 +20,11 @@ import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.mount.Coordinator;
+import dev.cairn.transaction.mount.MountEvent;
+import dev.cairn.transaction.mount.Submitter;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.time.Duration;
-import java.time.Instant;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -35,8 +33,8 @@ import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
+import java.util.function.Function;
 import java.util.function.LongSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -49,8 +47,8 @@ public final class Calls implements Server {
     /// @param mount   the mount point, for metrics and the log
     /// @param options that it is mounted with, as /proc/self/mountinfo has them
     /// @param fsid    of the volume, and `rid` of the mount: for StatVolume
-    public record Settings(String mount, Set<String> options, boolean parallelDirectWrites, CachePolicy cache, InitNegotiation negotiated,
-            Transport transport, long fsid, LongSupplier rid) {}
+    public record Settings(String mount, Set<String> options, boolean parallelDirectWrites, Preallocation preallocation, CachePolicy cache,
+                           InitNegotiation negotiated, Transport transport, long fsid, LongSupplier rid) {}
 
     /// What the file system is mounted with now: `mount -o remount` tells nobody. Empty when it is not there.
     @FunctionalInterface
@@ -58,15 +56,14 @@ public final class Calls implements Server {
         Optional<Set<String>> options() throws IOException;
     }
 
-    final Settings settings;
-    final FileSystem fileSystem;
+    public final Settings settings;
     final Submitter submitter;
     /// Reading moves access times, as with relatime.
     final AccessTimes accessTimes;
-    final Durability durability;
-    final KernelCache kernelCache;
+    public final Durability durability;
+    public final KernelCache kernelCache;
     final FuseMetrics metrics;
-    final KnownInodes known = new KnownInodes();
+    public final KnownInodes known = new KnownInodes();
     /// Guarded by itself.
     final LockOwners lockOwners = new LockOwners();
     /// Requests that wait for what other programs do: for locks, and for contents from an archive.
@@ -77,39 +74,37 @@ public final class Calls implements Server {
     final WriteGate gate = new WriteGate();
     final StalePages stalePages;
     final KillWatch kills;
-    final Reclaimer reclaimer;
-    final Snapshots snapshots;
+    public final Reclaimer reclaimer;
+    public final Snapshots snapshots;
     final RecallFiles recallFiles;
     public final Coherence coherence;
     private volatile Consumer<ChecksumException> onDamage = _ -> {};
-    final LongReplies longReplies = new LongReplies();
+    /// Makes the call for one of Cairn's own ioctls.
+    final Function<Request, Call> admin;
     /// The data device is on another machine: the first write finds out.
     volatile boolean dataIsRemote;
     /// A thread for each call that waits. They are not virtual threads: one that waits for a disk in a native call keeps its carrier,
     /// so a stalled disk would stop every other call.
     private final ExecutorService waiters = Executors.newCachedThreadPool(Thread.ofPlatform().daemon().name("cairn-fuse-call-", 0).factory());
-    private final AtomicInteger away = new AtomicInteger();
-    private final ExecutorService background;
     /// Null when nothing is asked.
     private final CpuLatency.Asking cpuLatency;
 
     /// @param submitter  may be used until [#end] has returned
     /// @param cpuLatency told of requests that somebody waits for; null: nobody
-    public Calls(Settings settings, FileSystem fileSystem, Submitter submitter, Mounted mounted, KernelCache kernelCache,
+    public Calls(Settings settings, Submitter submitter, Function<Request, Call> admin, Mounted mounted, KernelCache kernelCache,
             CpuLatency.Asking cpuLatency, MeterRegistry registry) {
         this.settings = settings;
-        this.fileSystem = fileSystem;
         this.submitter = submitter;
+        this.admin = admin;
         accessTimes = new AccessTimes(settings.mount(), settings.options(), mounted);
         durability = Durability.of(settings.options());
         this.kernelCache = kernelCache;
         this.cpuLatency = cpuLatency;
         metrics = new FuseMetrics(registry, settings.mount(), known, settings.transport());
         if (cpuLatency != null) metrics.promptFor(cpuLatency);
-        background = Executors.newFixedThreadPool(4, Thread.ofPlatform().daemon().name("cairn-reclaim-", 0).factory());
         kills = new KillWatch(submitter);
         stalePages = new StalePages(kernelCache::contentsChanged);
-        reclaimer = new Reclaimer(fileSystem, submitter, background, known, this::unlinkedElsewhere, kernelCache::attributesChanged);
+        reclaimer = new Reclaimer(submitter, known, this::unlinkedElsewhere, kernelCache::attributesChanged);
         snapshots = new Snapshots(submitter);
         recallFiles = new RecallFiles(snapshots, reclaimer::delete);
         coherence = new Coherence(known, kernelCache, reclaimer, new Growth(submitter));
@@ -138,7 +133,7 @@ public final class Calls implements Server {
     // ---- for requests
 
     /// Reports a failed transfer, and returns the error for its caller.
-    Errno.Failure ioFailed(DataPlan plan, String verb, DeviceException why) {
+    public Errno.Failure ioFailed(DataPlan plan, String verb, DeviceException why) {
         if (why instanceof ChecksumException damage) damaged(damage);
         log.error("inode {}: {} bytes at {} cannot be {}: {}", plan.ino(), plan.bytes(), plan.offset(), verb, why.getMessage());
         return Errno.EIO.failure();
@@ -150,46 +145,20 @@ public final class Calls implements Server {
 
     /// Goes on with a request on a thread that may wait. The connection is kept until that has ended.
     void away(Runnable request) {
-        away.incrementAndGet();
-        try {
-            waiters.execute(() -> {
-                try {
-                    request.run();
-                } finally {
-                    cameBack();
-                }
-            });
-        } catch (OutOfMemoryError noThread) {
-            cameBack();
-            throw noThread;
-        }
-    }
-
-    private void cameBack() {
-        if (away.decrementAndGet() == 0 && ending)
-            synchronized (away) {
-                away.notifyAll();
-            }
-    }
-
-    /// Commits all changes so far. The result is null, or the error.
-    CompletableFuture<Errno> commit() {
-        var committed = new CompletableFuture<Errno>();
-        submitter.submit(new Coordinator.Commit(committed::complete));
-        return committed;
+        waiters.execute(request);
     }
 
     /// Asks the server for an answer that may take days. The result is null when the mount ends before.
-    CompletableFuture<ServerReply> ask(long request, ServerRequest.Builder body) {
+    public CompletableFuture<ServerReply> ask(long request, ServerRequest.Builder body) {
         var answered = new CompletableFuture<ServerReply>();
-        submitter.submit(new Coordinator.Ask(body.build(), answered::complete));
+        submitter.submit(new MountEvent.Ask(body.build(), answered::complete));
         return interruptible(request, answered);
     }
 
     /// Lets a signal end a wait that has been submitted, also a signal that has come already.
     <T> CompletableFuture<T> interruptible(long request, CompletableFuture<T> answered) {
         waiting.add(request);
-        if (isInterrupted(request)) submitter.submit(new Coordinator.StopWaiting(request));
+        if (isInterrupted(request)) submitter.submit(new MountEvent.StopWaiting(request));
         return answered.whenComplete((_, _) -> waiting.remove(request));
     }
 
@@ -212,11 +181,6 @@ public final class Calls implements Server {
         if (has(FuseProtocol.POSIX_LOCKS) && (flags & FuseProtocol.O_ACCMODE) != FuseProtocol.O_WRONLY) known.addReaders(ino, more);
     }
 
-    static Time now() {
-        var now = Instant.now();
-        return new Time(now.getEpochSecond(), now.getNano());
-    }
-
     /// @param isAwaited somebody waits for the reply
     void requestCame(boolean isAwaited) {
         metrics.started();
@@ -227,46 +191,27 @@ public final class Calls implements Server {
     void stopWaiting(long request) {
         interrupted.add(request);
         if (interrupted.size() > INTERRUPTED_MAX) interrupted.pollFirst();
-        if (waiting.contains(request)) submitter.submit(new Coordinator.StopWaiting(request));
+        if (waiting.contains(request)) submitter.submit(new MountEvent.StopWaiting(request));
     }
 
     boolean isInterrupted(long request) {
         return ending || interrupted.contains(request);
     }
 
-    // ---- what is freed in the background
-
-    /// Deletes the orphans that dead mounts left. To be called once, when requests are served.
-    ///
-    /// @return completed when that is done
-    public CompletableFuture<Void> reapLeftOvers() {
-        return reclaimer.reapLeftOvers();
-    }
-
-    /// Waits until nothing is being freed in the background: deleted files, truncated tails, orphans of dead mounts.
-    ///
-    /// @return false when there was still something to free after `timeout`
-    public boolean awaitReclaimed(Duration timeout) throws InterruptedException {
-        return reclaimer.awaitIdle(timeout);
-    }
-
     // ---- the end
 
-    /// Waits until every request that has left its reader is answered.
+    /// Ends the waits for what other programs do.
+    public void interruptAll() {
+        ending = true;
+        waiting.forEach(this::stopWaiting);
+    }
+
+    /// Waits until every request that has left its reader is answered. No reader may begin one any more.
     ///
     /// @return false when one is not after `timeout`
     public boolean awaitAnswered(Duration timeout) throws InterruptedException {
-        ending = true;
-        waiting.forEach(this::stopWaiting);
-        long deadline = System.nanoTime() + timeout.toNanos();
-        synchronized (away) {
-            while (away.get() > 0) {
-                long left = deadline - System.nanoTime();
-                if (left <= 0) return false;
-                TimeUnit.NANOSECONDS.timedWait(away, left);
-            }
-        }
-        return true;
+        waiters.shutdown();
+        return waiters.awaitTermination(timeout.toNanos(), TimeUnit.NANOSECONDS);
     }
 
     /// Deletes what was unlinked but in use: nobody can have it open any more. What is not deleted in time, the next mount deletes.
@@ -278,8 +223,7 @@ public final class Calls implements Server {
         if (answered) recallFiles.deleteAll();
         if (!reclaimer.awaitIdle(timeout)) log.info("{}: deleted files are still being freed; the next mount continues that", settings.mount());
         reclaimer.stop();
-        if (answered && reclaimer.awaitIdle(timeout)) background.shutdown();
-        if (answered) waiters.shutdown();
+        if (answered) reclaimer.awaitIdle(timeout);
         return answered & kills.stop(timeout) & stalePages.stop(timeout) & coherence.stop(timeout);
     }
 

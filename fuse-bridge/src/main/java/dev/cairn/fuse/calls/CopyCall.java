@@ -3,9 +3,12 @@ package dev.cairn.fuse.calls;
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
 import dev.cairn.block.DeviceException;
-import dev.cairn.filesystem.DataIo;
-import dev.cairn.filesystem.DataPlan;
 import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.data.Allocation;
+import dev.cairn.filesystem.data.DataIo;
+import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.data.FileData;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import java.util.function.Function;
@@ -58,7 +61,7 @@ final class CopyCall implements Call {
     private void copy() {
         var plan = request.plan;
         Function<Tx, DataPlan> planning = tx -> {
-            calls.fileSystem.planCopy(tx, fromNode, fromOffset + copied, bytes - copied, request.buffer.payload().byteSize(), plan);
+            FileData.planCopy(tx, fromNode, fromOffset + copied, bytes - copied, request.buffer.payload().byteSize(), plan);
             return plan;
         };
         while (copied < bytes) {
@@ -93,7 +96,7 @@ final class CopyCall implements Call {
         while (copied < end) {
             long at = toOffset + copied;
             copied += request.run(OperationKind.COPY_HOLE,
-                    tx -> calls.fileSystem.copyHole(tx, toNode, at, end - copied, Calls.now(), request.killPriv()), step -> {
+                    tx -> Allocation.copyHole(tx, toNode, at, end - copied, Time.now(), request.killPriv()), step -> {
                         if (step > 0) request.grew(toNode, at + step);
                     });
         }

@@ -24,7 +24,7 @@ final class Dispatch {
             case FuseProtocol.GETLK, FuseProtocol.SETLK, FuseProtocol.SETLKW -> LockCall.lock(request);
             case FuseProtocol.FLUSH -> LockCall.flush(request);
             case FuseProtocol.RELEASE -> calls.has(FuseProtocol.POSIX_LOCKS) ? LockCall.release(request) : NOTHING;
-            case FuseProtocol.IOCTL -> AdminIoctl.isOwn(Ioctls.command(buffer)) ? new AdminCall(request) : new PlainCall(request);
+            case FuseProtocol.IOCTL -> Ioctls.isAdmin(buffer) ? calls.admin.apply(request) : new PlainCall(request);
             case FuseProtocol.OPEN -> {
                 // The first ENOSYS decides for the life of the mount, and spares a round trip on each open and close.
                 if (calls.settings.negotiated().zeroMessageOpen()) throw Errno.ENOSYS.failure();
@@ -51,7 +51,7 @@ final class Dispatch {
     /// Makes all changes durable, of whatever file. The reader starts the commit, so that it runs while another thread wakes up.
     private static Call sync(Request request) {
         if (request.calls.coherence.takeLost(request.buffer.node())) throw Errno.EIO.failure();
-        var committed = request.calls.commit();
+        var committed = request.calls.submitter.commit();
         return () -> {
             var failure = request.await(committed);
             if (failure != null) throw failure.failure();

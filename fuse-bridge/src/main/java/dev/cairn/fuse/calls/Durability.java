@@ -8,7 +8,7 @@ import java.util.Set;
 ///
 /// @param names those of names
 /// @param all   all of them
-record Durability(boolean names, boolean all) {
+public record Durability(boolean names, boolean all) {
     /// @param options as /proc/self/mountinfo has them
     static Durability of(Set<String> options) {
         return new Durability(options.contains("dirsync"), options.contains("sync"));

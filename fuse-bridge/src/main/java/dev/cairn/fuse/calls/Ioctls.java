@@ -2,14 +2,21 @@ package dev.cairn.fuse.calls;
 
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
+import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import java.lang.foreign.ValueLayout;
 
-/// The ioctls by which lsattr(1) and chattr(1) read and set projects.
-final class Ioctls {
+/// The numbers of Cairn's own ioctls, and the ioctls by which lsattr(1) and chattr(1) read and set projects.
+public final class Ioctls {
+    /// Both ways. FUSE lets pass what the number itself says, at most 16 383 bytes.
+    public static final int ADMIN_BUFFER_BYTES = 8192;
+    /// `_IOWR(0xCA, N, char[8192])` with N = 1, 2, 3, 4 and 8. `AdminTable` says which one carries a request. All but a QUESTION change
+    /// something or take long, and go to a thread that may wait at once.
+    public static final int QUESTION = 3 << 30 | ADMIN_BUFFER_BYTES << 16 | 0xCA << 8 | 1, ORDER = QUESTION + 1, ARCHIVE = QUESTION + 2,
+            LOOK = QUESTION + 3, SNAPSHOTS = QUESTION + 7;
     private static final int GET_FLAGS = 0x8008_6601, SET_FLAGS = 0x4008_6602, GET_PROJECT = 0x801C_581F;
     static final int SET_PROJECT = 0x401C_5820;
     /// `struct fsxattr`
@@ -20,32 +27,37 @@ final class Ioctls {
     private Ioctls() {}
 
     /// 0 for another request than a whole IOCTL.
-    static int command(RequestBuffer request) {
+    public static int command(RequestBuffer request) {
         return request.opcode() == IOCTL && request.has(IOCTL_BYTES) ? request.argU32(IOCTL_COMMAND) : 0;
+    }
+
+    static boolean isAdmin(RequestBuffer request) {
+        int command = command(request);
+        return command >= QUESTION && command <= LOOK || command == SNAPSHOTS;
     }
 
     static void answer(RequestBuffer r, Calls calls, Tx tx) {
         r.need(IOCTL_BYTES);
         switch (r.argU32(IOCTL_COMMAND)) {
-            case GET_FLAGS -> reply(r, 4, flags(calls.fileSystem.getattr(tx, r.node())), 0);
+            case GET_FLAGS -> reply(r, 4, flags(Attributes.get(tx, r.node())), 0);
             case SET_FLAGS -> {
                 r.need(IOCTL_BYTES + 4);
-                if (r.argU32(IOCTL_BYTES) != flags(calls.fileSystem.getattr(tx, r.node()))) throw Errno.EOPNOTSUPP.failure();
+                if (r.argU32(IOCTL_BYTES) != flags(Attributes.get(tx, r.node()))) throw Errno.EOPNOTSUPP.failure();
                 reply(r, 0, 0, 0);
             }
             case GET_PROJECT -> {
-                var inode = calls.fileSystem.getattr(tx, r.node());
+                var inode = Attributes.get(tx, r.node());
                 // The kernel has 32 bits for them.
                 if (inode.project >>> 32 != 0) throw Errno.EOVERFLOW.failure();
                 reply(r, FSXATTR_BYTES, inode.isDirectory() ? INHERITS_X : 0, (int) inode.project);
             }
             case SET_PROJECT -> {
                 r.need(IOCTL_BYTES + FSXATTR_BYTES);
-                var inode = calls.fileSystem.getattr(tx, r.node());
+                var inode = Attributes.get(tx, r.node());
                 if (r.argU32(IOCTL_BYTES + FLAGS_AT) != (inode.isDirectory() ? INHERITS_X : 0)) throw Errno.EOPNOTSUPP.failure();
                 long project = Integer.toUnsignedLong(r.argU32(IOCTL_BYTES + PROJECT_AT));
                 if (project != inode.project && r.uid() != 0) throw Errno.EPERM.failure();
-                calls.fileSystem.setProject(tx, new long[] {r.node()}, project);
+                Attributes.setProject(tx, new long[] {r.node()}, project);
                 reply(r, 0, 0, 0);
             }
             // An unknown ioctl is ENOTTY to the caller; ENOSYS would make the kernel stop asking for good.

@@ -1,9 +1,9 @@
 package dev.cairn.fuse.calls;
 
-import dev.cairn.fuse.cache.Submitter;
 import dev.cairn.fuse.transport.ReplyLine;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.mount.Coordinator;
+import dev.cairn.transaction.mount.MountEvent;
+import dev.cairn.transaction.mount.Submitter;
 import java.time.Duration;
 import java.util.Collections;
 import java.util.Set;
@@ -93,7 +93,7 @@ final class KillWatch {
             if (unique == request.seen && Program.isKilled(request.pid) && request.state.compareAndSet(unique, CANCELLED)) {
                 try {
                     // First: once answered, the program closes its files, and its unlock must follow the lock that it waited for.
-                    submitter.submit(new Coordinator.Cancel(unique));
+                    submitter.submit(new MountEvent.Cancel(unique));
                     request.line.failEarly(unique, Errno.EINTR);
                 } catch (RuntimeException e) {
                     log.error("the request of killed process {} could not be ended", request.pid, e);

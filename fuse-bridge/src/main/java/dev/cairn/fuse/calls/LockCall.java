@@ -8,7 +8,7 @@ import dev.cairn.proto.FileLockAnswer;
 import dev.cairn.proto.FileLockAnswer.Outcome;
 import dev.cairn.proto.LockFile;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.mount.Coordinator;
+import dev.cairn.transaction.mount.MountEvent;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
 
@@ -67,7 +67,7 @@ record LockCall(Request request, CompletableFuture<FileLockAnswer> answered, Fil
         long waiter = request.buffer.unique();
         var asked = LockFile.newBuilder().setKind(kind).setLock(lock).setWaiter(waiter).build();
         var answered = new CompletableFuture<FileLockAnswer>();
-        request.calls.submitter.submit(new Coordinator.FileLocking(asked, answered::complete));
+        request.calls.submitter.submit(new MountEvent.FileLocking(asked, answered::complete));
         return kind == LockFile.Kind.WAIT ? request.calls.interruptible(waiter, answered) : answered;
     }
 

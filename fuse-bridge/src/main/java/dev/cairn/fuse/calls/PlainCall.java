@@ -2,8 +2,12 @@ package dev.cairn.fuse.calls;
 
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
+import dev.cairn.filesystem.Attributes;
+import dev.cairn.filesystem.Directories;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.Xattrs;
+import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.Outcome;
@@ -14,7 +18,7 @@ import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation.Hold;
 
-/// What one call of [FileSystem] answers: names, attributes, listings. The table from opcode to that call is [#kindOf] and [#attempt].
+/// What one call of the file system answers: names, attributes, listings. The table from opcode to that call is [#kindOf] and [#attempt].
 final class PlainCall implements Call {
     private static final int O_EXCL = 0200, O_TRUNC = 01000, STICKY = 01000, MAY_READ = 4, MAY_WRITE = 2;
     /// Names are at least 8 bytes as a directory entry pads them; what is usual is longer, but too large a guess costs
@@ -108,42 +112,42 @@ final class PlainCall implements Call {
         linked = unlinked = truncated = moved = movedBack = 0;
         absent = created = false;
         buffer.clearReply();
-        var fs = calls.fileSystem;
         long node = buffer.node();
         // Not when it was asked for: since then it may have waited long. Whoever reads what was there before, and later looks for
         // what has changed since, must find it.
-        if (kind.hold() != Hold.READ) now = Calls.now();
+        if (kind.hold() != Hold.READ) now = Time.now();
         switch (buffer.opcode()) {
             case LOOKUP -> {
-                var inode = fs.find(tx, node, buffer.name(0));
+                var inode = Namespace.find(tx, node, buffer.name(0));
                 absent = inode == null;
                 if (inode != null) buffer.replyEntry(inode);
             }
-            case GETATTR -> buffer.replyAttributes(fs.getattr(tx, node), false);
-            case STATX -> buffer.replyStatx(fs.getattr(tx, node));
+            case GETATTR -> buffer.replyAttributes(Attributes.get(tx, node), false);
+            case STATX -> buffer.replyStatx(Attributes.get(tx, node));
             case OPEN -> {
                 buffer.need(OPEN_BYTES);
-                buffer.replyOpened(calls.openedAs(buffer.argU32(OPEN_FLAGS), fs.getattr(tx, node).offlineBlocks > 0));
+                buffer.replyOpened(calls.openedAs(buffer.argU32(OPEN_FLAGS), Attributes.get(tx, node).offlineBlocks > 0));
             }
             case SETATTR -> setattr(tx);
-            case READLINK -> buffer.replyBytes(fs.readlink(tx, node));
+            case READLINK -> buffer.replyBytes(Namespace.readlink(tx, node));
             case SYMLINK -> {
                 var name = buffer.name(0);
-                buffer.replyEntry(fs.symlink(tx, node, name, buffer.name(name.length + 1), new Creator(buffer.uid(), buffer.gid(), 0), now));
+                buffer.replyEntry(Namespace.symlink(tx, node, name, buffer.name(name.length + 1),
+                        new Creator(buffer.uid(), buffer.gid(), 0), now));
             }
             case MKNOD -> {
                 buffer.need(MKNOD_BYTES);
-                buffer.replyEntry(fs.mknod(tx, node, buffer.name(MKNOD_BYTES), buffer.argU32(MKNOD_MODE), buffer.argU32(MKNOD_RDEV),
+                buffer.replyEntry(Namespace.mknod(tx, node, buffer.name(MKNOD_BYTES), buffer.argU32(MKNOD_MODE), buffer.argU32(MKNOD_RDEV),
                         caller(MKNOD_UMASK), now));
             }
             case MKDIR -> {
                 buffer.need(MKDIR_BYTES);
-                buffer.replyEntry(fs.mkdir(tx, node, buffer.name(MKDIR_BYTES), buffer.argU32(MKDIR_MODE), caller(MKDIR_UMASK), now));
+                buffer.replyEntry(Namespace.mkdir(tx, node, buffer.name(MKDIR_BYTES), buffer.argU32(MKDIR_MODE), caller(MKDIR_UMASK), now));
             }
             case CREATE -> create(tx);
             case TMPFILE -> {
                 buffer.need(CREATE_BYTES);
-                var inode = fs.tmpfile(tx, node, buffer.argU32(CREATE_MODE), caller(CREATE_UMASK), now);
+                var inode = Namespace.tmpfile(tx, node, buffer.argU32(CREATE_MODE), caller(CREATE_UMASK), now);
                 // From now on it is what an unlinked file is: deleted when the kernel forgets it.
                 unlinked = inode.ino;
                 created = true;
@@ -152,29 +156,29 @@ final class PlainCall implements Call {
             }
             case LINK -> {
                 buffer.need(LINK_BYTES);
-                var inode = fs.link(tx, buffer.argU64(LINK_OLD_NODE), node, buffer.name(LINK_BYTES), now);
+                var inode = Namespace.link(tx, buffer.argU64(LINK_OLD_NODE), node, buffer.name(LINK_BYTES), now);
                 linked = inode.ino;
                 buffer.replyEntryOfOld(inode);
             }
-            case UNLINK -> lost(fs.unlink(tx, node, buffer.name(0), now));
-            case RMDIR -> lost(fs.rmdir(tx, node, buffer.name(0), now));
+            case UNLINK -> lost(Namespace.unlink(tx, node, buffer.name(0), now));
+            case RMDIR -> lost(Namespace.rmdir(tx, node, buffer.name(0), now));
             case RENAME -> rename(tx, RENAME_BYTES, 0, false);
             case RENAME2 -> {
                 buffer.need(RENAME2_BYTES);
                 rename(tx, RENAME2_BYTES, buffer.argU32(RENAME2_FLAGS), calls.has(POSIX_ACL));
             }
-            case STATFS -> buffer.replyStatfs(fs.statfs(tx, node));
-            case SETXATTR -> Xattrs.set(buffer, calls, tx, now);
-            case GETXATTR -> Xattrs.get(buffer, calls, tx);
-            case LISTXATTR -> Xattrs.list(buffer, calls, tx);
-            case REMOVEXATTR -> fs.removexattr(tx, node, Xattrs.nameToChange(buffer, calls, 0), now);
+            case STATFS -> buffer.replyStatfs(Attributes.space(tx, node));
+            case SETXATTR -> XattrCalls.set(buffer, calls, tx, now);
+            case GETXATTR -> XattrCalls.get(buffer, calls, tx);
+            case LISTXATTR -> XattrCalls.list(buffer, calls, tx);
+            case REMOVEXATTR -> Xattrs.remove(tx, node, XattrCalls.nameToChange(buffer, calls, 0), now);
             case READDIR, READDIRPLUS -> {
                 boolean plus = buffer.opcode() == READDIRPLUS;
                 buffer.need(IO_BYTES);
                 int size = buffer.argU32(IO_SIZE);
                 if (size < 0) throw Errno.EINVAL.failure();
                 buffer.beginListing(plus, size);
-                fs.readdir(tx, node, buffer.argU64(IO_OFFSET), plus,
+                Directories.readdir(tx, node, buffer.argU64(IO_OFFSET), plus,
                         Math.min(size, RequestBuffer.BODY_BYTES_MAX) / (DIRENT_BYTES_USUAL + (plus ? ENTRY_BYTES : 0)) + 1, buffer);
             }
             case IOCTL -> Ioctls.answer(buffer, calls, tx);
@@ -194,12 +198,12 @@ final class PlainCall implements Call {
         var name = buffer.name(CREATE_BYTES);
         Inode inode;
         try {
-            inode = calls.fileSystem.create(tx, buffer.node(), name, buffer.argU32(CREATE_MODE), caller(CREATE_UMASK), now);
+            inode = Namespace.create(tx, buffer.node(), name, buffer.argU32(CREATE_MODE), caller(CREATE_UMASK), now);
             created = true;
             buffer.replyEntry(inode);
         } catch (Errno.Failure e) {
             if (e.errno() != Errno.EEXIST || (buffer.argU32(CREATE_FLAGS) & O_EXCL) != 0) throw e;
-            inode = openExisting(tx, calls.fileSystem.lookup(tx, buffer.node(), name), buffer.argU32(CREATE_FLAGS));
+            inode = openExisting(tx, Namespace.lookup(tx, buffer.node(), name), buffer.argU32(CREATE_FLAGS));
             if (outcome == Outcome.AGAIN) return;
             buffer.replyEntryOfOld(inode);
         }
@@ -217,8 +221,8 @@ final class PlainCall implements Call {
         boolean mayBeBusy = (truncates && inode.size > 0 || (inode.mode & 0111) != 0) && calls.known.known(inode.ino);
         if (!inode.isRegular() || mayBeBusy || (plainlyAllowed(tx, inode) & wanted) != wanted) throw Errno.ESTALE.failure();
         if (!truncates) return inode;
-        outcome = calls.fileSystem.setattr(tx, inode.ino, SetAttr.NONE.size(0).killPriv(request.killPriv()), now);
-        var cut = calls.fileSystem.getattr(tx, inode.ino);
+        outcome = Attributes.set(tx, inode.ino, SetAttr.NONE.size(0).killPriv(request.killPriv()), now);
+        var cut = Attributes.get(tx, inode.ino);
         if (outcome == Outcome.DONE && cut.truncating()) truncated = cut.ino;
         return cut;
     }
@@ -227,7 +231,7 @@ final class PlainCall implements Call {
     private int plainlyAllowed(Tx tx, Inode inode) {
         if (inode.uid == buffer.uid()) return inode.mode >> 6;
         // The kernel judges ACLs and fs.protected_regular.
-        if (inode.xattrs > 0 || (calls.fileSystem.getattr(tx, buffer.node()).mode & STICKY) != 0) return 0;
+        if (inode.xattrs > 0 || (Attributes.get(tx, buffer.node()).mode & STICKY) != 0) return 0;
         return inode.gid == buffer.gid() ? inode.mode >> 3 : inode.mode >> 3 & inode.mode;
     }
 
@@ -247,9 +251,9 @@ final class PlainCall implements Call {
                 emptyChown || (valid & FATTR_KILL_SUIDGID) != 0 ? request : null,
                 // O_TRUNC comes without a handle, too, but to no other size than 0.
                 (valid & (FATTR_SIZE | FATTR_FH)) == FATTR_SIZE && buffer.argU64(SETATTR_SIZE) != 0);
-        outcome = calls.fileSystem.setattr(tx, buffer.node(), change, now);
+        outcome = Attributes.set(tx, buffer.node(), change, now);
         if (outcome == Outcome.AGAIN) return;
-        var inode = calls.fileSystem.getattr(tx, buffer.node());
+        var inode = Attributes.get(tx, buffer.node());
         if (change.size() != null && inode.truncating()) truncated = inode.ino;
         buffer.replyAttributes(inode, true);
     }
@@ -264,15 +268,14 @@ final class PlainCall implements Call {
 
     private void rename(Tx tx, int namesAt, int flags, boolean acls) {
         buffer.need(namesAt);
-        var fs = calls.fileSystem;
         var from = buffer.name(namesAt);
         var to = buffer.name(namesAt + from.length + 1);
         long fromDir = buffer.node(), toDir = buffer.argU64(RENAME_NEW_DIR);
-        var replaced = fs.rename(tx, fromDir, from, toDir, to, flags, new Creator(buffer.uid(), buffer.gid(), 0, acls), now);
+        var replaced = Namespace.rename(tx, fromDir, from, toDir, to, flags, new Creator(buffer.uid(), buffer.gid(), 0, acls), now);
         if (replaced != null) lost(replaced);
         if (toDir == fromDir) return;
-        moved = directoryNumber(fs.lookup(tx, toDir, to));
-        if ((flags & Flags.RENAME_EXCHANGE) != 0) movedBack = directoryNumber(fs.lookup(tx, fromDir, from));
+        moved = directoryNumber(Namespace.lookup(tx, toDir, to));
+        if ((flags & Flags.RENAME_EXCHANGE) != 0) movedBack = directoryNumber(Namespace.lookup(tx, fromDir, from));
         // Telling the kernel of a new parent may wait.
         if (moved != 0 || movedBack != 0) request.mayWait();
     }

@@ -5,11 +5,15 @@ import java.math.BigInteger;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
+import java.util.Set;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 
 /// A process as /proc knows it.
 ///
 /// @param nice as nice(1) has it
-record Program(String name, int nice) {
+public record Program(String name, int nice) {
     private static final Program UNKNOWN = new Program("", 0);
     /// Among the fields after the name, which is in parentheses and may hold anything.
     private static final int NICE_FIELD = 16;
@@ -30,15 +34,28 @@ record Program(String name, int nice) {
     /// Whether a signal is ending the thread. The kernel marks that with a pending SIGKILL, whichever signal it was.
     /// While the thread closes its files, only the process' own signal is left, and its memory is gone.
     static boolean isKilled(int pid) {
-        if (pid <= 0) return false;
+        var status = status(pid);
+        boolean exits = values(status, "VmSize:").findAny().isEmpty();
+        return Stream.concat(values(status, "SigPnd:"), values(status, "ShdPnd:")).map(mask -> new BigInteger(mask, 16))
+                .anyMatch(pending -> pending.testBit(SIGKILL - 1) || exits && pending.signum() != 0);
+    }
+
+    /// The supplementary groups, which requests do not carry.
+    public static Set<Long> groups(int pid) {
+        return values(status(pid), "Groups:").map(Long::valueOf).collect(Collectors.toSet());
+    }
+
+    /// Empty when there is no such process here.
+    private static List<String> status(int pid) {
         try {
-            var status = Files.readAllLines(Path.of("/proc", Integer.toString(pid), "status"), StandardCharsets.ISO_8859_1);
-            boolean exits = status.stream().noneMatch(line -> line.startsWith("VmSize:"));
-            return status.stream().filter(line -> line.startsWith("SigPnd:") || line.startsWith("ShdPnd:"))
-                    .map(line -> new BigInteger(line.substring(line.indexOf(':') + 1).strip(), 16))
-                    .anyMatch(pending -> pending.testBit(SIGKILL - 1) || exits && pending.signum() != 0);
+            return pid <= 0 ? List.of()
+                    : Files.readAllLines(Path.of("/proc", Integer.toString(pid), "status"), StandardCharsets.ISO_8859_1);
         } catch (IOException gone) {
-            return false;
+            return List.of();
         }
+    }
+
+    private static Stream<String> values(List<String> status, String field) {
+        return status.stream().filter(line -> line.startsWith(field)).flatMap(line -> Stream.of(line.split("\\s+")).skip(1));
     }
 }

@@ -3,9 +3,10 @@ package dev.cairn.fuse.calls;
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
 import dev.cairn.block.DeviceException;
-import dev.cairn.filesystem.DataIo;
-import dev.cairn.filesystem.DataPlan;
 import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.data.DataIo;
+import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.data.FileData;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.linux.Libc;
 import dev.cairn.transaction.Errno;
@@ -54,7 +55,7 @@ final class ReadCall implements Call {
     }
 
     private DataPlan plan(Tx tx) {
-        calls.fileSystem.planRead(tx, ino, offset, size, plan);
+        FileData.planRead(tx, ino, offset, size, plan);
         return plan;
     }
 

@@ -1,7 +1,8 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.filesystem.Inode;
-import dev.cairn.filesystem.StandIns;
+import dev.cairn.filesystem.data.StandIns;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation.Hold;
 import java.util.LinkedHashMap;
@@ -51,7 +52,7 @@ final class RecallFiles {
                 standIn.readers++;
                 return standIn.source;
             }
-        var now = Calls.now();
+        var now = Time.now();
         var source = new Source(snapshots.operate(Hold.ALLOCATE, tx -> StandIns.create(tx, contents, now)), contents.version());
         standIns.put(source.ino, new StandIn(file.ino, source));
         return source;

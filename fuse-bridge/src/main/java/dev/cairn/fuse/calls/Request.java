@@ -10,7 +10,7 @@ import static dev.cairn.fuse.wire.FuseProtocol.READ;
 import static dev.cairn.fuse.wire.FuseProtocol.WRITE;
 import static dev.cairn.fuse.wire.FuseProtocol.isOneWay;
 
-import dev.cairn.filesystem.DataPlan;
+import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.values.KillPriv;
 import dev.cairn.filesystem.values.Offline;
@@ -40,13 +40,13 @@ import org.slf4j.LoggerFactory;
 ///     reader:   read -> serve -+-> reply -> next read into the same buffer
 ///                              '-> WouldBlock -> next read into another buffer
 ///     waiter:                      serve again -> reply
-final class Request implements Server.Exchange, KillPriv {
+public final class Request implements Server.Exchange, KillPriv {
     private static final Logger log = LoggerFactory.getLogger(Request.class);
 
-    final Calls calls;
-    final RequestBuffer buffer;
+    public final Calls calls;
+    public final RequestBuffer buffer;
     /// Of a read. It keeps the file's lock until the reply is sent.
-    final DataPlan plan = new DataPlan();
+    public final DataPlan plan = new DataPlan();
     final PageReads.Slot pageRead;
     private final ReplyLine line;
     private final KillWatch.Watched watched;
@@ -178,7 +178,7 @@ final class Request implements Server.Exchange, KillPriv {
     // ---- operations
 
     /// Runs an operation and returns what its last attempt has returned. It waits for offline blocks that the operation needs.
-    <T> T run(OperationKind kind, Function<Tx, T> attempt) {
+    public <T> T run(OperationKind kind, Function<Tx, T> attempt) {
         return run(kind, attempt, _ -> {});
     }
 
@@ -215,22 +215,22 @@ final class Request implements Server.Exchange, KillPriv {
         snapshot = view;
     }
 
-    boolean isInSnapshot() {
+    public boolean isInSnapshot() {
         return snapshot != null;
     }
 
     /// Returns when all changes of the mount are durable. Other writes of the file go on meanwhile.
-    void commit() {
+    public void commit() {
         mayWait();
         leaveGate();
-        var failure = calls.commit().join();
+        var failure = calls.submitter.commit().join();
         if (failure != null) throw failure.failure();
     }
 
     // ---- waiting
 
     /// Returns only on a thread that may wait. Inside an attempt it undoes the attempt.
-    void mayWait() {
+    public void mayWait() {
         if (onReader) throw new WouldBlock();
     }
 
@@ -252,7 +252,7 @@ final class Request implements Server.Exchange, KillPriv {
     }
 
     /// Returns when the kernel has dropped its pages of the range, or is about to.
-    void dropPages(long ino, long from, long bytes) {
+    public void dropPages(long ino, long from, long bytes) {
         mayWait();
         calls.kernelCache.attributesChanged(ino);
         if (calls.stalePages.mayWait()) {
@@ -268,7 +268,7 @@ final class Request implements Server.Exchange, KillPriv {
     }
 
     /// As [#enterGate], for the whole file.
-    void enterGateAlone(long ino) {
+    public void enterGateAlone(long ino) {
         if (turn != null && !turn.isAlone()) leaveGate();
         enter(turn != null ? turn : calls.gate.enterAlone(ino));
     }
@@ -335,7 +335,7 @@ final class Request implements Server.Exchange, KillPriv {
     /// The kernel does not say all groups of a caller. Its process knows; when it has gone nobody waits for the answer.
     @Override
     public boolean isMember(int group) {
-        return buffer.uid() == 0 || buffer.gid() == group || Groups.ofProcess(buffer.pid()).contains(Integer.toUnsignedLong(group));
+        return buffer.uid() == 0 || buffer.gid() == group || Program.groups(buffer.pid()).contains(Integer.toUnsignedLong(group));
     }
 
     @Override

@@ -1,6 +1,8 @@
 package dev.cairn.fuse.calls;
 
+import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.values.Flags;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.transaction.Errno;
@@ -37,12 +39,11 @@ record SeekCall(Request request) implements Call {
     }
 
     private Hole findHole(Tx tx, long ino, long offset, boolean data) {
-        var files = request.calls.fileSystem;
-        long size = files.getattr(tx, ino).size;
+        long size = Attributes.get(tx, ino).size;
         if (offset < 0 || offset >= size) throw Errno.ENXIO.failure();
-        long start = data ? offset : files.lseek(tx, ino, offset, Flags.SEEK_HOLE);
+        long start = data ? offset : FileData.lseek(tx, ino, offset, Flags.SEEK_HOLE);
         try {
-            return new Hole(start, start == size ? size : files.lseek(tx, ino, start, Flags.SEEK_DATA), size);
+            return new Hole(start, start == size ? size : FileData.lseek(tx, ino, start, Flags.SEEK_DATA), size);
         } catch (Errno.Failure e) {
             if (e.errno() != Errno.ENXIO) throw e;
             return new Hole(start, size, size);

@@ -57,7 +57,10 @@ import static dev.cairn.fuse.wire.FuseProtocol.TMPFILE;
 import static dev.cairn.fuse.wire.FuseProtocol.UNLINK;
 import static dev.cairn.fuse.wire.FuseProtocol.WRITE;
 
+import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.data.FileData;
+import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.transaction.Errno;
@@ -94,7 +97,7 @@ final class SnapshotCall implements Call {
             case RENAME, RENAME2 -> either(request, RENAME_NEW_DIR);
             case LINK -> either(request, LINK_OLD_NODE);
             case COPY_FILE_RANGE, COPY_FILE_RANGE_64 -> either(request, COPY_TO_NODE);
-            case IOCTL -> SnapshotNodes.isInSnapshot(request.node()) && Ioctls.command(request) != AdminIoctl.SNAPSHOTS;
+            case IOCTL -> SnapshotNodes.isInSnapshot(request.node()) && Ioctls.command(request) != Ioctls.SNAPSHOTS;
             default -> SnapshotNodes.isInSnapshot(request.node());
         };
     }
@@ -132,7 +135,7 @@ final class SnapshotCall implements Call {
     private Inode directory(boolean onlyWithSnapshots) {
         var list = calls.snapshots.list(GetSnapshots.newBuilder());
         if (onlyWithSnapshots && list.getSnapshotsCount() == 0) throw Errno.ENOENT.failure();
-        var inode = calls.snapshots.operate(Hold.READ, tx -> calls.fileSystem.getattr(tx, Inode.ROOT_INO));
+        var inode = calls.snapshots.operate(Hold.READ, tx -> Attributes.get(tx, Inode.ROOT_INO));
         inode.mode = Inode.S_IFDIR | 0555;
         inode.nlink = 1;
         inode.size = 0;
@@ -152,7 +155,7 @@ final class SnapshotCall implements Call {
                 if (found.getSnapshotsCount() == 0) throw Errno.ENOENT.failure();
                 int nr = found.getSnapshots(0).getNr();
                 buffer.inSnapshot(nr, false);
-                buffer.replyEntry(calls.fileSystem.getattr(calls.snapshots.open(nr), Inode.ROOT_INO));
+                buffer.replyEntry(Attributes.get(calls.snapshots.open(nr), Inode.ROOT_INO));
             }
             case READDIR, READDIRPLUS -> list();
             case GETXATTR -> throw Errno.ENODATA.failure();
@@ -187,17 +190,17 @@ final class SnapshotCall implements Call {
         request.lookAt(view);
         switch (buffer.opcode()) {
             case READ -> request.replyPayload(new SnapshotRead(request, nr, view).read());
-            case LOOKUP -> buffer.replyEntry(calls.fileSystem.lookup(view, buffer.node(), buffer.name(0)));
+            case LOOKUP -> buffer.replyEntry(Namespace.lookup(view, buffer.node(), buffer.name(0)));
             case LSEEK -> {
                 buffer.need(LSEEK_BYTES);
-                buffer.replyNumber(calls.fileSystem.lseek(view, buffer.node(), buffer.argU64(LSEEK_OFFSET), buffer.argU32(LSEEK_WHENCE)));
+                buffer.replyNumber(FileData.lseek(view, buffer.node(), buffer.argU64(LSEEK_OFFSET), buffer.argU32(LSEEK_WHENCE)));
             }
             case OPEN -> {
                 buffer.need(OPEN_BYTES);
                 if ((buffer.argU32(OPEN_FLAGS) & O_ACCMODE) != O_RDONLY) throw Errno.EROFS.failure();
                 new PlainCall(request).serve();
             }
-            default -> (AdminIoctl.isOwn(Ioctls.command(buffer)) ? new AdminCall(request) : new PlainCall(request)).serve();
+            default -> (Ioctls.isAdmin(buffer) ? calls.admin.apply(request) : new PlainCall(request)).serve();
         }
     }
 }

@@ -5,10 +5,12 @@ import static dev.cairn.fuse.wire.FuseProtocol.IO_OFFSET;
 import static dev.cairn.fuse.wire.FuseProtocol.IO_SIZE;
 
 import dev.cairn.block.DeviceException;
-import dev.cairn.filesystem.DataIo;
-import dev.cairn.filesystem.DataPlan;
+import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.data.DataIo;
+import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.filesystem.values.Offline;
 import dev.cairn.filesystem.values.Sizes;
@@ -48,7 +50,7 @@ final class SnapshotRead {
         calls = request.calls;
         plan = request.plan;
         into = buffer.payload();
-        inode = calls.fileSystem.getattr(view, buffer.node());
+        inode = Attributes.get(view, buffer.node());
         offset = buffer.argU64(IO_OFFSET);
         position = offset;
         end = offset + Math.clamp(inode.size - offset, 0, Math.min(Integer.toUnsignedLong(buffer.argU32(IO_SIZE)), into.byteSize()));
@@ -58,13 +60,13 @@ final class SnapshotRead {
     long read() {
         while (position < end) {
             try {
-                calls.fileSystem.planRead(view, inode.ino, position, end - position, plan);
+                FileData.planRead(view, inode.ino, position, end - position, plan);
             } catch (Offline offline) {
                 if (offline.block * BLOCK <= position) {
                     recall(offline.version, Math.min(end, (offline.block + offline.count) * BLOCK));
                     continue;
                 }
-                calls.fileSystem.planRead(view, inode.ino, position, offline.block * BLOCK - position, plan);
+                FileData.planRead(view, inode.ino, position, offline.block * BLOCK - position, plan);
             }
             transfer();
         }
@@ -76,8 +78,8 @@ final class SnapshotRead {
         var source = calls.recallFiles.open(view, inode, version);
         try {
             request.runLive(OperationKind.READ, null, live -> {
-                if (calls.fileSystem.getattr(live, source.ino()).dataVersion != source.dataVersion()) throw Errno.ESTALE.failure();
-                calls.fileSystem.planRead(live, source.ino(), position, offlineEnd - position, plan);
+                if (Attributes.get(live, source.ino()).dataVersion != source.dataVersion()) throw Errno.ESTALE.failure();
+                FileData.planRead(live, source.ino(), position, offlineEnd - position, plan);
                 return plan;
             }, _ -> {});
         } catch (Errno.Failure e) {

@@ -1,7 +1,7 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.block.Formats;
-import dev.cairn.fuse.cache.Submitter;
+import dev.cairn.transaction.mount.Submitter;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.ServerRequest;
@@ -29,7 +29,7 @@ public final class Snapshots {
         this.submitter = submitter;
     }
 
-    SnapshotList list(GetSnapshots.Builder asked) {
+    public SnapshotList list(GetSnapshots.Builder asked) {
         // The server of an older volume may not know the question.
         return operate(Operation.Hold.READ, tx -> tx.format() < Formats.V3 ? SnapshotList.getDefaultInstance()
                 : tx.ask(ServerRequest.newBuilder().setGetSnapshots(asked)).getSnapshots());
@@ -43,7 +43,7 @@ public final class Snapshots {
         return all;
     }
 
-    SnapshotsChanged change(ChangeSnapshots change) {
+    public SnapshotsChanged change(ChangeSnapshots change) {
         return operate(Operation.Hold.READ, tx -> {
             if (tx.format() < Formats.V3)
                 return SnapshotsChanged.newBuilder().setRefused("snapshots need format 3: run 'cairn upgrade' first").build();
@@ -74,6 +74,6 @@ public final class Snapshots {
 
     /// Runs an operation on the live volume.
     <T> T operate(Operation.Hold hold, Function<Tx, T> body) {
-        return submitter.run("snapshot", hold, body);
+        return submitter.run("snapshot", hold, null, body);
     }
 }

@@ -1,12 +1,15 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.block.DeviceException;
-import dev.cairn.filesystem.DataIo;
-import dev.cairn.filesystem.DataPlan;
 import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.data.Allocation;
+import dev.cairn.filesystem.data.DataIo;
+import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.data.Writes;
 import dev.cairn.filesystem.values.KillPriv;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.Tx;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -55,7 +58,7 @@ final class Writing {
             }
             try {
                 store(plan);
-                request.runLive(OperationKind.FINISH_WRITE, plan.pin(), tx -> calls.fileSystem.finishWrite(tx, plan, Calls.now(), killPriv),
+                request.runLive(OperationKind.FINISH_WRITE, plan.pin(), tx -> Writes.finish(tx, plan, Time.now(), killPriv),
                         outcome -> finished(plan, outcome));
             } catch (RuntimeException | Error e) {
                 abandon(plan);
@@ -66,10 +69,9 @@ final class Writing {
     }
 
     private Outcome plan(Tx tx, DataPlan plan) {
-        var files = calls.fileSystem;
-        if (mode == Mode.AT_OFFSET) return files.planWrite(tx, ino, offset + written, bytes - written, plan);
-        if (mode == Mode.AT_END) return files.planAppend(tx, ino, bytes - written, plan);
-        files.planZero(tx, ino, offset, bytes, mode == Mode.ENDS_OF_HOLE, plan);
+        if (mode == Mode.AT_OFFSET) return Writes.plan(tx, ino, offset + written, bytes - written, plan, calls.settings.preallocation());
+        if (mode == Mode.AT_END) return Writes.planAppend(tx, ino, bytes - written, plan, calls.settings.preallocation());
+        Allocation.planZero(tx, ino, offset, bytes, mode == Mode.ENDS_OF_HOLE, plan);
         return Outcome.DONE;
     }
 
@@ -106,7 +108,7 @@ final class Writing {
     /// Gives the plan's blocks back. The request does not wait for that, and its later operations come after it.
     private void abandon(DataPlan plan) {
         calls.submitter.start(request.name(), OperationKind.ABANDON_WRITE.hold(), plan.pin(), tx -> {
-            calls.fileSystem.abandonWrite(tx, plan);
+            Writes.abandon(tx, plan);
             return null;
         }).whenComplete((_, failure) -> {
             plan.release();

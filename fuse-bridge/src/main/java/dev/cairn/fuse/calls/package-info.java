@@ -3,6 +3,4 @@
 /// Start at [Dispatch], the table from opcode to [Call]. A call is an ordinary method: [ReadCall], [WriteCall], [CopyCall], [AllocateCall],
 /// [SeekCall], [LockCall], and [PlainCall] for all that is one call of the file system. [Request] runs it, on the reader's thread or, when it
 /// has to wait, on another one. [Calls] is what the requests of a mount share. [WriteGate] keeps writes of the same blocks apart.
-///
-/// [AdminIoctl] is the way from the command line to a mounted volume, and [AdminTable] has its requests.
 package dev.cairn.fuse.calls;

@@ -2,9 +2,8 @@ package dev.cairn.fuse.mount;
 
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
-import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.values.ChecksumException;
-import dev.cairn.fuse.cache.Submitter;
+import dev.cairn.fuse.admin.AdminCall;
 import dev.cairn.fuse.calls.Calls;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.DeviceReaders;
@@ -15,6 +14,7 @@ import dev.cairn.fuse.wire.CachePolicy;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.linux.Libc;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.mount.Submitter;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.lang.foreign.Arena;
@@ -95,17 +95,17 @@ public final class FuseSession {
     ///
     /// @param onEnd told once, on a thread of the session's own, when it has ended for whatever reason
     /// @throws IOException with a message for the user, when mounting is not possible
-    public static FuseSession start(Settings settings, FileSystem fileSystem, Submitter submitter,
+    public static FuseSession start(Settings settings, Submitter submitter,
             MeterRegistry registry, Consumer<End> onEnd) throws IOException {
         var rings = rings(settings.transport());
         try {
-            return on(FuseMount.mount(settings.directory(), settings.mount()), rings, settings, fileSystem, submitter,
+            return on(FuseMount.mount(settings.directory(), settings.mount()), rings, settings, submitter,
                     registry, onEnd);
         } catch (RingsRefused e) {
             rings.discard();
             if (settings.transport() == Transport.IO_URING) throw e;
             log.warn("{}; mounting again, with /dev/fuse", e.getMessage());
-            return start(settings.transport(Transport.DEV_FUSE), fileSystem, submitter, registry, onEnd);
+            return start(settings.transport(Transport.DEV_FUSE), submitter, registry, onEnd);
         } catch (IOException | RuntimeException | Error e) {
             if (rings != null) rings.discard();
             throw e;
@@ -133,15 +133,15 @@ public final class FuseSession {
     }
 
     /// @param rings null: /dev/fuse only
-    static FuseSession on(FuseMount mount, Rings rings, Settings settings, FileSystem fileSystem,
-            Submitter submitter, MeterRegistry registry, Consumer<End> onEnd) throws IOException {
+    static FuseSession on(FuseMount mount, Rings rings, Settings settings, Submitter submitter, MeterRegistry registry,
+            Consumer<End> onEnd) throws IOException {
         FuseSession session;
         try {
             var negotiated = handshake(mount, settings, rings != null);
             if (rings != null && !negotiated.has(OVER_IO_URING))
                 throw new RingsRefused("transport io-uring was switched off just now", null);
             mount.raiseReadAhead();
-            session = new FuseSession(mount, rings, settings, negotiated, fileSystem, submitter, registry);
+            session = new FuseSession(mount, rings, settings, negotiated, submitter, registry);
         } catch (IOException | RuntimeException | Error e) {
             mount.abort();
             Libc.close(mount.fd());
@@ -152,14 +152,16 @@ public final class FuseSession {
         return session;
     }
 
-    private FuseSession(FuseMount mount, Rings rings, Settings settings, InitNegotiation negotiated, FileSystem fileSystem,
-            Submitter submitter, MeterRegistry registry) {
+    private FuseSession(FuseMount mount, Rings rings, Settings settings, InitNegotiation negotiated, Submitter submitter,
+            MeterRegistry registry) {
         this.mount = mount;
         this.rings = rings;
         cpuLatency = asking(settings.cpuLatency());
         var options = settings.mount();
-        calls = new Calls(new Calls.Settings(mount.point().toString(), options.texts(), options.parallelDirectWrites(), settings.cache().with(negotiated), negotiated,
-                transport(), settings.fsid(), settings.rid()), fileSystem, submitter, mount::options, new KernelCache(mount.fd(), negotiated.minor()), cpuLatency, registry);
+        calls = new Calls(new Calls.Settings(mount.point().toString(), options.texts(), options.parallelDirectWrites(),
+                options.preallocation(),
+                settings.cache().with(negotiated), negotiated, transport(), settings.fsid(), settings.rid()),
+                submitter, AdminCall.ofOneMount(), mount::options, new KernelCache(mount.fd(), negotiated.minor()), cpuLatency, registry);
         if (settings.locks() != null) settings.locks().listener.serves(calls.coherence);
         readers = new DeviceReaders(mount.point().toString(), mount.fd(), calls, rings != null, this::lost);
         // Each reader is the server of one client at a time. Beside rings, one is enough for what does not go over them.
@@ -184,19 +186,14 @@ public final class FuseSession {
             ended.join();
             throw new RingsRefused(e.getMessage(), e);
         }
-        orphansReaped = calls.reapLeftOvers();
+        orphansReaped = calls.reclaimer.reapLeftOvers();
     }
 
     // ---- for others
 
-    /// Where the volume is mounted, as an absolute path.
     /// See [Calls#onDamage].
     public void onDamage(Consumer<ChecksumException> listener) {
         calls.onDamage(listener);
-    }
-
-    public Path mountPoint() {
-        return mount.point();
     }
 
     /// How requests travel: DEV_FUSE or IO_URING.
@@ -222,7 +219,7 @@ public final class FuseSession {
     ///
     /// @return false when there was still something to free after `timeout`
     public boolean awaitReclaimed(Duration timeout) throws InterruptedException {
-        return calls.awaitReclaimed(timeout);
+        return calls.reclaimer.awaitIdle(timeout);
     }
 
     /// Unmounts if nobody uses the mount any more; [#ended] completes soon after. Nothing changes when it throws.
@@ -313,7 +310,8 @@ public final class FuseSession {
             if (end == End.UNMOUNTED && mount.isLeftDead()) end = End.ABORTED;
             // Unless the mount itself has gone, whoever uses it would wait for ever.
             if (end != End.UNMOUNTED) mount.abort();
-            boolean all = calls.awaitAnswered(DRAIN_MAX) & (rings == null || rings.awaitEnded(DRAIN_MAX));
+            calls.interruptAll();
+            boolean all = (rings == null || rings.awaitEnded(DRAIN_MAX)) && calls.awaitAnswered(DRAIN_MAX);
             // While somebody may still answer, the descriptor must not become another file's.
             if (calls.end(all, DRAIN_MAX)) {
                 Libc.close(mount.fd());

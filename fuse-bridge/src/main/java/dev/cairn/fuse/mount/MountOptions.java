@@ -1,5 +1,6 @@
 package dev.cairn.fuse.mount;
 
+import dev.cairn.filesystem.data.Preallocation;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountCalls;
@@ -19,38 +20,14 @@ import java.util.stream.Stream;
 /// @param localLocks fcntl(2) and flock(2) hold on this machine only. Otherwise, where others share the volume, opening and closing a file are
 ///                   messages to the node
 public record MountOptions(String source, boolean allowOther, boolean readOnly, boolean acl, boolean parallelDirectWrites, boolean localLocks,
-        Set<MountFlag> flags) {
+                           Set<MountFlag> flags, Preallocation preallocation) {
     public MountOptions {
         flags = Set.copyOf(flags);
     }
 
     /// For everybody when root mounts, as any disk file system; otherwise for the user alone.
-    public static MountOptions of(String source) {
-        return new MountOptions(source, Libc.effectiveUid() == 0, false, true, false, false, Set.of());
-    }
-
-    public MountOptions readOnly(boolean to) {
-        return new MountOptions(source, allowOther, to, acl, parallelDirectWrites, localLocks, flags);
-    }
-
-    public MountOptions allowOther(boolean to) {
-        return new MountOptions(source, to, readOnly, acl, parallelDirectWrites, localLocks, flags);
-    }
-
-    public MountOptions acl(boolean to) {
-        return new MountOptions(source, allowOther, readOnly, to, parallelDirectWrites, localLocks, flags);
-    }
-
-    public MountOptions parallelDirectWrites(boolean to) {
-        return new MountOptions(source, allowOther, readOnly, acl, to, localLocks, flags);
-    }
-
-    public MountOptions localLocks(boolean to) {
-        return new MountOptions(source, allowOther, readOnly, acl, parallelDirectWrites, to, flags);
-    }
-
-    public MountOptions flags(Set<MountFlag> to) {
-        return new MountOptions(source, allowOther, readOnly, acl, parallelDirectWrites, localLocks, to);
+    public static MountOptions of(String source, MountFlag... flags) {
+        return new MountOptions(source, Libc.effectiveUid() == 0, false, true, false, false, Set.of(flags), Preallocation.DEFAULT);
     }
 
     /// As /proc/self/mountinfo has them.

@@ -13,12 +13,12 @@ import org.slf4j.LoggerFactory;
 /// caches does it here, where each method says for whom it waits.
 public final class KernelCache {
     private static final Logger log = LoggerFactory.getLogger(KernelCache.class);
-    private static final int EFAULT = 14;
+    private static final int EFAULT = 14, NOTICE_BYTES = OUT_HEADER_BYTES + NOTIFY_INVAL_INODE_BYTES;
 
     private final int fd, minor;
     /// A direct write tells the kernel something, and there are many.
     private final ThreadLocal<MemorySegment> notices =
-            ThreadLocal.withInitial(() -> Arena.ofAuto().allocate(OUT_HEADER_BYTES + NOTIFY_INVAL_INODE_BYTES, 8));
+            ThreadLocal.withInitial(() -> Arena.ofAuto().allocate(NOTICE_BYTES, 8));
 
     /// @param fd    the connection
     /// @param minor the negotiated version: a kernel refuses notices that are newer
@@ -40,11 +40,7 @@ public final class KernelCache {
     public void namesChanged() {
         // Such a kernel caches no names of a shared volume.
         if (minor < MINOR_EPOCH) return;
-        var out = notices.get();
-        out.set(U32, OUT_LEN, OUT_HEADER_BYTES);
-        out.set(U32, OUT_ERROR, NOTIFY_INC_EPOCH);
-        out.set(U64, OUT_UNIQUE, 0);
-        long result = Libc.write(fd, out, OUT_HEADER_BYTES);
+        long result = Libc.write(fd, notice(NOTIFY_INC_EPOCH, OUT_HEADER_BYTES), OUT_HEADER_BYTES);
         if (result < 0 && !isGone(-result)) log.error("names have changed; what the kernel has cached stays wrong until it asks again: {}",
                 Libc.reason((int) -result));
     }
@@ -70,9 +66,7 @@ public final class KernelCache {
     /// Raises the kernel's size of a file. Only storing a byte at the end does that, and without the file's lock no byte is known to be
     /// right. So the byte's address is null: the kernel sets the size, waits for the last page, copies nothing and answers EFAULT.
     public void grew(long ino, long size) {
-        var out = notices.get().fill((byte) 0);
-        out.set(U32, OUT_LEN, (int) out.byteSize() + 1);
-        out.set(U32, OUT_ERROR, NOTIFY_STORE);
+        var out = notice(NOTIFY_STORE, NOTICE_BYTES + 1);
         out.set(U64, OUT_HEADER_BYTES + NOTIFY_STORE_NODE, ino);
         out.set(U64, OUT_HEADER_BYTES + NOTIFY_STORE_OFFSET, size - 1);
         out.set(U32, OUT_HEADER_BYTES + NOTIFY_STORE_SIZE, 1);
@@ -99,11 +93,7 @@ public final class KernelCache {
 
     /// The kernel forgets an inode now if nobody has it open.
     public void prune(long ino) {
-        var out = notices.get();
-        out.set(U32, OUT_LEN, OUT_HEADER_BYTES + NOTIFY_PRUNE_ONE_BYTES);
-        out.set(U32, OUT_ERROR, NOTIFY_PRUNE);
-        out.set(U64, OUT_UNIQUE, 0);
-        out.asSlice(OUT_HEADER_BYTES, NOTIFY_PRUNE_ONE_BYTES).fill((byte) 0);
+        var out = notice(NOTIFY_PRUNE, OUT_HEADER_BYTES + NOTIFY_PRUNE_ONE_BYTES);
         out.set(U32, OUT_HEADER_BYTES + NOTIFY_PRUNE_COUNT, 1);
         out.set(U64, OUT_HEADER_BYTES + NOTIFY_PRUNE_FIRST, ino);
         Libc.write(fd, out, OUT_HEADER_BYTES + NOTIFY_PRUNE_ONE_BYTES);
@@ -142,13 +132,18 @@ public final class KernelCache {
     }
 
     private long sendInvalidation(long ino, long offset, long length) {
-        var out = notices.get();
-        out.set(U32, OUT_LEN, (int) out.byteSize());
-        out.set(U32, OUT_ERROR, NOTIFY_INVAL_INODE);
-        out.set(U64, OUT_UNIQUE, 0);
+        var out = notice(NOTIFY_INVAL_INODE, NOTICE_BYTES);
         out.set(U64, OUT_HEADER_BYTES + NOTIFY_INVAL_INODE_NODE, ino);
         out.set(U64, OUT_HEADER_BYTES + NOTIFY_INVAL_INODE_OFFSET, offset);
         out.set(U64, OUT_HEADER_BYTES + NOTIFY_INVAL_INODE_LENGTH, length);
         return Libc.write(fd, out, out.byteSize());
+    }
+
+    /// A header, and zeros behind it.
+    private MemorySegment notice(int code, int bytes) {
+        var out = notices.get().fill((byte) 0);
+        out.set(U32, OUT_LEN, bytes);
+        out.set(U32, OUT_ERROR, code);
+        return out;
     }
 }

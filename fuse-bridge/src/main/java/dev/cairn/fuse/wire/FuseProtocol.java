@@ -14,7 +14,6 @@ public final class FuseProtocol {
     /// Linux 5.4 (2019). Older kernels lack max_pages and zero-message opendir in one place or the other; what they have is
     /// not worth a second code path.
     public static final int MINOR_OLDEST = 31;
-    public static final long ROOT_NODE = 1;
 
     public static final ValueLayout.OfInt U32 = ValueLayout.JAVA_INT_UNALIGNED.withOrder(ByteOrder.LITTLE_ENDIAN);
     public static final ValueLayout.OfLong U64 = ValueLayout.JAVA_LONG_UNALIGNED.withOrder(ByteOrder.LITTLE_ENDIAN);
@@ -93,9 +92,7 @@ public final class FuseProtocol {
     // struct fuse_attr_out: attr_valid, attr_valid_nsec, dummy, attr
     public static final int ATTR_OUT_VALID = 0, ATTR_OUT_VALID_NSEC = 8, ATTR_OUT_ATTR = 16, ATTR_OUT_BYTES = 104;
 
-    // struct fuse_statx_in { u32 getattr_flags, reserved; u64 fh; u32 sx_flags, sx_mask; }
     // struct fuse_statx_out { u64 attr_valid; u32 attr_valid_nsec, flags; u64 spare[2]; struct statx stat; }
-    public static final int STATX_IN_BYTES = 24;
     public static final int STATX_OUT_VALID = 0, STATX_OUT_VALID_NSEC = 8, STATX_OUT_STAT = 32, STATX_OUT_BYTES = 288;
     // struct statx of linux/stat.h
     public static final int STX_MASK = 0, STX_BLKSIZE = 4, STX_NLINK = 16, STX_UID = 20, STX_GID = 24, STX_MODE = 28,
@@ -103,8 +100,6 @@ public final class FuseProtocol {
             STX_MTIME = 112, STX_RDEV_MAJOR = 128, STX_RDEV_MINOR = 132;
     public static final int STATX_BASIC_STATS_AND_BTIME = 0xfff;
 
-    // struct fuse_getattr_in { u32 flags, dummy; u64 fh; }
-    public static final int GETATTR_BYTES = 16;
     // struct fuse_setattr_in
     public static final int SETATTR_VALID = 0, SETATTR_SIZE = 16, SETATTR_ATIME = 32, SETATTR_MTIME = 40, SETATTR_CTIME = 48,
             SETATTR_ATIME_NSEC = 56, SETATTR_MTIME_NSEC = 60, SETATTR_CTIME_NSEC = 64, SETATTR_MODE = 68,
@@ -136,9 +131,7 @@ public final class FuseProtocol {
     /// Of write_flags: pages written back, from a mapping.
     public static final int IO_CACHE = 1;
     public static final int WRITE_KILL_SUIDGID = 1 << 2;
-    public static final int WRITE_OUT_BYTES = 8;
 
-    public static final int FSYNC_BYTES = 16;
     // struct fuse_lk_in { u64 fh, owner; struct fuse_file_lock { u64 start, end; u32 type, pid; }; u32 lk_flags, padding; }
     public static final int LOCK_HANDLE = 0, LOCK_OWNER = 8, LOCK_START = 16, LOCK_END = 24, LOCK_TYPE = 32, LOCK_PID = 36, LOCK_FLAGS = 40, LOCK_BYTES = 48;
     public static final int LOCK_FLOCK = 1, F_RDLCK = 0, F_WRLCK = 1, F_UNLCK = 2;
@@ -167,7 +160,6 @@ public final class FuseProtocol {
 
     public static final int FALLOCATE_OFFSET = 8, FALLOCATE_LENGTH = 16, FALLOCATE_MODE = 24, FALLOCATE_BYTES = 32;
     public static final int LSEEK_OFFSET = 8, LSEEK_WHENCE = 16, LSEEK_BYTES = 24, LSEEK_OUT_BYTES = 8;
-    public static final int SEEK_DATA = 3, SEEK_HOLE = 4;
 
     public static final int IOCTL_FLAGS = 8, IOCTL_COMMAND = 12, IOCTL_IN_SIZE = 24, IOCTL_OUT_SIZE = 28, IOCTL_BYTES = 32;
     public static final int IOCTL_OUT_RESULT = 0, IOCTL_OUT_BYTES = 16;

@@ -16,9 +16,9 @@ final class KnownInodesTest {
 
     @Test
     void an_unlinked_inode_is_deleted_with_its_last_forget() {
-        known.given(7);
-        known.given(7);
-        known.given(7);
+        known.given(7, 0, false);
+        known.given(7, 0, false);
+        known.given(7, 0, false);
         assertThat(known.unlinked(7)).isFalse();
         assertThat(known.forget(7, 2)).isFalse();
         assertThat(known.forget(7, 1)).isTrue();
@@ -32,7 +32,7 @@ final class KnownInodesTest {
 
     @Test
     void a_linked_one_is_forgotten_and_stays() {
-        known.given(7);
+        known.given(7, 0, false);
         assertThat(known.unlinked(7)).isFalse();
         known.linked(7);
         assertThat(known.forget(7, 1)).isFalse();
@@ -41,7 +41,7 @@ final class KnownInodesTest {
     @Test
     void what_is_left_at_the_end_is_told_once() {
         for (long ino = 1; ino < 3000; ino++) {
-            known.given(ino);
+            known.given(ino, 0, false);
             if (ino % 3 == 0) known.unlinked(ino);
         }
         assertThat(known.drainUnlinked()).hasSize(999).contains(3, 2997);
@@ -51,7 +51,7 @@ final class KnownInodesTest {
 
     @Test
     void what_is_cached_within_a_range_is_taken_once() {
-        for (long ino = 1000; ino < 3000; ino++) known.given(ino);
+        for (long ino = 1000; ino < 3000; ino++) known.given(ino, 0, false);
         known.pagesGiven(1024);
         known.namesGiven(1025);
         known.pagesGiven(7);        // unknown to the kernel
@@ -98,7 +98,7 @@ final class KnownInodesTest {
                 }
                 default -> {
                     counts.put(ino, count + 1);
-                    known.given(ino);
+                    known.given(ino, 0, false);
                 }
             }
             assertThat(known.known(ino)).isEqualTo(counts.getOrDefault(ino, 0L) > 0);

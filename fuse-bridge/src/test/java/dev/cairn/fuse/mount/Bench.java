@@ -13,7 +13,7 @@ public final class Bench {
         try (var volume = new MemoryMount(2L << 30)) {
             var settings = new FuseSession.Settings(Path.of(arguments[0]), MountOptions.of("memory"),
                     Transport.of(System.getProperty("cairn.transport", "dev-fuse")), CpuLatency.AUTO, 1, () -> 2, null);
-            var session = FuseSession.start(settings, volume.fileSystem, volume, new SimpleMeterRegistry(),
+            var session = FuseSession.start(settings, volume, new SimpleMeterRegistry(),
                     end -> {});
             session.ended().get();
         }

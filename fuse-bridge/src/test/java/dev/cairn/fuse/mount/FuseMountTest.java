@@ -6,9 +6,10 @@ import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Time;
-import dev.cairn.fuse.calls.AdminIoctl;
+import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.CpuLatencyTest;
 import dev.cairn.fuse.transport.Transport;
@@ -45,7 +46,6 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashSet;
 import java.util.List;
-import java.util.Set;
 import java.util.SplittableRandom;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
@@ -88,7 +88,7 @@ class FuseMountTest {
     }
 
     FuseSession start(FuseSession.Settings settings) throws IOException {
-        return FuseSession.start(settings, volume.fileSystem, volume, registry, end::complete);
+        return FuseSession.start(settings, volume, registry, end::complete);
     }
 
     @AfterEach
@@ -148,7 +148,7 @@ class FuseMountTest {
 
     private void restart(MountFlag flag) throws Exception {
         session.stop(Duration.ofSeconds(20));
-        session = start(MountOptions.of("memory").flags(Set.of(flag)), CpuLatency.OFF);
+        session = start(MountOptions.of("memory", flag), CpuLatency.OFF);
     }
 
     private void changeNames() throws IOException {
@@ -407,8 +407,8 @@ class FuseMountTest {
         var now = new Time(1, 0);
         for (int i = 0; i < 20; i++) {
             var name = ("orphan" + i).getBytes();
-            volume.doing(tx -> volume.fileSystem.create(tx, Inode.ROOT_INO, name, 0100644, Creator.ROOT, now));
-            volume.doing(tx -> volume.fileSystem.unlink(tx, Inode.ROOT_INO, name, now));
+            volume.doing(tx -> Namespace.create(tx, Inode.ROOT_INO, name, 0100644, Creator.ROOT, now));
+            volume.doing(tx -> Namespace.unlink(tx, Inode.ROOT_INO, name, now));
         }
         assertThat(volume.items()).isGreaterThan(items);
         session = start();

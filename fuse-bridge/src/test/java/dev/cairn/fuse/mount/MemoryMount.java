@@ -3,15 +3,14 @@ package dev.cairn.fuse.mount;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.ForwardingDevice;
-import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.MemoryVolume;
-import dev.cairn.fuse.cache.Submitter;
 import dev.cairn.linux.Libc;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.NotReady;
-import dev.cairn.transaction.mount.Coordinator;
+import dev.cairn.transaction.mount.MountEvent;
 import dev.cairn.transaction.mount.Operation;
+import dev.cairn.transaction.mount.Submitter;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.time.Instant;
@@ -26,7 +25,6 @@ import java.util.function.Consumer;
 /// A [MemoryVolume] with a coordinator that works as the real one does: on the submitter's thread when it is free,
 /// otherwise on the thread that is inside. Can be told to lack things, so that operations end later and elsewhere.
 final class MemoryMount implements Submitter, AutoCloseable {
-    final FileSystem fileSystem = new FileSystem();
     final AtomicInteger commits = new AtomicInteger();
     /// Every so many attempts one may find something missing, and is repeated by another thread; 0: never.
     volatile int lacksEvery;
@@ -37,7 +35,7 @@ final class MemoryMount implements Submitter, AutoCloseable {
 
     private final Arena arena = Arena.ofShared();
     private final MemoryVolume volume;
-    private final ConcurrentLinkedQueue<Coordinator.Command> mailbox = new ConcurrentLinkedQueue<>();
+    private final ConcurrentLinkedQueue<MountEvent> mailbox = new ConcurrentLinkedQueue<>();
     private final AtomicBoolean inside = new AtomicBoolean();
     private final ScheduledExecutorService fetcher = Executors.newSingleThreadScheduledExecutor();
     private int attempts;
@@ -62,28 +60,28 @@ final class MemoryMount implements Submitter, AutoCloseable {
     }
 
     @Override
-    public void submit(Coordinator.Command command) {
+    public void submit(MountEvent command) {
         mailbox.add(command);
         while (!mailbox.isEmpty() && inside.compareAndSet(false, true)) {
             try {
-                for (Coordinator.Command next; (next = mailbox.poll()) != null; ) carryOut(next);
+                for (MountEvent next; (next = mailbox.poll()) != null; ) carryOut(next);
             } finally {
                 inside.set(false);
             }
         }
     }
 
-    private void carryOut(Coordinator.Command command) {
+    private void carryOut(MountEvent command) {
         switch (command) {
             case Operation operation -> run(operation);
-            case Coordinator.Commit commit -> {
+            case MountEvent.Commit commit -> {
                 commits.incrementAndGet();
                 volume.commit();
                 var errno = failCommits ? Errno.EIO : null;
                 if (lacksEvery == 0) commit.done().accept(errno);
                 else fetcher.schedule(() -> commit.done().accept(errno), 1, TimeUnit.MILLISECONDS);
             }
-            case Coordinator.FindUsers find -> find.then().accept(new long[0]);
+            case MountEvent.FindUsers find -> find.then().accept(new long[0]);
             default -> throw new IllegalArgumentException(command.toString());
         }
     }

@@ -48,8 +48,7 @@ final class ProtocolTest {
         buffer.set(U32, IN_HEADER_BYTES + INIT_IN_FLAGS, -1);
         send(INIT, 0, 64);
         var settings = new FuseSession.Settings(Path.of("/nowhere"), MountOptions.of("test"), Transport.DEV_FUSE, CpuLatency.OFF, 1, () -> 2, null);
-        session = FuseSession.on(new FuseMount(Path.of("/nowhere"), pair[1], null), null, settings, volume.fileSystem,
-                volume, meters, end -> {});
+        session = FuseSession.on(new FuseMount(Path.of("/nowhere"), pair[1], null), null, settings, volume, meters, end -> {});
         assertThat(receive()).isEqualTo(OUT_HEADER_BYTES + INIT_OUT_BYTES);
     }
 

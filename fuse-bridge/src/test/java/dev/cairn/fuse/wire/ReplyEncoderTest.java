@@ -3,7 +3,7 @@ package dev.cairn.fuse.wire;
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.MemoryVolume;
 import dev.cairn.transaction.Tx;
@@ -15,7 +15,7 @@ class ReplyEncoderTest {
     void struct_sizes_are_those_of_linux_fuse_h() {
         var out = Arena.ofAuto().allocate(1024, 8);
         var volume = new MemoryVolume(256, 1);
-        var inode = volume.calling(tx -> new FileSystem().getattr(tx, 1));
+        var inode = volume.calling(tx -> Attributes.get(tx, 1));
         var space = volume.calling(Tx::space);
         var encoder = new ReplyEncoder(CachePolicy.exclusive(), _ -> false);
         out.fill((byte) 0x55);

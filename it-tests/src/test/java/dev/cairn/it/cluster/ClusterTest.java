@@ -3,9 +3,9 @@ package dev.cairn.it.cluster;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.VolumeCheck;
+import dev.cairn.filesystem.names.DeletedFiles;
 import dev.cairn.node.CheckedVolume;
 import dev.cairn.proto.ListDeleted;
 import dev.cairn.proto.ListDeletedReply;
@@ -40,7 +40,7 @@ class ClusterTest {
         var state = cluster.server.state;
         var items = new CommittedItems(state.manifest(), cluster.metadata, Cluster.FSID, 1 << 20);
         assertThat(VolumeCheck.run(items, CheckedVolume.account(state), true).problems()).isEmpty();
-        var listed = new FileSystem().deletedFiles(items, ListDeleted.getDefaultInstance(), Inode.ROOT_INO, Integer.MAX_VALUE);
+        var listed = DeletedFiles.list(items, ListDeleted.getDefaultInstance(), Inode.ROOT_INO, Integer.MAX_VALUE);
         var deleted = cluster.model.deleted();
         deleted.removeIf(ino -> !Programs.hasCopy(ino));
         assertThat(listed.getRowsList().stream().map(ListDeletedReply.Row::getIno)).as("deleted files that can be brought back").containsExactlyInAnyOrderElementsOf(deleted);

@@ -1,7 +1,7 @@
 package dev.cairn.it.cluster;
 
-import dev.cairn.filesystem.FileSystem;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.feed.Changes;
 import dev.cairn.proto.ChangesPlace;
 import dev.cairn.proto.ListChanges;
 import dev.cairn.transaction.CommittedItems;
@@ -41,7 +41,7 @@ final class Follower extends Cluster.Process {
     private void hears(CommittedItems items, long horizon) {
         var asked = ListChanges.newBuilder().setSince(since).setFrom(from);
         if (at != null) asked.setAt(at);
-        var reply = new FileSystem().changes(items, asked.build(), horizon, Inode.ROOT_INO, ANSWER_BYTES);
+        var reply = Changes.list(items, asked.build(), horizon, Inode.ROOT_INO, ANSWER_BYTES);
         if (reply.getGap() != 0) throw new AssertionError("names are missing up to " + reply.getGap());
         for (var row : reply.getRowsList()) {
             if (row.getOldDir() != 0) names.remove(row.getOldDir() + "/" + last(row.getOldPath().toStringUtf8()), row.getIno());

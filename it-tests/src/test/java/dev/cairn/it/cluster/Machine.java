@@ -3,8 +3,11 @@ package dev.cairn.it.cluster;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.simulated.SimulatedDevice;
-import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.Attributes;
+import dev.cairn.filesystem.Directories;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.names.Namespace;
+import dev.cairn.filesystem.names.Orphans;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.filesystem.values.Time;
@@ -18,7 +21,6 @@ import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Key;
 import dev.cairn.transaction.mount.CommitWriter;
-import dev.cairn.transaction.mount.Coordinator;
 import dev.cairn.transaction.mount.CoordinatorMeters;
 import dev.cairn.transaction.mount.MergeWorker;
 import dev.cairn.transaction.mount.MountCore;
@@ -37,8 +39,8 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Map;
-import java.util.TreeMap;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.function.Consumer;
 import java.util.function.Function;
 
@@ -49,7 +51,6 @@ final class Machine extends Cluster.Process implements MountListener {
 
     final int nr;
     private final Cluster cluster;
-    private final FileSystem files = new FileSystem();
     /// Of the running incarnation: when the machine dies, the next one is another process.
     Cluster.Process process;
     long rid;
@@ -87,7 +88,7 @@ final class Machine extends Cluster.Process implements MountListener {
         tick(process);
         cluster.say("machine %d starts as %x".formatted(nr, rid));
         call("format", Operation.Hold.MODIFY, tx -> {
-            files.format(tx, time());
+            Namespace.makeRoot(tx, time(), 0, 0);
             return "";
         }, _ -> {
             kernel.given(Inode.ROOT_INO, true);
@@ -359,7 +360,7 @@ final class Machine extends Cluster.Process implements MountListener {
         background++;
         var found = new long[1];
         call("next orphan", Operation.Hold.READ, tx -> {
-            found[0] = files.nextOrphan(tx, after);
+            found[0] = Orphans.next(tx, after);
             return "";
         }, _ -> {
             background--;
@@ -381,7 +382,7 @@ final class Machine extends Cluster.Process implements MountListener {
 
     private void reap(long ino) {
         background++;
-        take(new Coordinator.FindUsers(new long[] {ino}, used -> {
+        take(new MountEvent.FindUsers(new long[] {ino}, used -> {
             if (used.length == 0 && !failed) delete(ino, 0);
             else background--;
         }));
@@ -390,7 +391,7 @@ final class Machine extends Cluster.Process implements MountListener {
     private void delete(long ino, long from) {
         var next = new long[1];
         call("delete " + ino, Operation.Hold.MODIFY, tx -> {
-            next[0] = files.deleteOrphanStep(tx, ino, from);
+            next[0] = Orphans.deleteStep(tx, ino, from);
             return "";
         }, _ -> {
             if (next[0] == Outcome.STEPS_DONE) background--;
@@ -491,14 +492,14 @@ final class Machine extends Cluster.Process implements MountListener {
     }
 
     private void walk(Tx tx, String path, long ino, TreeMap<String, String> tree) {
-        var inode = files.getattr(tx, ino);
+        var inode = Attributes.get(tx, ino);
         if (!inode.isDirectory()) {
             tree.put(path + "/", "file of %d blocks".formatted(inode.size / Sizes.BLOCK_BYTES));
             return;
         }
         tree.put(path + "/", "directory");
         var names = new TreeMap<String, Long>();
-        files.readdir(tx, ino, 2, false, 1000, (child, _, _, name, _) -> {
+        Directories.readdir(tx, ino, 2, false, 1000, (child, _, _, name, _) -> {
             names.put(new String(name), child);
             return true;
         });

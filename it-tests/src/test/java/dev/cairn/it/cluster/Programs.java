@@ -1,17 +1,23 @@
 package dev.cairn.it.cluster;
 
 import dev.cairn.block.DeviceException;
-import dev.cairn.filesystem.DataIo;
-import dev.cairn.filesystem.DataPlan;
-import dev.cairn.filesystem.FileSystem;
+import dev.cairn.filesystem.Attributes;
+import dev.cairn.filesystem.Directories;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.Xattrs;
+import dev.cairn.filesystem.data.DataIo;
+import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.data.FileData;
+import dev.cairn.filesystem.data.Preallocation;
+import dev.cairn.filesystem.data.Writes;
+import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.SetAttr;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
-import dev.cairn.transaction.mount.Coordinator;
+import dev.cairn.transaction.mount.MountEvent;
 import dev.cairn.transaction.mount.Operation;
 import java.lang.foreign.Arena;
 import java.lang.foreign.ValueLayout;
@@ -32,7 +38,6 @@ final class Programs {
     private final Machine machine;
     private final Cluster cluster;
     private final Kernel kernel;
-    private final FileSystem files = new FileSystem();
     /// Calls that are under way, by program.
     private final Map<Integer, String> calls = new LinkedHashMap<>();
     private final TreeSet<Long> dataInUse = new TreeSet<>();
@@ -80,7 +85,7 @@ final class Programs {
             case 5, 6 -> rename(program, dir, name, otherDir, otherName);
             case 7 -> {
                 if (file != 0) checked(program, "link %d as %d/%s".formatted(file, dir, name), Operation.Hold.ALLOCATE, tx -> {
-                    files.link(tx, file, dir, name.getBytes(), machine.time());
+                    Namespace.link(tx, file, dir, name.getBytes(), machine.time());
                     return "linked";
                 }, Model.link(file, dir, name), _ -> {});
                 else work(program);
@@ -88,7 +93,7 @@ final class Programs {
             case 8, 9, 10 -> lookup(program, dir, name);
             case 11 -> checked(program, "list " + dir, Operation.Hold.READ, tx -> {
                 var names = new TreeSet<String>();
-                files.readdir(tx, dir, 2, false, 1000, (_, _, _, found, _) -> {
+                Directories.readdir(tx, dir, 2, false, 1000, (_, _, _, found, _) -> {
                     names.add(new String(found));
                     return true;
                 });
@@ -160,9 +165,10 @@ final class Programs {
     private void make(int program, long dir, String name, boolean directory) {
         var made = new long[1];
         checked(program, "make %d/%s%s".formatted(dir, name, directory ? "/" : ""), Operation.Hold.ALLOCATE, tx -> {
-            made[0] = directory ? files.mkdir(tx, dir, name.getBytes(), 0755, Creator.ROOT, machine.time()).ino
-                    : files.create(tx, dir, name.getBytes(), 0100644, Creator.ROOT, machine.time()).ino;
-            if (!directory && hasCopy(made[0])) files.setxattr(tx, made[0], "cairn.hide.copy.tape".getBytes(), "1 4096 object".getBytes(), 0, machine.time());
+            made[0] = directory ? Namespace.mkdir(tx, dir, name.getBytes(), 0755, Creator.ROOT, machine.time()).ino
+                    : Namespace.create(tx, dir, name.getBytes(), 0100644, Creator.ROOT, machine.time()).ino;
+            if (!directory && hasCopy(made[0])) Xattrs.set(tx, made[0], "cairn.hide.copy.tape".getBytes(), "1 4096 object".getBytes(), 0,
+                    false, machine.time());
             return "made";
         }, model -> Model.make(dir, name, directory, made[0]).apply(model), _ -> kernel.given(made[0], directory));
     }
@@ -170,7 +176,8 @@ final class Programs {
     private void remove(int program, long dir, String name, boolean directory) {
         var gone = new long[1];
         checked(program, "remove %d/%s%s".formatted(dir, name, directory ? "/" : ""), Operation.Hold.MODIFY, tx -> {
-            var inode = directory ? files.rmdir(tx, dir, name.getBytes(), machine.time()) : files.unlink(tx, dir, name.getBytes(), machine.time());
+            var inode = directory ? Namespace.rmdir(tx, dir, name.getBytes(), machine.time())
+                    : Namespace.unlink(tx, dir, name.getBytes(), machine.time());
             gone[0] = inode.nlink == 0 ? inode.ino : 0;
             return "removed " + inode.ino + " " + inode.nlink;
         }, Model.remove(dir, name, directory), _ -> {
@@ -181,7 +188,7 @@ final class Programs {
     private void rename(int program, long fromDir, String from, long toDir, String to) {
         var gone = new long[1];
         checked(program, "rename %d/%s to %d/%s".formatted(fromDir, from, toDir, to), Operation.Hold.MODIFY, tx -> {
-            var inode = files.rename(tx, fromDir, from.getBytes(), toDir, to.getBytes(), 0, Creator.ROOT, machine.time());
+            var inode = Namespace.rename(tx, fromDir, from.getBytes(), toDir, to.getBytes(), 0, Creator.ROOT, machine.time());
             gone[0] = inode != null && inode.nlink == 0 ? inode.ino : 0;
             return inode == null ? "renamed" : "renamed over " + inode.ino + " " + inode.nlink;
         }, Model.rename(fromDir, from, toDir, to), _ -> {
@@ -192,7 +199,7 @@ final class Programs {
     private void lookup(int program, long dir, String name) {
         var found = new boolean[1];
         checked(program, "look up %d/%s".formatted(dir, name), Operation.Hold.READ, tx -> {
-            var inode = files.lookup(tx, dir, name.getBytes());
+            var inode = Namespace.lookup(tx, dir, name.getBytes());
             found[0] = inode.isDirectory();
             return String.valueOf(inode.ino);
         }, Model.lookup(dir, name), answer -> kernel.given(Long.parseLong(answer), found[0]));
@@ -207,7 +214,7 @@ final class Programs {
             return;
         }
         checked(program, "stat " + ino, Operation.Hold.READ, tx -> {
-            var inode = files.getattr(tx, ino);
+            var inode = Attributes.get(tx, ino);
             return inode.isDirectory() ? "directory of " + inode.entries : "%d links, %d bytes".formatted(inode.nlink, inode.size);
         }, Model.attributes(ino), answer -> kernel.attributes.put(ino, answer));
     }
@@ -217,17 +224,20 @@ final class Programs {
         var name = "user.tag" + cluster.random.nextInt(cluster.heavy ? 50 : 2);
         long number = cluster.random.nextLong(1, 1_000_000);
         if (set) checked(program, "tag " + ino, Operation.Hold.ALLOCATE, tx -> {
-            files.setxattr(tx, ino, name.getBytes(), ByteBuffer.allocate(cluster.heavy ? 60_000 : 100).putLong(0, number).array(), 0, machine.time());
+            Xattrs.set(tx, ino, name.getBytes(), ByteBuffer.allocate(cluster.heavy ? 60_000 : 100).putLong(0, number).array(), 0, false,
+                    machine.time());
             return "tagged";
         }, Model.tag(ino, name, number), _ -> {});
-        else checked(program, "tag of " + ino, Operation.Hold.READ, tx -> String.valueOf(ByteBuffer.wrap(files.getxattr(tx, ino, name.getBytes())).getLong(0)),
+        else checked(program, "tag of " + ino, Operation.Hold.READ, tx ->
+                String.valueOf(ByteBuffer.wrap(Xattrs.get(tx, ino, name.getBytes())).getLong(0)),
                 Model.tagOf(ino, name), _ -> {});
     }
 
     private void truncate(int program, long ino, long blocks) {
         var what = "truncate %d to %d".formatted(ino, blocks);
         begin(program, what);
-        machine.call(what, Operation.Hold.MODIFY, tx -> files.setattr(tx, ino, SetAttr.NONE.size(blocks * BLOCK), machine.time()) == Outcome.AGAIN ? "again" : "truncated", answer -> {
+        machine.call(what, Operation.Hold.MODIFY, tx -> Attributes.set(tx, ino, SetAttr.NONE.size(blocks * BLOCK),
+                machine.time()) == Outcome.AGAIN ? "again" : "truncated", answer -> {
             if (answer.equals("again")) {
                 truncate(program, ino, blocks);
                 return;
@@ -260,7 +270,7 @@ final class Programs {
     private void planWrite(int program, long ino, long block, long count, long number) {
         var plan = new DataPlan();
         machine.call("plan a write of " + ino, Operation.Hold.MAY_ALLOCATE,
-                tx -> files.planWrite(tx, ino, block * BLOCK, count * BLOCK, plan).name(), outcome -> {
+                tx -> Writes.plan(tx, ino, block * BLOCK, count * BLOCK, plan, Preallocation.DEFAULT).name(), outcome -> {
             if (outcome.equals("AGAIN")) {
                 plan.release();
                 planWrite(program, ino, block, count, number);
@@ -274,7 +284,7 @@ final class Programs {
                     finishWrite(program, ino, block, count, number, plan);
                 } catch (DeviceException e) {
                     machine.call("abandon", Operation.Hold.MODIFY, plan.pin(), tx -> {
-                        files.abandonWrite(tx, plan);
+                        Writes.abandon(tx, plan);
                         return "";
                     }, _ -> abandoned(program, ino, plan), _ -> abandoned(program, ino, plan));
                 }
@@ -288,7 +298,8 @@ final class Programs {
     }
 
     private void finishWrite(int program, long ino, long block, long count, long number, DataPlan plan) {
-        machine.call("finish a write of " + ino, Operation.Hold.MODIFY, plan.pin(), tx -> files.finishWrite(tx, plan, machine.time(), null).name(), outcome -> {
+        machine.call("finish a write of " + ino, Operation.Hold.MODIFY, plan.pin(), tx ->
+                Writes.finish(tx, plan, machine.time(), null).name(), outcome -> {
             long done = plan.bytes() / BLOCK;
             plan.release();
             if (outcome.equals("AGAIN")) done = 0;
@@ -312,7 +323,7 @@ final class Programs {
         kernel.pagesLocked.put(ino, new Object());
         var expected = new ArrayList<Long>();
         machine.call("plan a read of " + ino, Operation.Hold.READ, tx -> {
-            files.planRead(tx, ino, 0, 16L * BLOCKS * BLOCK, plan);
+            FileData.planRead(tx, ino, 0, 16L * BLOCKS * BLOCK, plan);
             return "";
         }, _ -> {
             expected.addAll(cluster.model.contents(ino));
@@ -335,7 +346,7 @@ final class Programs {
 
     private void sync(int program) {
         begin(program, "sync");
-        machine.take(new Coordinator.Commit(errno -> {
+        machine.take(new MountEvent.Commit(errno -> {
             if (errno != null && !excused(errno)) throw new AssertionError("sync by %x: %s".formatted(machine.rid, errno));
             end(program);
         }));

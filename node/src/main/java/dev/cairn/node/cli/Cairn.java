@@ -62,7 +62,7 @@ public final class Cairn implements Callable<Integer> {
         // Buffered: a walk may print a billion lines.
         var out = new PrintStream(new BufferedOutputStream(new FileOutputStream(FileDescriptor.out), 1 << 16), false);
         return run(new Environment(out, System.err, System.getenv(), RawArguments.workingDirectory(),
-                dev.cairn.fuse.calls.AdminIoctl::call), RawArguments.of(args));
+                dev.cairn.fuse.admin.AdminIoctl::call), RawArguments.of(args));
     }
 
     public static int run(Environment environment, String... args) {

@@ -2,10 +2,11 @@ package dev.cairn.node.scrub;
 
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.FencedException;
-import dev.cairn.filesystem.DataIo;
-import dev.cairn.filesystem.DataPlan;
-import dev.cairn.filesystem.FileSystem;
-import dev.cairn.filesystem.Scrubbing;
+import dev.cairn.filesystem.data.DataIo;
+import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.data.Scrubbing;
+import dev.cairn.filesystem.data.Writes;
+import dev.cairn.filesystem.feed.Indexes;
 import dev.cairn.filesystem.values.Offline;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Time;
@@ -14,14 +15,11 @@ import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
-import dev.cairn.transaction.mount.MountClient;
-import dev.cairn.transaction.mount.Operation;
+import dev.cairn.transaction.client.MountClient;
 import dev.cairn.transaction.mount.Operation.Hold;
 import java.lang.foreign.MemorySegment;
 import java.nio.charset.StandardCharsets;
 import java.util.concurrent.CancellationException;
-import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CompletionException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -29,7 +27,6 @@ import java.util.function.Function;
 /// A mount for a thread that waits for each operation. `cairn status` shows such a wait under the name "scrub".
 /// It shows the live volume, or one snapshot ([#in]).
 final class BlockingMount {
-    final FileSystem files = new FileSystem();
     final boolean readOnly;
     /// 0: the live volume.
     final int snapshotNr;
@@ -139,7 +136,7 @@ final class BlockingMount {
         try {
             if (write.bytes() < read.bytes() || write.segments() > extentsMax) return false;
             DataIo.write(write, contents);
-            outcome = call(Hold.MODIFY, write.pin(), tx -> files.finishWrite(tx, write, Time.ZERO, null));
+            outcome = call(Hold.MODIFY, write.pin(), tx -> Writes.finish(tx, write, Time.ZERO, null));
             return outcome == Outcome.DONE;
         } finally {
             end(write, outcome != null);
@@ -150,7 +147,7 @@ final class BlockingMount {
         try {
             if (finished) return;
             call(Hold.MODIFY, write.pin(), tx -> {
-                files.abandonWrite(tx, write);
+                Writes.abandon(tx, write);
                 return null;
             });
         } finally {
@@ -161,7 +158,7 @@ final class BlockingMount {
     /// Empty when the file has no name, or its directories cannot be read.
     String path(long ino) {
         try {
-            var path = get(tx -> files.inoPath(tx, ino, 0, 0));
+            var path = get(tx -> Indexes.path(tx, ino, 0, 0));
             return path == null ? "" : directory() + new String(path.bytes(), StandardCharsets.UTF_8);
         } catch (Errno.Failure e) {
             return "";
@@ -170,49 +167,13 @@ final class BlockingMount {
 
     private <T> T call(Hold hold, DataPin pin, Function<Tx, T> body) {
         if (pin == null) requireOpen();
-        var outcome = new CompletableFuture<T>();
-        mount.submit(new Operation() {
-            private T result;
-
-            @Override
-            public String name() {
-                return "scrub";
-            }
-
-            @Override
-            public Hold hold() {
-                return hold;
-            }
-
-            @Override
-            public DataPin pin() {
-                return pin;
-            }
-
-            @Override
-            public void run(Tx tx) {
-                try {
-                    result = body.apply(tx);
-                } catch (Offline e) {
-                    throw Errno.ENODATA.failure();
-                }
-            }
-
-            @Override
-            public void done() {
-                outcome.complete(result);
-            }
-
-            @Override
-            public void failed(Errno errno) {
-                outcome.completeExceptionally(errno.failure());
+        // No deadline: a plan that ended after it would keep its pin, and no commit would pass again.
+        return mount.run("scrub", hold, pin, tx -> {
+            try {
+                return body.apply(tx);
+            } catch (Offline e) {
+                throw Errno.ENODATA.failure();
             }
         });
-        try {
-            // No deadline: a plan that ended after it would keep its pin, and no commit would pass again.
-            return outcome.join();
-        } catch (CompletionException e) {
-            throw (Errno.Failure) e.getCause();
-        }
     }
 }

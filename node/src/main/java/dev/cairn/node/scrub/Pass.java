@@ -2,10 +2,11 @@ package dev.cairn.node.scrub;
 
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.Formats;
-import dev.cairn.filesystem.DataPlan;
+import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Digests;
 import dev.cairn.filesystem.Inode;
-import dev.cairn.filesystem.Scrubbing;
+import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.node.FileDigest;
 import dev.cairn.proto.Damage;
@@ -256,7 +257,7 @@ final class Pass {
 
     private void compareDigest(byte[] computed) {
         byte[] known = mount.get(tx -> {
-            var now = mount.files.getattr(tx, file.ino);
+            var now = Attributes.get(tx, file.ino);
             return now.dataVersion == file.dataVersion ? Digests.known(tx, now) : null;
         });
         if (known == null) {

@@ -2,9 +2,12 @@ package dev.cairn.node.scrub;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import dev.cairn.filesystem.DataPlan;
+import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Inode;
-import dev.cairn.filesystem.Scrubbing;
+import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.data.FileData;
+import dev.cairn.filesystem.data.Scrubbing;
+import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.node.ConfigText;
 import dev.cairn.node.tier.Copy;
@@ -44,8 +47,8 @@ final class Repair {
             if (what == null) {
                 // Readers get the page cache's copy, which may be the damaged one.
                 inode = view.get(tx -> {
-                    var now = mount.files.getattr(tx, ino);
-                    mount.files.planRead(tx, ino, offset, BLOCK, plan);
+                    var now = Attributes.get(tx, ino);
+                    FileData.planRead(tx, ino, offset, BLOCK, plan);
                     return now;
                 });
                 what = mount.read(plan, block);
@@ -91,9 +94,9 @@ final class Repair {
             mount.run(Hold.READ, tx -> {
                 long ino = Inode.ROOT_INO;
                 for (var name : List.of(".cairn", "tiers", tier, "policy.conf")) {
-                    ino = mount.files.lookup(tx, ino, name.getBytes(UTF_8)).ino;
+                    ino = Namespace.lookup(tx, ino, name.getBytes(UTF_8)).ino;
                 }
-                mount.files.planRead(tx, ino, 0, POLICY_BYTES_MAX, read);
+                FileData.planRead(tx, ino, 0, POLICY_BYTES_MAX, read);
             });
             var damage = mount.read(read, text);
             if (damage != null) throw new IOException("cannot read its policy: " + damage);

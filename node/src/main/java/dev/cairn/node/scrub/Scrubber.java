@@ -1,5 +1,6 @@
 package dev.cairn.node.scrub;
 
+import dev.cairn.filesystem.Attributes;
 import dev.cairn.node.Json;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.ScrubProgress;
@@ -7,7 +8,7 @@ import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.ScrubReport.State;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.SnapshotNodes;
-import dev.cairn.transaction.mount.MountClient;
+import dev.cairn.transaction.client.MountClient;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -293,7 +294,7 @@ public final class Scrubber implements AutoCloseable {
 
     private boolean hasChanged(Damage one) {
         try {
-            return mount.in(one.getSnapshot()).get(tx -> mount.files.getattr(tx, one.getIno())).dataVersion != one.getDataVersion();
+            return mount.in(one.getSnapshot()).get(tx -> Attributes.get(tx, one.getIno())).dataVersion != one.getDataVersion();
         } catch (Errno.Failure e) {
             return e.errno() == Errno.ESTALE;
         }

@@ -1,6 +1,6 @@
 package dev.cairn.node.tier;
 
-import dev.cairn.fuse.calls.FullVolume;
+import dev.cairn.fuse.admin.FullVolume;
 import dev.cairn.node.Reason;
 import dev.cairn.node.tier.Figures.Task;
 import dev.cairn.node.tier.store.ObjectStore;

@@ -3,7 +3,7 @@ package dev.cairn.node.tier;
 import com.google.protobuf.ByteString;
 import dev.cairn.block.Formats;
 import dev.cairn.filesystem.values.Sizes;
-import dev.cairn.fuse.calls.AdminIoctl;
+import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;

@@ -2,7 +2,7 @@ package dev.cairn.node.tier;
 
 import static dev.cairn.node.tier.MountedVolume.wholeBlocks;
 
-import dev.cairn.fuse.calls.StagingFile;
+import dev.cairn.fuse.admin.StagingFile;
 import dev.cairn.node.tier.Figures.Task;
 import dev.cairn.node.tier.StagePlan.Part;
 import dev.cairn.node.tier.store.ObjectStore;

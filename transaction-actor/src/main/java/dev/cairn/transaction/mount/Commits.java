@@ -7,6 +7,9 @@ import dev.cairn.proto.LogCommitted;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.mount.MountEvent.CommitWritten;
+import dev.cairn.transaction.state.LockClient;
+import dev.cairn.transaction.state.Transaction;
+import dev.cairn.transaction.state.Transactions;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -180,7 +183,7 @@ final class Commits {
             journal();
             return;
         }
-        settings.meters().commitFailed();
+        settings.meters().commitFailures.increment();
         failure = outcome.error().toString();
         // No second try: the mount fails.
         if (outcome.dataLost()) return;

@@ -4,6 +4,7 @@ import dev.cairn.proto.GetTotals;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.transaction.Total;
+import dev.cairn.transaction.state.KnownLimits;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Consumer;

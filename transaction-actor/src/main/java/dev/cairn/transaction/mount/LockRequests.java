@@ -4,6 +4,8 @@ import dev.cairn.proto.AcquireLock;
 import dev.cairn.proto.ReleaseLock;
 import dev.cairn.proto.ReleaseLocks;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.transaction.state.Lock;
+import dev.cairn.transaction.state.LockClient;
 
 /// Asks the server for locks, and tells it of those that have been given back.
 final class LockRequests {

@@ -7,6 +7,7 @@ import dev.cairn.proto.ManifestDelta;
 import dev.cairn.proto.MergeJob;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.run.RunSet;
+import dev.cairn.transaction.state.Transactions;
 
 /// Keeps the mount's copy of the manifest up to date, and claims the jobs that merge its runs, one at a time.
 final class Manifests {

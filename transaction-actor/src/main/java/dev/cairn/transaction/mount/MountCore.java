@@ -9,7 +9,9 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.items.Key;
-import dev.cairn.transaction.mount.Prerequisites.Kind;
+import dev.cairn.transaction.state.Lock;
+import dev.cairn.transaction.state.Prerequisites.Kind;
+import dev.cairn.transaction.state.Transactions;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -94,19 +96,19 @@ public final class MountCore {
     private void decide(MountEvent event) {
         switch (event) {
             case Operation operation -> operations.run(operation);
-            case Coordinator.Commit(var done) -> commit(done);
-            case Coordinator.FindUsers(var inos, var then) -> openFiles.findUsers(inos, then);
-            case Coordinator.FileLocking(var request, var then) -> openFiles.lockFile(request, then);
-            case Coordinator.Ask(var body, var then) -> session.await(body.toBuilder(),
+            case MountEvent.Commit(var done) -> commit(done);
+            case MountEvent.FindUsers(var inos, var then) -> openFiles.findUsers(inos, then);
+            case MountEvent.FileLocking(var request, var then) -> openFiles.lockFile(request, then);
+            case MountEvent.Ask(var body, var then) -> session.await(body.toBuilder(),
                     body.getFindUsers().hasGrew() ? revocations.busyUntil(body.getFindUsers().getGrew().getIno(), then) : then);
-            case Coordinator.StopWaiting(long waiter) -> {
+            case MountEvent.StopWaiting(long waiter) -> {
                 if (failure == null) openFiles.stopWaiting(waiter);
             }
-            case Coordinator.Cancel(long waiter) -> {
+            case MountEvent.Cancel(long waiter) -> {
                 if (failure == null) openFiles.cancelLock(waiter);
                 operations.endCancelled();
             }
-            case Coordinator.Stop(var done) -> commit(outcome -> farewell(() -> done.accept(outcome)));
+            case MountEvent.Stop(var done) -> commit(outcome -> farewell(() -> done.accept(outcome)));
             case MountEvent.Start(long refusedRid) -> registration.register(refusedRid);
             case MountEvent.Connected _ -> session.resend(Duration.ZERO);
             case MountEvent.Heard(var message) -> heard(message);

@@ -10,7 +10,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.function.Function;
 
-/// What a [MountCore] has decided. The [Coordinator] carries effects out in their order, and so does the simulation of a cluster.
+/// What a [MountCore] has decided. The `Coordinator` carries effects out in their order, and so does the simulation of a cluster.
 /// The event that ends an effect goes to the core that asked for it, also when another one has taken its place.
 public sealed interface MountEffect {
     /// To the server, if there is one. The request may be lost.

@@ -1,17 +1,44 @@
 package dev.cairn.transaction.mount;
 
 import dev.cairn.block.Extent;
+import dev.cairn.proto.FileLockAnswer;
+import dev.cairn.proto.LockFile;
 import dev.cairn.proto.RunRef;
 import dev.cairn.proto.ServerMessage;
+import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.transaction.Errno;
 import java.util.List;
+import java.util.function.Consumer;
 
-/// Everything that can happen to a [MountCore]: what its users ask ([Operation], and the records of [Coordinator]), what the server says,
+/// Everything that can happen to a [MountCore]: what its users ask, what the server says,
 /// and the end of what a [MountEffect] has begun.
-public sealed interface MountEvent extends Coordinator.Command permits Operation, Coordinator.Commit, Coordinator.FindUsers,
-        Coordinator.FileLocking, Coordinator.Ask, Coordinator.StopWaiting, Coordinator.Cancel, Coordinator.Stop, MountEvent.Start,
-        MountEvent.Connected, MountEvent.Heard, MountEvent.Tick, MountEvent.CommitWritten, MountEvent.MergeEnded, MountEvent.Discarded,
-        MountEvent.Resume, MountEvent.Broken {
+public sealed interface MountEvent permits Operation, MountEvent.Commit, MountEvent.FindUsers, MountEvent.FileLocking, MountEvent.Ask,
+        MountEvent.StopWaiting, MountEvent.Cancel, MountEvent.Stop, MountEvent.Start, MountEvent.Connected, MountEvent.Heard,
+        MountEvent.Tick, MountEvent.CommitWritten, MountEvent.MergeEnded, MountEvent.Discarded, MountEvent.Resume, MountEvent.Broken {
+    /// Commits everything done so far (fsync, sync, umount). `done` is called once, with null or the error, when all of it is durable.
+    record Commit(Consumer<Errno> done) implements MountEvent {}
+
+    /// Which of these inodes without a name are in use on other machines, which then delete them.
+    record FindUsers(long[] inos, Consumer<long[]> then) implements MountEvent {}
+
+    /// A program locks bytes of a file, or unlocks them. `then` gets null when the mount ends before the server has answered.
+    record FileLocking(LockFile request, Consumer<FileLockAnswer> then) implements MountEvent {}
+
+    /// Asks the server for an answer that may come late. `then` gets null when the mount ends before.
+    ///
+    /// @param body a request with only its body set
+    record Ask(ServerRequest body, Consumer<ServerReply> then) implements MountEvent {}
+
+    /// See [LockFile#getWaiter].
+    record StopWaiting(long waiter) implements MountEvent {}
+
+    /// A caller has been killed. Its request for a file lock ends, and so do cancelled operations that wait for the server or a lock.
+    record Cancel(long waiter) implements MountEvent {}
+
+    /// Commits, says farewell to the server; `done` as for [Commit]. No operation may come any more.
+    record Stop(Consumer<Errno> done) implements MountEvent {}
+
     /// Begins to look for the server. Operations may come earlier: they wait.
     ///
     /// @param refusedRid of the mount that was given up before this one, whose I/O the devices now refuse; 0 if there was none

@@ -29,7 +29,7 @@ public record MountStatus(long rid, long term, boolean serving, long leaseEndNan
         }
     }
 
-    static MountStatus unknown(long rid) {
+    public static MountStatus unknown(long rid) {
         return new MountStatus(rid, 0, false, System.nanoTime(), null, null, 0, 0, List.of(), 0, 0, SpaceReport.getDefaultInstance());
     }
 }

@@ -10,6 +10,7 @@ import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.StopWaiting;
 import dev.cairn.transaction.FileLocks;
+import dev.cairn.transaction.state.Transactions;
 import java.util.Arrays;
 import java.util.List;
 import java.util.function.Consumer;

@@ -4,7 +4,7 @@ import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 
-/// One unit of work on a volume, handed to a mount ([MountClient#submit]) and run there to completion, one operation at a time.
+/// One unit of work on a volume, handed to a mount ([Submitter]) and run there to completion, one operation at a time.
 ///
 /// [#run] is a pure function of the [Tx] it sees (take clocks and random numbers before submitting): it may be run
 /// several times, each attempt undone but for the last. [#done] or [#failed] follows exactly once.
@@ -46,7 +46,7 @@ public abstract non-sealed class Operation implements MountEvent {
         return false;
     }
 
-    /// Whether its caller has been killed: see [Coordinator.Cancel].
+    /// Whether its caller has been killed: see [MountEvent.Cancel].
     public boolean isCancelled() {
         return false;
     }

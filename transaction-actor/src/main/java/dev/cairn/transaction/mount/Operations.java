@@ -6,9 +6,15 @@ import dev.cairn.proto.LockGranted;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.items.NotReady;
-import dev.cairn.transaction.mount.Prerequisites.Kind;
 import dev.cairn.transaction.mount.Waits.Parked;
 import dev.cairn.transaction.run.LoadResult;
+import dev.cairn.transaction.state.Attempt;
+import dev.cairn.transaction.state.Lock;
+import dev.cairn.transaction.state.LockClient;
+import dev.cairn.transaction.state.Pin;
+import dev.cairn.transaction.state.Prerequisites;
+import dev.cairn.transaction.state.Prerequisites.Kind;
+import dev.cairn.transaction.state.Transactions;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -100,7 +106,7 @@ final class Operations {
         if (allocates && !lacking.slowedDown && slowDown.next()) {
             lacking.slowedDown = true;
             var waiter = park(operation, lacking, Kind.MERGE);
-            meters.slowedDown();
+            meters.slowed.increment();
             effects.after(SlowDown.DELAY, () -> resume(waiter));
             return;
         }
@@ -167,13 +173,13 @@ final class Operations {
     // May the operation start in the open transaction? Section 6: allocating ones not while metadata is low.
     private void admit(Operation operation, Prerequisites lacking) {
         if (operation.hold() == Operation.Hold.READ) return;
-        if (transactions.open.seq == 0) throw lacking.seq();
+        if (transactions.open.seq == 0) throw lacking.of(Kind.SEQ);
         // Whoever was let in is let out: the plan has set aside what the finish needs.
         if (operation.pin() != null) return;
         if (operation.hold() == Operation.Hold.ALLOCATE && transactions.share.metadataLow()) throw Errno.ENOSPC.failure();
         if (transactions.mayGrow()) return;
         if (commits.failure() != null) throw Errno.EIO.failure();
-        throw lacking.commit(transactions.frozen != null ? transactions.frozen : transactions.open);
+        throw lacking.untilPassed(Kind.COMMIT, transactions.frozen != null ? transactions.frozen : transactions.open);
     }
 
     private void end(Operation operation, Prerequisites lacking, Errno errno) {
@@ -195,7 +201,7 @@ final class Operations {
     }
 
     private void fetch(Operation operation, Prerequisites lacking) {
-        meters.restarted();
+        meters.restarts.increment();
         var waiter = park(operation, lacking, lacking.kind);
         lacking.keepLocks(attempt.locks(), switch (lacking.kind) {
             case LOCK -> lacking.lockId;
@@ -253,7 +259,7 @@ final class Operations {
         // A block of an old run may be being rewritten for another one, and that run may be old as well when the block is read again.
         if (++waiter.lacking().staleManifests > STALE_MANIFESTS_MAX) {
             if (!waits.unpark(waiter)) return;
-            meters.damaged();
+            meters.damaged.increment();
             log.error("{} gets EIO: {}", waiter.operation().name(),
                     result.damaged().isEmpty() ? result.stale() : result.damaged());
             end(waiter.operation(), waiter.lacking(), Errno.EIO);

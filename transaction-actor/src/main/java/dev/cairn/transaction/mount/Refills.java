@@ -5,6 +5,8 @@ import dev.cairn.proto.Refill;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SpaceGrant;
 import dev.cairn.proto.SpaceReport;
+import dev.cairn.transaction.state.Transaction;
+import dev.cairn.transaction.state.Transactions;
 import java.time.Duration;
 
 /// Asks the server for space between commits, and for the figures that `df` shows.
@@ -48,7 +50,7 @@ final class Refills {
         if (refillAsked) return;
         refillAsked = true;
         refilledAtNanos = effects.nowNanos;
-        meters.refilled();
+        meters.refills.increment();
         var share = transactions.share;
         session.send(ServerRequest.newBuilder().setRefill(Refill.newBuilder()
                 .setMetadata(share.wantsMetadata() || share.metadataLow()).setData(share.wantsData() || share.dataLow())));

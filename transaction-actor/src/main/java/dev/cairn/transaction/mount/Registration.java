@@ -10,6 +10,7 @@ import dev.cairn.proto.RegisterMount;
 import dev.cairn.proto.RenewLease;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.run.RunSet;
+import dev.cairn.transaction.state.Transactions;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -165,7 +166,7 @@ final class Registration {
         if (leaseOver || effects.nowNanos - leaseEndNanos < 0) return !leaseOver;
         leaseOver = true;
         log.warn("the lease is over and no server renews it; operations wait");
-        settings.meters().leaseLapsed();
+        settings.meters().leaseLapses.increment();
         settings.listener().leaseOver();
         return false;
     }

@@ -4,11 +4,16 @@ import dev.cairn.proto.LockName;
 import dev.cairn.proto.RevokeLock;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.mount.Waits.Parked;
+import dev.cairn.transaction.state.InodeGroups;
+import dev.cairn.transaction.state.Lock;
+import dev.cairn.transaction.state.LockClient;
+import dev.cairn.transaction.state.Transactions;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 
 /// Gives locks back that other mounts want, and those that are too many. On the mount's thread.
@@ -170,7 +175,7 @@ final class Revocations {
     private void release(Lock lock) {
         long since = wanted.remove(lock);
         if (lock.idle) noLongerIdle(lock);
-        else settings.meters().revoked(effects.nowNanos - since);
+        else settings.meters().revokes.record(effects.nowNanos - since, TimeUnit.NANOSECONDS);
         transactions.locks.givenBack(lock);
     }
 

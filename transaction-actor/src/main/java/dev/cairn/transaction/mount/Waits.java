@@ -1,5 +1,8 @@
 package dev.cairn.transaction.mount;
 
+import dev.cairn.transaction.state.LockClient;
+import dev.cairn.transaction.state.Prerequisites;
+import dev.cairn.transaction.state.Waiting;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.EnumMap;
@@ -36,14 +39,14 @@ final class Waits {
         var reason = kind.shownAs;
         var waiter = new Parked(operation, lacking, reason, nowNanos);
         parked.get(reason).add(waiter);
-        meters.waits(reason);
+        meters.waiting(reason, 1);
         return waiter;
     }
 
     /// @return false when it has been sent away meanwhile
     boolean unpark(Parked waiter) {
         if (!parked.get(waiter.reason).remove(waiter)) return false;
-        meters.waitsNoMore(waiter.reason);
+        meters.waiting(waiter.reason, -1);
         return true;
     }
 

@@ -1,6 +1,5 @@
-/// One mount of a volume: runs operations, holds their locks, commits them, and talks to the server.
+/// The core of one mount: runs operations, holds their locks, commits them, and talks to the server.
 ///
-/// [MountClient] is the front door. Start reading at [MountCore], where every [MountEvent] arrives and which lists its parts; the
-/// [Coordinator] carries out the [MountEffect]s that it returns. [Transactions] holds the state that the parts share, and an [Attempt]
-/// is what an [Operation] sees of it.
+/// Start at [MountCore], where every [MountEvent] arrives and which lists its parts. It returns [MountEffect]s. Users hand it an
+/// [Operation] through a [Submitter].
 package dev.cairn.transaction.mount;

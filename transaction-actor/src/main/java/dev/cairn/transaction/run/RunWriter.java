@@ -57,11 +57,6 @@ public final class RunWriter implements AutoCloseable {
         return blocks(data, probeCount + 1L) <= output.total();
     }
 
-    /// An item of the largest size might not fit any more.
-    public boolean full() {
-        return !fits(dev.cairn.transaction.items.Item.VALUE_BYTES_MAX);
-    }
-
     /// @throws IllegalStateException when the item does not [#fits]
     /// @throws IllegalArgumentException when the key does not follow the one before
     public void add(Key key, long seq, byte[] valueOrNull) throws DeviceException {

@@ -24,6 +24,8 @@ public final class ItemTable {
     // A noted change: the key's words, seq and reference before it; or ABSENT.
     private static final int NOTE_WORDS = 6, NOTE_SEQ = 4, NOTE_REFERENCE = 5;
 
+    private static final ItemTable NONE = new ItemTable();
+
     private final ItemTree tree = new ItemTree();
     private final ValueSlab values = new ValueSlab();
     private long[] notes = new long[16 * NOTE_WORDS];
@@ -73,55 +75,28 @@ public final class ItemTable {
 
     /// In key order. Only for a table that is not changed any more.
     public Iterable<Item> inOrder() {
-        return () -> new Items(this, tree.new Walk());
+        return inOrderOver(NONE);
     }
 
     /// This table's items laid over those of an older one, in key order. Only while neither is changed.
     public Iterable<Item> inOrderOver(ItemTable older) {
-        return older.isEmpty() ? inOrder() : () -> new Laid(new Items(this, tree.new Walk()), new Items(older, older.tree.new Walk()));
+        return () -> new Overlay(older);
     }
 
-    /// The next item is made when it is asked for, and looked at before.
-    private static final class Items implements Iterator<Item> {
-        private final ItemTable table;
-        private final ItemTree.Walk walk;
-        private boolean there;
-
-        Items(ItemTable table, ItemTree.Walk walk) {
-            this.table = table;
-            this.walk = walk;
-            there = walk.next();
-        }
-
-        @Override
-        public boolean hasNext() {
-            return there;
-        }
-
-        @Override
-        public Item next() {
-            if (!there) throw new NoSuchElementException();
-            long reference = walk.reference();
-            var value = isDeleted(reference) ? null : table.valueOf(reference);
-            var item = new Item(walk.key(), walk.seq(), value);
-            there = walk.next();
-            return item;
-        }
+    /// Null at the end.
+    private Item itemAfter(ItemTree.Walk walk) {
+        return walk.next() ? new Item(walk.key(), walk.seq(), isDeleted(walk.reference()) ? null : valueOf(walk.reference())) : null;
     }
 
-    private static final class Laid implements Iterator<Item> {
-        private final Items newer, older;
-        private Item nextNewer, nextOlder;
+    private final class Overlay implements Iterator<Item> {
+        private final ItemTable older;
+        private final ItemTree.Walk newerWalk = tree.new Walk(), olderWalk;
+        private Item nextNewer = itemAfter(newerWalk), nextOlder;
 
-        Laid(Items newer, Items older) {
-            this.newer = newer;
+        Overlay(ItemTable older) {
             this.older = older;
-            nextNewer = step(newer);
-            nextOlder = step(older);
-        }
-
-        private static Item step(Items items) {
-            return items.hasNext() ? items.next() : null;
+            olderWalk = older.tree.new Walk();
+            nextOlder = older.itemAfter(olderWalk);
         }
 
         @Override
@@ -134,8 +109,8 @@ public final class ItemTable {
             if (!hasNext()) throw new NoSuchElementException();
             int order = nextNewer == null ? 1 : nextOlder == null ? -1 : nextNewer.key().compareTo(nextOlder.key());
             var item = order <= 0 ? nextNewer : nextOlder;
-            if (order <= 0) nextNewer = step(newer);
-            if (order >= 0) nextOlder = step(older);
+            if (order <= 0) nextNewer = itemAfter(newerWalk);
+            if (order >= 0) nextOlder = older.itemAfter(olderWalk);
             return item;
         }
     }

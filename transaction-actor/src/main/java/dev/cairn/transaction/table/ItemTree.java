@@ -295,13 +295,13 @@ final class ItemTree {
         private int index;
 
         /// From the first item on.
-        Walk() {
+        public Walk() {
             node = firstLeaf;
             index = -1;
         }
 
         /// From the first item on that is not below `key`, or above it.
-        Walk(Key key, boolean inclusive) {
+        public Walk(Key key, boolean inclusive) {
             boolean there = find(key);
             node = leaf;
             index = there && !inclusive ? at : at - 1;
@@ -310,7 +310,7 @@ final class ItemTree {
         /// To the next item.
         ///
         /// @return false when there is none
-        boolean next() {
+        public boolean next() {
             index++;
             while (node != null && index >= node.count) {
                 node = node.after;

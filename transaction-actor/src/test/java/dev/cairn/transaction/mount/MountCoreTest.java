@@ -162,7 +162,7 @@ class MountCoreTest {
     void a_mount_that_fails_answers_all_who_wait() {
         var acquire = sentOn(stat(false));
         sentOn(read("walk", false, Tx::horizon));
-        sentOn(new Coordinator.FindUsers(new long[] {5}, used -> answers.add("in use: " + used.length)));
+        sentOn(new MountEvent.FindUsers(new long[] {5}, used -> answers.add("in use: " + used.length)));
 
         assertThat(on(refusal(acquire, Refused.Kind.INVALID))).isEmpty();
         assertThat(answers).containsExactlyInAnyOrder("stat EIO", "walk EIO", "in use: 1");

@@ -109,7 +109,7 @@ class RunWriterTest {
                 if (!writer.fits(next.deleted() ? 0 : next.value().length))
                     assertThatThrownBy(() -> writer.add(next.key(), 1, next.value()))
                             .isInstanceOf(IllegalStateException.class);
-                assertThat(writer.full()).isTrue();
+                assertThat(writer.fits(Item.VALUE_BYTES_MAX)).isFalse();
             }
             var run = writer.finish(0, 1);
             // The last payload could have turned out incompressible: three blocks instead of one.

@@ -1,6 +1,6 @@
 package dev.cairn.node.cli.archive;
 
-import dev.cairn.fuse.calls.StagingFile;
+import dev.cairn.fuse.admin.StagingFile;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.node.cli.Cairn;
@@ -12,7 +12,6 @@ import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.nio.channels.FileChannel;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import picocli.CommandLine.Command;

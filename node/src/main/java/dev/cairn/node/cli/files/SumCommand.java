@@ -1,7 +1,7 @@
 package dev.cairn.node.cli.files;
 
 import com.google.protobuf.ByteString;
-import dev.cairn.fuse.calls.AdminIoctl;
+import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.ShortPath;

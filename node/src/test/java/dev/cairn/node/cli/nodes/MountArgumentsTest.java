@@ -3,7 +3,7 @@ package dev.cairn.node.cli.nodes;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import dev.cairn.filesystem.Preallocation;
+import dev.cairn.filesystem.data.Preallocation;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.mount.MountFlag;
 import dev.cairn.fuse.transport.Transport;

@@ -1,0 +1,148 @@
+package dev.cairn.filesystem.data;
+
+import dev.cairn.block.DeviceException;
+import dev.cairn.filesystem.Checksums;
+import dev.cairn.filesystem.Extents;
+import dev.cairn.filesystem.values.ChecksumException;
+import dev.cairn.filesystem.values.Sizes;
+import java.lang.foreign.Arena;
+import java.lang.foreign.MemorySegment;
+import java.nio.ByteBuffer;
+import java.util.zip.CRC32C;
+
+/// Carries out a [DataPlan] on the device that its pin names. All file data passes here: a write computes the [Checksums], a read
+/// verifies them. For many threads at once, one plan each; blocks on the disk.
+public final class DataIo {
+    private static final int BLOCK = Sizes.BLOCK_BYTES;
+    private static final int CRC_OF_ZEROS = crc(ByteBuffer.allocate(BLOCK), 0);
+    /// For a block of which the caller's buffer has only a part.
+    private static final ThreadLocal<MemorySegment> SCRATCH = ThreadLocal.withInitial(() -> Arena.ofAuto().allocate(BLOCK, BLOCK));
+
+    /// As [#read], if that takes no waiting for the disk.
+    /// @return false when it would: `into` is undefined, call [#read] from a thread that may wait
+    public static boolean tryReadNow(DataPlan plan, MemorySegment into) throws DeviceException {
+        return read(plan, into, false);
+    }
+
+    /// Reads [DataPlan#bytes] bytes to the start of `into`. The rest of `into` is undefined afterwards.
+    /// @throws ChecksumException for the first damaged block
+    public static void read(DataPlan plan, MemorySegment into) throws DeviceException {
+        read(plan, into, true);
+    }
+
+    private static boolean read(DataPlan plan, MemorySegment into, boolean mayWait) throws DeviceException {
+        long at = plan.offset;
+        for (var mapping : plan.stored) {
+            zero(into, at - plan.offset, mapping.first() * BLOCK - plan.offset);
+            at = Math.max(at, mapping.first() * BLOCK);
+            while (at < Math.min(plan.end(), mapping.end() * BLOCK)) {
+                long block = at / BLOCK, done = at - plan.offset;
+                long whole = at % BLOCK != 0 ? 0 : Math.min(mapping.end() - block, (into.byteSize() - done) / BLOCK);
+                var blocks = whole > 0 ? into.asSlice(done, whole * BLOCK) : SCRATCH.get();
+                if (!readBlocks(plan, block, mapping.physicalAt(block), blocks, mayWait)) return false;
+                long next = Math.min(plan.end(), block * BLOCK + blocks.byteSize());
+                if (whole == 0) MemorySegment.copy(blocks, at % BLOCK, into, done, next - at);
+                at = next;
+            }
+        }
+        zero(into, at - plan.offset, plan.bytes);
+        zero(into, Math.max(0, plan.zeroFrom - plan.offset), Math.min(plan.bytes, Extents.blocks(plan.zeroFrom) * BLOCK - plan.offset));
+        return true;
+    }
+
+    private static boolean readBlocks(DataPlan plan, long first, long place, MemorySegment blocks, boolean mayWait) throws DeviceException {
+        if (plan.firstSums != null) plan.device().readUncached(place * BLOCK, blocks);
+        else if (mayWait) plan.device().read(place * BLOCK, blocks);
+        else if (!plan.device().readWithoutWaiting(place * BLOCK, blocks)) return false;
+        verify(plan, first, place, blocks, plan.sums, (int) (first - plan.offset / BLOCK));
+        return true;
+    }
+
+    private static void verify(DataPlan plan, long first, long place, MemorySegment blocks, long[] sums, int sumsAt) throws ChecksumException {
+        var bytes = blocks.asByteBuffer();
+        for (int i = 0; i < bytes.capacity() / BLOCK; i++) {
+            long sum = sums[sumsAt + i];
+            if (sum == Checksums.NONE && plan.firstSums != null) plan.firstSums[sumsAt + i] = Checksums.sum(BLOCK, crc(bytes, i));
+            if (sum == Checksums.NONE) continue;
+            zero(blocks, (long) i * BLOCK + Checksums.writtenBytes(sum), (i + 1L) * BLOCK);
+            int found = crc(bytes, i);
+            if (found != Checksums.crc(sum))
+                throw new ChecksumException(plan.ino, (first + i) * BLOCK, plan.device().name(), place + i, found, Checksums.crc(sum));
+        }
+    }
+
+    /// Writes the first [DataPlan#bytes] bytes of `from` (null for a plan of zeros). When it throws, abandon the plan: the file is as
+    /// it was.
+    /// @throws ChecksumException when the write has to keep a part of a damaged block
+    public static void write(DataPlan plan, MemorySegment from) throws DeviceException {
+        for (var piece : plan.pieces) {
+            var blocks = piece.blocks;
+            for (long block = blocks.first(); block < blocks.end(); ) {
+                int index = (int) (block - blocks.first());
+                var edge = plan.edge(block);
+                if (edge != null) {
+                    piece.sums[index] = piece.target == DataPlan.Target.TAIL ? append(plan, edge, from)
+                            : merge(plan, edge, from, blocks.physicalAt(block));
+                    block++;
+                    continue;
+                }
+                long count = Math.min(blocks.end(), plan.end() / BLOCK) - block;
+                var whole = from.asSlice(block * BLOCK - plan.offset, count * BLOCK);
+                sum(whole, piece.sums, index);
+                plan.device().write(blocks.physicalAt(block) * BLOCK, whole);
+                block += count;
+            }
+        }
+    }
+
+    /// Computes the sums of fully written blocks.
+    static void sum(MemorySegment blocks, long[] sums, int sumsAt) {
+        var bytes = blocks.asByteBuffer();
+        for (int i = 0; i < bytes.capacity() / BLOCK; i++) sums[sumsAt + i] = Checksums.sum(BLOCK, crc(bytes, i));
+    }
+
+    /// Writes a block of old and new bytes to `place`, and returns its sum. The old ones are verified, or damage would get a valid sum.
+    private static long merge(DataPlan plan, DataPlan.Edge edge, MemorySegment from, long place) throws DeviceException {
+        var block = SCRATCH.get();
+        long start = edge.block() * BLOCK;
+        if (edge.keptBytes() > 0 && (plan.offset > start || plan.end() < start + edge.keptBytes())) {
+            plan.device().read(edge.place() * BLOCK, block);
+            verify(plan, edge.block(), edge.place(), block, new long[] {edge.sum()}, 0);
+        }
+        zero(block, edge.keptBytes(), BLOCK);
+        int written = Math.max(edge.keptBytes(), overlay(plan, start, from, block));
+        plan.device().write(place * BLOCK, block);
+        return Checksums.sum(written, crc(block.asByteBuffer(), 0));
+    }
+
+    /// Writes behind the bytes that a block has, and returns its sum. That needs no read: for inputs of equal length,
+    /// crc(a ^ b) = crc(a) ^ crc(b) ^ crc(zeros).
+    private static long append(DataPlan plan, DataPlan.Edge edge, MemorySegment from) throws DeviceException {
+        var block = SCRATCH.get().fill((byte) 0);
+        int written = overlay(plan, edge.block() * BLOCK, from, block);
+        plan.device().write(edge.place() * BLOCK + edge.keptBytes(), block.asSlice(edge.keptBytes(), written - edge.keptBytes()));
+        if (edge.sum() == Checksums.NONE) return Checksums.NONE;
+        return Checksums.sum(written, Checksums.crc(edge.sum()) ^ crc(block.asByteBuffer(), 0) ^ CRC_OF_ZEROS);
+    }
+
+    /// Puts the plan's bytes into the block that begins at `start` of the file. Returns where they end in it; 0 when it has none.
+    private static int overlay(DataPlan plan, long start, MemorySegment from, MemorySegment block) {
+        long first = Math.max(start, plan.offset), end = Math.min(start + BLOCK, plan.end());
+        if (first >= end) return 0;
+        if (from == null) zero(block, first - start, end - start);
+        else MemorySegment.copy(from, first - plan.offset, block, first - start, end - first);
+        return (int) (end - start);
+    }
+
+    private static void zero(MemorySegment memory, long from, long end) {
+        if (from < end) memory.asSlice(from, end - from).fill((byte) 0);
+    }
+
+    private static int crc(ByteBuffer blocks, int index) {
+        var crc = new CRC32C();
+        crc.update(blocks.limit((index + 1) * BLOCK).position(index * BLOCK));
+        return (int) crc.getValue();
+    }
+
+    private DataIo() {}
+}

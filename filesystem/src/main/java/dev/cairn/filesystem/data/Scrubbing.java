@@ -1,0 +1,109 @@
+package dev.cairn.filesystem.data;
+
+import static dev.cairn.transaction.Errno.ESTALE;
+
+import dev.cairn.filesystem.Checksums;
+import dev.cairn.filesystem.CopyNote;
+import dev.cairn.filesystem.Extents;
+import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.Inodes;
+import dev.cairn.filesystem.Keys;
+import dev.cairn.filesystem.Xattrs;
+import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Items;
+import java.lang.foreign.MemorySegment;
+import java.util.List;
+
+/// The operations of a scrub. None of them changes a file's contents, version or times.
+public final class Scrubbing {
+    private static final long BLOCK = Sizes.BLOCK_BYTES;
+
+    private Scrubbing() {}
+
+    /// The first inode from `ino` on, or null.
+    public static Inode nextInode(Items items, long ino) {
+        for (var cursor = items.scan(Keys.inode(ino), Keys.inode(-1)); cursor.next(); ) {
+            if (cursor.key().type() == Keys.INODE) return Inode.decode(cursor.key().first(), cursor.value());
+        }
+        return null;
+    }
+
+    /// Plans a read past the page cache of the next consecutive online blocks from `offset` on. No bytes when there are none.
+    public static Inode planNext(Tx tx, long ino, long offset, int bytesMax, DataPlan plan) {
+        tx.lockInode(ino, LockMode.READ);
+        var inode = Inodes.loadRegular(tx, ino);
+        var walk = new Extents.Walk(tx, inode, Extents.blocks(offset));
+        var mapping = walk.next();
+        while (mapping != null && !mapping.online()) mapping = walk.next();
+        long first = mapping == null ? Extents.blocks(inode.size) : Math.max(mapping.first(), Extents.blocks(offset));
+        long limit = first + bytesMax / BLOCK;
+        long end = first;
+        for (; mapping != null && mapping.online() && mapping.first() <= end; mapping = walk.nextBefore(limit)) {
+            end = Math.min(limit, mapping.end());
+        }
+        FileData.planRead(tx, ino, first * BLOCK, (end - first) * BLOCK, plan);
+        plan.firstSums = new long[(int) Extents.blocks(plan.bytes)];
+        return inode;
+    }
+
+    /// Whether `other` has the blocks of a read in the same place of the same file.
+    public static boolean shares(Tx other, DataPlan read) {
+        other.lockInode(read.ino, LockMode.READ);
+        var inode = Inodes.loadOrNull(other, read.ino);
+        return inode != null && inode.size >= read.end() && read.stored.stream().allMatch(part -> {
+            var there = Extents.at(other, inode, part.first());
+            return there != null && there.end() >= part.end() && there.slice(part.first(), part.end()).equals(part);
+        });
+    }
+
+    /// How many blocks of a plan from [#planNext] have no checksum.
+    public static int blocksWithoutChecksum(DataPlan read) {
+        int count = 0;
+        for (int i = 0; i < read.firstSums.length; i++) {
+            if (read.sums[i] == Checksums.NONE) count++;
+        }
+        return count;
+    }
+
+    /// Gives these blocks the checksums of what was read. The plan has been released. ESTALE when the file has changed.
+    public static void addChecksums(Tx tx, DataPlan read) {
+        tx.lockInode(read.ino, LockMode.WRITE);
+        var inode = Inodes.loadRegular(tx, read.ino);
+        if (inode.dataVersion != read.dataVersion || !Writes.isOnline(tx, inode, read)) throw ESTALE.failure();
+        // A block that was staged or rewritten meanwhile has a checksum by now, and keeps it.
+        long first = read.offset / BLOCK;
+        var sums = Checksums.get(tx, read.ino, first, first + read.firstSums.length);
+        for (int i = 0; i < sums.length; i++) {
+            if (sums[i] == Checksums.NONE) sums[i] = read.firstSums[i];
+        }
+        Checksums.put(tx, inode, first, sums);
+    }
+
+    /// Whether the checksum proves that `block` is not what a read of one block should have returned. It cannot when it also covers
+    /// bytes that a truncation has cut off.
+    ///
+    /// @param block 4 KiB, padded with zeros
+    public static boolean contradicts(DataPlan read, MemorySegment block) {
+        long sum = read.sums[0];
+        long visible = read.zeroFrom > read.offset ? Math.min(read.bytes, read.zeroFrom - read.offset) : read.bytes;
+        if (sum == Checksums.NONE || Checksums.writtenBytes(sum) > visible) return false;
+        var found = new long[1];
+        DataIo.sum(block, found, 0);
+        return Checksums.crc(found[0]) != Checksums.crc(sum);
+    }
+
+    /// Plans to write the range of a released read to fresh blocks. It is finished like any write. ESTALE when the file has changed.
+    public static void planRewrite(Tx tx, DataPlan read, DataPlan write) {
+        Writes.planRewrite(tx, read.ino, read.dataVersion, read.offset, read.bytes, write);
+    }
+
+    /// The attributes `cairn.hide.copy.TIER` that describe this version of a file.
+    public static List<Xattrs.Note> copies(Tx tx, Inode inode) {
+        tx.lockInode(inode.ino, LockMode.READ);
+        var wanted = new CopyNote(inode.dataVersion, inode.size);
+        return Xattrs.notes(tx, inode).stream().filter(note -> CopyNote.isNamed(note.name()) && wanted.equals(CopyNote.of(note.value())))
+                .map(note -> new Xattrs.Note(note.name(), note.value())).toList();
+    }
+}

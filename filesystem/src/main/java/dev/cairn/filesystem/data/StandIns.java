@@ -1,0 +1,49 @@
+package dev.cairn.filesystem.data;
+
+import dev.cairn.filesystem.CopyNote;
+import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.Inodes;
+import dev.cairn.filesystem.Xattrs;
+import dev.cairn.filesystem.names.Namespace;
+import dev.cairn.filesystem.values.Creator;
+import dev.cairn.filesystem.values.Restored;
+import dev.cairn.filesystem.values.Time;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Items;
+import java.util.List;
+
+/// A stand-in is a nameless offline file that refers to the copies which a file had in a snapshot. Agents stage it like any other file.
+public final class StandIns {
+    private StandIns() {}
+
+    /// Whether the live volume still has this file of a snapshot, with the same contents.
+    public static boolean isUnchanged(Tx live, Inode then) {
+        live.lockInode(then.ino, LockMode.READ);
+        var now = Inodes.loadOrNull(live, then.ino);
+        return now != null && now.nlink > 0 && now.dataVersion == then.dataVersion;
+    }
+
+    /// The contents of one version of a file, and the notes that say where tiers have them.
+    public record Contents(long version, long size, List<Xattrs.Note> notes) {}
+
+    /// The file's newest copy. It has the blocks of every earlier release, since they cannot change while they are offline. ENODATA when
+    /// no tier has the blocks.
+    public static Contents contents(Items snapshot, Inode file, long releasedVersion) {
+        var notes = Xattrs.notes(snapshot, file);
+        var newest = CopyNote.newest(notes);
+        if (newest == null || newest.version() < releasedVersion) throw Errno.ENODATA.failure();
+        return new Contents(newest.version(), newest.size(), notes.stream()
+                .filter(note -> CopyNote.isNamed(note.name()) && newest.equals(CopyNote.of(note.value())))
+                .map(note -> new Xattrs.Note(note.name(), note.value())).toList());
+    }
+
+    /// Returns the stand-in's inode number. It is an orphan, so a crash leaves nothing behind.
+    public static long create(Tx tx, Contents contents, Time now) {
+        var inode = Namespace.tmpfile(tx, Inode.ROOT_INO, 0, new Creator(0, 0, 0), now);
+        Archive.restore(tx, inode.ino, new Restored(contents.version, contents.size, true, null, null, 0L, null));
+        for (var note : contents.notes) Xattrs.set(tx, inode.ino, note.name(), note.value(), 0, false, now);
+        return inode.ino;
+    }
+}

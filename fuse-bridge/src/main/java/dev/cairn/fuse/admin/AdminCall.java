@@ -1,0 +1,128 @@
+package dev.cairn.fuse.admin;
+
+import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.filesystem.OperationKind;
+import dev.cairn.fuse.calls.Call;
+import dev.cairn.fuse.calls.Ioctls;
+import dev.cairn.fuse.calls.Request;
+import dev.cairn.fuse.wire.FuseProtocol;
+import dev.cairn.linux.Libc;
+import dev.cairn.proto.AdminReply;
+import dev.cairn.proto.AdminRequest;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.mount.Operation;
+import java.util.function.Consumer;
+import java.util.function.Function;
+
+/// The mount's side of [AdminIoctl]: reads the request, checks who asks, and runs its row of [AdminTable]. An error is part of the reply.
+public final class AdminCall implements Call {
+    /// Ends a request with an error and a reason for the user.
+    static final class Refusal extends RuntimeException {
+        private static final long serialVersionUID = 1;
+        private final Errno errno;
+
+        Refusal(Errno errno, String why) {
+            super(why, null, false, false);
+            this.errno = errno;
+        }
+    }
+
+    final Request request;
+    final AdminRequest asked;
+    final LongReplies longReplies;
+    private final AdminTable.Row row;
+    private boolean durable;
+
+    /// Makes the calls of one mount, which share its long replies.
+    public static Function<Request, Call> ofOneMount() {
+        var longReplies = new LongReplies();
+        return request -> new AdminCall(request, longReplies);
+    }
+
+    private AdminCall(Request request, LongReplies longReplies) {
+        this.request = request;
+        this.longReplies = longReplies;
+        var buffer = request.buffer;
+        int inBytes = buffer.argU32(FuseProtocol.IOCTL_IN_SIZE);
+        if (inBytes < 4 || inBytes > AdminIoctl.BUFFER_BYTES || buffer.argU32(FuseProtocol.IOCTL_OUT_SIZE) != AdminIoctl.BUFFER_BYTES)
+            throw Errno.EINVAL.failure();
+        var message = AdminIoctl.read(buffer.argument(FuseProtocol.IOCTL_BYTES, inBytes), 0, inBytes);
+        if (message == null) throw Errno.EINVAL.failure();
+        try {
+            asked = AdminRequest.parseFrom(message);
+        } catch (InvalidProtocolBufferException _) {
+            throw Errno.EPROTO.failure();
+        }
+        row = AdminTable.row(asked.getBodyCase());
+        if (row.ioctl() != Ioctls.command(buffer)) throw Errno.EINVAL.failure();
+    }
+
+    @Override
+    public void serve() {
+        if (row.ioctl() != Ioctls.QUESTION) request.mayWait();
+        var reply = AdminReply.newBuilder();
+        try {
+            admit();
+            row.handler().accept(this, reply);
+            if (durable) commit();
+        } catch (Refusal e) {
+            reply.clear().setErrno(e.errno.number()).setWhy(e.getMessage());
+        } catch (Errno.Failure e) {
+            reply.clear().setErrno(e.errno().number()).setWhy(e.errno().name());
+        }
+        if (reply.build().getSerializedSize() > AdminIoctl.MESSAGE_BYTES_MAX) longReplies.keep(reply);
+        var body = request.buffer.body();
+        body.asSlice(0, FuseProtocol.IOCTL_OUT_BYTES).fill((byte) 0);
+        int bytes = AdminIoctl.write(reply.build().toByteArray(), body, FuseProtocol.IOCTL_OUT_BYTES);
+        request.buffer.bodyIs(FuseProtocol.IOCTL_OUT_BYTES + bytes);
+    }
+
+    private void admit() {
+        if (asked.getProtocol() != AdminIoctl.PROTOCOL)
+            throw new Refusal(Errno.EPROTO, "the mount speaks protocol %d, the request is of %d: cairn's versions differ"
+                    .formatted(AdminIoctl.PROTOCOL, asked.getProtocol()));
+        if (request.isInSnapshot() && row.ioctl() == Ioctls.ARCHIVE) throw new Refusal(Errno.EROFS, "a snapshot cannot be changed");
+        if (row.who() == AdminTable.Who.ROOT && request.buffer.uid() != 0) throw new Refusal(Errno.EPERM, "only root may do this");
+        if (row.who() == AdminTable.Who.OPERATOR || asked.getIno() != 0) requireOperator();
+    }
+
+    private void commit() {
+        try {
+            request.commit();
+        } catch (Errno.Failure e) {
+            throw new Refusal(e.errno(), "it is done, but not durable");
+        }
+    }
+
+    /// Root, and the user who runs the node.
+    boolean isOperator() {
+        return request.buffer.uid() == 0 || request.buffer.uid() == Libc.effectiveUid();
+    }
+
+    void requireOperator() {
+        if (!isOperator()) throw new Refusal(Errno.EPERM, "only root and the node's user may do this");
+    }
+
+    /// The inode that is meant.
+    long ino() {
+        return asked.getIno() != 0 ? asked.getIno() : request.buffer.node();
+    }
+
+    <T> T run(OperationKind kind, Function<Tx, T> attempt) {
+        durable |= kind.hold() != Operation.Hold.READ && request.calls.durability.all();
+        return request.run(kind, attempt);
+    }
+
+    void apply(OperationKind kind, Consumer<Tx> attempt) {
+        run(kind, tx -> {
+            attempt.accept(tx);
+            return null;
+        });
+    }
+
+    /// The change is committed before it is answered, also where the mount has no `sync`.
+    void makeDurable() {
+        durable = true;
+    }
+}

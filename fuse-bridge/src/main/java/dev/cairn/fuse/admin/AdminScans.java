@@ -1,0 +1,88 @@
+package dev.cairn.fuse.admin;
+
+import dev.cairn.filesystem.Attributes;
+import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.TreeUsage;
+import dev.cairn.filesystem.feed.Changes;
+import dev.cairn.filesystem.feed.Finding;
+import dev.cairn.filesystem.feed.Indexes;
+import dev.cairn.filesystem.names.DeletedFiles;
+import dev.cairn.proto.AdminReply;
+import dev.cairn.transaction.CommittedItems;
+import dev.cairn.transaction.Errno;
+import java.util.function.Function;
+
+/// Admin requests that read much. They read what is committed, on their own thread and without locks, so they hold up nobody.
+final class AdminScans {
+    /// Room for the rows. Beside them, changes have a place in two indexes, and a search its way down from directory to directory.
+    private static final int CHANGES_BYTES_MAX = AdminIoctl.MESSAGE_BYTES_MAX - 200;
+    private static final int FOUND_BYTES_MAX = 4500;
+    /// A scan that meets a reused block begins again with a newer manifest.
+    private static final int RETRIES_MAX = 10;
+
+    private record View(long horizon, CommittedItems items) {}
+
+    private AdminScans() {}
+
+    /// `complete`: all mounts commit first, so the view has everything that was done before the request.
+    private static <T> T scan(AdminCall call, OperationKind kind, boolean complete, Function<View, T> reader) {
+        for (int retries = 0; ; retries++) {
+            boolean commits = complete || retries > 0;
+            var view = call.run(kind, tx -> new View(commits ? tx.horizon() : 0, tx.committed()));
+            try {
+                return reader.apply(view);
+            } catch (CommittedItems.Unreadable e) {
+                if (!e.stale() || retries == RETRIES_MAX) throw e;
+            }
+        }
+    }
+
+    static void changes(AdminCall call, AdminReply.Builder reply) {
+        var asked = call.asked.getListChanges();
+        var changes = reply.getListChangesBuilder();
+        // Polling must not make all mounts of an idle volume commit.
+        if (asked.getManifest() != 0 && asked.getManifest() == call.run(OperationKind.LIST_CHANGES, tx -> tx.committed().version())) {
+            changes.setNextSince(asked.getSince()).setNextFrom(asked.getFrom()).setManifest(asked.getManifest());
+            return;
+        }
+        scan(call, OperationKind.LIST_CHANGES, !asked.hasAt(), view -> changes
+                .mergeFrom(Changes.list(view.items, asked, view.horizon, call.ino(), CHANGES_BYTES_MAX))
+                .setManifest(view.items.version()));
+    }
+
+    static void find(AdminCall call, AdminReply.Builder reply) {
+        var asked = call.asked.getFind();
+        scan(call, OperationKind.FIND, asked.getPlaceCount() == 0,
+                view -> reply.setFind(Finding.find(view.items, asked, call.ino(), FOUND_BYTES_MAX)));
+    }
+
+    static void deleted(AdminCall call, AdminReply.Builder reply) {
+        var asked = call.asked.getListDeleted();
+        scan(call, OperationKind.LIST_DELETED, asked.getSeq() == 0,
+                view -> reply.setListDeleted(DeletedFiles.list(view.items, asked, call.ino(), CHANGES_BYTES_MAX)));
+    }
+
+    static void sumTree(AdminCall call, AdminReply.Builder reply) {
+        int uid = call.request.buffer.uid();
+        if (!call.isOperator() && uid != call.run(OperationKind.GETATTR, tx -> Attributes.get(tx, call.ino())).uid)
+            throw new AdminCall.Refusal(Errno.EPERM, "only root and the directory's owner may do this");
+        scan(call, OperationKind.SUM_TREE, true, view -> reply.setSumTree(TreeUsage.sum(view.items, call.ino())));
+    }
+
+    /// Answers with the oldest snapshot in which a file has the `srch.` attribute.
+    static void searchSnapshots(AdminCall call, AdminReply.Builder reply) {
+        var snapshots = call.request.calls.snapshots;
+        for (var snapshot : snapshots.all()) {
+            try {
+                Indexes.search(snapshots.open(snapshot.getNr()), call.asked.getSearchSnapshots().toByteArray(), 0, _ -> {
+                    reply.getSnapshotsBuilder().addSnapshots(snapshot);
+                    return false;
+                });
+            } catch (Errno.Failure e) {
+                // ESTALE: the snapshot has just been deleted.
+                if (e.errno() != Errno.ESTALE) throw e;
+            }
+            if (reply.hasSnapshots()) return;
+        }
+    }
+}

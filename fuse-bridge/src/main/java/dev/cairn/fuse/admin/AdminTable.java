@@ -1,0 +1,73 @@
+package dev.cairn.fuse.admin;
+
+import static dev.cairn.fuse.admin.AdminTable.Who.ANYONE;
+import static dev.cairn.fuse.admin.AdminTable.Who.OPERATOR;
+import static dev.cairn.fuse.admin.AdminTable.Who.ROOT;
+import static dev.cairn.fuse.calls.Ioctls.ARCHIVE;
+import static dev.cairn.fuse.calls.Ioctls.LOOK;
+import static dev.cairn.fuse.calls.Ioctls.ORDER;
+import static dev.cairn.fuse.calls.Ioctls.QUESTION;
+import static dev.cairn.fuse.calls.Ioctls.SNAPSHOTS;
+
+import dev.cairn.proto.AdminReply;
+import dev.cairn.proto.AdminRequest;
+import dev.cairn.transaction.Errno;
+import java.util.function.BiConsumer;
+
+/// Every admin request: the ioctl that carries it, who may make it, and what it does. The command line and the mount read the same row.
+final class AdminTable {
+    /// OPERATOR is root and the node's user. Paths and searches are not for anyone, since they lead through directories that the caller
+    /// may not be able to search. FUSE does not tell capabilities, so uid 0 stands for them.
+    enum Who { ANYONE, OPERATOR, ROOT }
+
+    record Row(int ioctl, Who who, BiConsumer<AdminCall, AdminReply.Builder> handler) {}
+
+    private AdminTable() {}
+
+    static Row row(AdminRequest.BodyCase request) {
+        return switch (request) {
+            case STAT_MORE -> new Row(QUESTION, ANYONE, AdminQueries::statMore);
+            case STAT_VOLUME -> new Row(QUESTION, ANYONE, AdminQueries::statVolume);
+            case WALK_INODES -> new Row(QUESTION, ANYONE, AdminQueries::walkInodes);
+            case MAP_EXTENTS -> new Row(QUESTION, ANYONE, AdminQueries::mapExtents);
+            case GET_TOTALS -> new Row(QUESTION, ANYONE, AdminQueries::totals);
+            case HIDDEN_XATTRS -> new Row(QUESTION, ANYONE, AdminQueries::hiddenXattrs);
+            case GET_REPLY_PART -> new Row(QUESTION, ANYONE, AdminQueries::replyPart);
+            case INO_PATH -> new Row(QUESTION, ROOT, AdminQueries::inoPath);
+            case SEARCH_XATTRS -> new Row(QUESTION, ROOT, AdminQueries::searchXattrs);
+            case WALK_XATTR_INDEX -> new Row(QUESTION, ROOT, AdminQueries::walkXattrIndex);
+
+            case SET_PROJECT -> new Row(ORDER, ROOT, AdminOrders::setProject);
+            case SET_LIMITS -> new Row(ORDER, ROOT, AdminOrders::setLimits);
+            case SET_RETENTION -> new Row(ORDER, ROOT, AdminOrders::setRetention);
+            case FORGET_NAMES -> new Row(ORDER, OPERATOR, AdminOrders::forgetNames);
+
+            case RELEASE -> new Row(ARCHIVE, OPERATOR, AdminOrders::release);
+            case MOVE_BLOCKS -> new Row(ARCHIVE, OPERATOR, AdminOrders::moveBlocks);
+            case PUNCH_OFFLINE -> new Row(ARCHIVE, OPERATOR, AdminOrders::punchOffline);
+            case PREPARE_STAGE -> new Row(ARCHIVE, OPERATOR, AdminOrders::prepareStage);
+            case RESTORE -> new Row(ARCHIVE, OPERATOR, AdminOrders::restore);
+            case WRITE_NOTES -> new Row(ARCHIVE, OPERATOR, AdminOrders::writeNotes);
+            case UNDELETE -> new Row(ARCHIVE, OPERATOR, AdminOrders::undelete);
+            case FORGET_DELETED -> new Row(ARCHIVE, OPERATOR, AdminOrders::forgetDeleted);
+            case BRING_CONTENTS -> new Row(ARCHIVE, OPERATOR, AdminOrders::bringContents);
+            case READ_BLOCK -> new Row(ARCHIVE, OPERATOR, AdminOrders::readBlock);
+            case LIST_WAITS, TAKE_WAITS, FAIL_WAITS, AWAIT_FULL -> new Row(ARCHIVE, OPERATOR, AdminOrders::askQueue);
+
+            case LIST_CHANGES -> new Row(LOOK, OPERATOR, AdminScans::changes);
+            case FIND -> new Row(LOOK, OPERATOR, AdminScans::find);
+            case LIST_DELETED -> new Row(LOOK, OPERATOR, AdminScans::deleted);
+            case SUM_TREE -> new Row(LOOK, ANYONE, AdminScans::sumTree);
+
+            case GET_SNAPSHOTS -> new Row(SNAPSHOTS, ANYONE, (call, reply) ->
+                    reply.setSnapshots(call.request.calls.snapshots.list(call.asked.getGetSnapshots().toBuilder().clearManifest())));
+            case CHANGE_SNAPSHOTS -> new Row(SNAPSHOTS, OPERATOR, (call, reply) ->
+                    reply.setSnapshotsChanged(call.request.calls.snapshots.change(call.asked.getChangeSnapshots())));
+            case SEARCH_SNAPSHOTS -> new Row(SNAPSHOTS, OPERATOR, AdminScans::searchSnapshots);
+
+            case BODY_NOT_SET -> new Row(QUESTION, ANYONE, (_, _) -> {
+                throw new AdminCall.Refusal(Errno.ENOSYS, "the mount does not know this request");
+            });
+        };
+    }
+}

@@ -1,0 +1,67 @@
+package dev.cairn.transaction.client;
+
+import dev.cairn.block.BlockDevice;
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.ForwardingDevice;
+import java.lang.foreign.MemorySegment;
+import java.util.concurrent.locks.LockSupport;
+
+/// Until when a mount may use what its locks cover, for the threads that do its I/O. They look before every call: a process that was
+/// stopped in the middle of its work finds out here, when it goes on, that others may have its blocks.
+final class Lease {
+    private static final long LOOK_AGAIN_NANOS = 5_000_000;
+
+    private volatile long endNanos = System.nanoTime();
+    private volatile boolean over;
+
+    void until(long nanos) {
+        endNanos = nanos;
+    }
+
+    /// It is not renewed any more.
+    void end() {
+        over = true;
+    }
+
+    private void await(BlockDevice device) throws DeviceException {
+        while (over || System.nanoTime() - endNanos >= 0) {
+            if (over) throw new DeviceException(device.name() + ": the mount has ended, or was given up");
+            LockSupport.parkNanos(LOOK_AGAIN_NANOS);
+        }
+    }
+
+    /// The device for this mount alone.
+    BlockDevice guard(BlockDevice device) {
+        return new Guarded(device);
+    }
+
+    private final class Guarded extends ForwardingDevice {
+        Guarded(BlockDevice device) {
+            super(device);
+        }
+
+        @Override
+        public void read(long byteOffset, MemorySegment into) throws DeviceException {
+            await(device);
+            super.read(byteOffset, into);
+        }
+
+        @Override
+        public boolean readWithoutWaiting(long byteOffset, MemorySegment into) throws DeviceException {
+            await(device);
+            return super.readWithoutWaiting(byteOffset, into);
+        }
+
+        @Override
+        public void readUncached(long byteOffset, MemorySegment into) throws DeviceException {
+            await(device);
+            super.readUncached(byteOffset, into);
+        }
+
+        @Override
+        public void write(long byteOffset, MemorySegment from) throws DeviceException {
+            await(device);
+            super.write(byteOffset, from);
+        }
+    }
+}

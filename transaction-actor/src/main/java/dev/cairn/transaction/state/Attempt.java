@@ -1,0 +1,445 @@
+package dev.cairn.transaction.state;
+
+import dev.cairn.allocator.MountShare;
+import dev.cairn.block.Extent;
+import dev.cairn.proto.BlockRange;
+import dev.cairn.proto.LockName;
+import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.SpaceReport;
+import dev.cairn.proto.TotalCounts;
+import dev.cairn.transaction.CommittedItems;
+import dev.cairn.transaction.DataPin;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.SnapshotTx;
+import dev.cairn.transaction.Total;
+import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.items.Cursor;
+import dev.cairn.transaction.items.Item;
+import dev.cairn.transaction.items.Key;
+import dev.cairn.transaction.items.NotReady;
+import dev.cairn.transaction.items.Selection;
+import dev.cairn.transaction.run.RunSet;
+import dev.cairn.transaction.state.Prerequisites.Kind;
+import dev.cairn.transaction.table.ItemTable;
+import dev.cairn.transaction.table.MergedCursor;
+import java.util.ArrayList;
+import java.util.List;
+
+/// One attempt of one operation on a mount's [Transactions]. Items are changed in place, and back when an attempt ends early;
+/// changes to space are only noted, and made when the attempt has succeeded.
+///
+/// One object serves all attempts of a mount, one after the other.
+public final class Attempt implements Tx {
+    private final Transactions mount;
+    private Prerequisites lacking;
+    /// Items of this attempt carry at least the seq of the locks that it has taken for writing.
+    private long seq;
+
+    private long groupsTaken;
+    /// The number that a file of a large directory got, and which directory; 0: none.
+    private long numbered, numberedIn;
+    private record Added(Total total, long[] counts) {}
+
+    private final List<Added> added = new ArrayList<>();
+    private boolean lowSeen;
+    /// How many of the reserved blocks are replacements.
+    private long replacements;
+    /// The reservation that found no block had to leave so many in hand; -1 when none has failed.
+    private long failedAtFloor;
+    private final List<Extent> reserved = new ArrayList<>();
+    private final List<Extent> referred = new ArrayList<>();
+    private final List<Extent> returned = new ArrayList<>();
+    private final List<Extent> freed = new ArrayList<>();
+    private final List<Pin> pins = new ArrayList<>();
+    private final List<BlockRange> contentsCame = new ArrayList<>();
+    /// What the attempt has looked at.
+    private final ArrayList<Lock> locks = new ArrayList<>();
+    private Pin finished;
+    private long nr;
+    private int changesBefore;
+
+    public Attempt(Transactions mount) {
+        this.mount = mount;
+    }
+
+    /// @param finished what a plan before has pinned and this attempt finishes; null when it begins something
+    public void begin(Prerequisites lacking, Pin finished) {
+        this.lacking = lacking;
+        this.finished = finished;
+        nr++;
+        changesBefore = mount.open.items.changes();
+        lacking.kind = Kind.BLOCKS;
+        lacking.needs.begin();
+        lowSeen = false;
+        replacements = 0;
+        failedAtFloor = -1;
+        locks.clear();
+        seq = mount.open.seq;
+    }
+
+    /// The operation ended well: what it did to space becomes so.
+    public void succeed() {
+        var open = mount.open;
+        if (open.items.changes() != changesBefore)
+            for (int i = 0; i < locks.size(); i++) if (locks.get(i).writtenBy == nr) locks.get(i).changedIn = open.seq;
+        open.items.keep();
+        mount.inodeGroups.take(groupsTaken);
+        if (numbered != 0) mount.fileNumbers.used(numberedIn, numbered);
+        for (int i = 0; i < added.size(); i++) open.totals.add(added.get(i).total, added.get(i).counts);
+        // Most operations are about names and attributes.
+        if (!referred.isEmpty() || !returned.isEmpty() || !freed.isEmpty()) moveData(open);
+        if (!contentsCame.isEmpty()) mount.contentsCame.addAll(contentsCame);
+        forget();
+    }
+
+    private void moveData(Transaction open) {
+        for (var extent : referred) mount.share.referData(extent);
+        for (var extent : returned) mount.share.returnData(extent);
+        for (var extent : freed) open.dataFreed.add(extent);
+    }
+
+    /// The operation ended early: nothing of it stays.
+    public void undo() {
+        mount.open.items.undo();
+        for (var extent : reserved) mount.share.returnData(extent);
+        for (var pin : pins) pin.release();
+        forget();
+    }
+
+    /// The locks that it has used, until the next attempt begins.
+    public List<Lock> locks() {
+        return locks;
+    }
+
+    private void forget() {
+        groupsTaken = numbered = 0;
+        added.clear();
+        reserved.clear();
+        referred.clear();
+        returned.clear();
+        freed.clear();
+        pins.clear();
+        contentsCame.clear();
+    }
+
+    // ---- locks
+
+    @Override
+    public void lockInode(long ino, LockMode mode) {
+        lock(LockClient.id(LockName.Kind.INODE_GROUP, ino >>> 10), mode);
+    }
+
+    @Override
+    public boolean holdsToWrite(long ino) {
+        return mount.locks.get(LockClient.id(LockName.Kind.INODE_GROUP, ino >>> 10)).covers(LockMode.WRITE);
+    }
+
+    @Override
+    public void lockRename() {
+        lock(LockClient.id(LockName.Kind.RENAME, 0), LockMode.WRITE);
+    }
+
+    private void lock(long id, LockMode mode) {
+        var lock = mount.locks.get(id);
+        if (!lock.covers(mode) || lock.revoked && !isInside(lock)) throw lacking.lock(id, mode);
+        lock.uses++;
+        if (mode == LockMode.WRITE) {
+            seq = Math.max(seq, lock.seq);
+            lock.writtenBy = nr;
+        }
+        if (lock.touchedBy == nr) return;
+        lock.touchedBy = nr;
+        locks.add(lock);
+    }
+
+    // What is being taken back admits nobody new, and lets everybody finish.
+    private boolean isInside(Lock lock) {
+        return lacking.keeps(lock) || finished != null && finished.uses(lock);
+    }
+
+    // ---- items
+
+    @Override
+    public byte[] get(Key key) {
+        byte[] dirty = mount.dirty(key);
+        if (dirty != null) return dirty == ItemTable.DELETED ? null : dirty;
+        var committed = mount.committed(key, lacking.needs);
+        return committed == null ? null : committed.value();
+    }
+
+    @Override
+    public void want(Key key) {
+        if (lacking.looksAhead) mount.want(key, lacking.needs);
+    }
+
+    @Override
+    public Cursor scan(Key first, Key last) {
+        return mount.scan(first, last, lacking.needs);
+    }
+
+    @Override
+    public List<Selection.Row> select(Selection selection) {
+        var progress = lacking.progress(selection);
+        if (progress.next == null) return progress.rows;
+        var cursor = (MergedCursor) scan(progress.next, selection.last());
+        try {
+            selection.fill(progress.rows, cursor);
+        } catch (NotReady missing) {
+            // Only after progress: an operation that lets go of blocks which it still needs would never end.
+            if (!cursor.rest().equals(progress.next)) lacking.needs.releaseIfMany();
+            progress.next = cursor.rest();
+            lacking.remember(selection, progress);
+            throw missing;
+        }
+        progress.next = null;
+        return progress.rows;
+    }
+
+    @Override
+    public void put(Key key, byte[] value) {
+        requireFit(key, value);
+        mount.open.items.put(key, seq, value);
+    }
+
+    @Override
+    public void create(Key key, byte[] value) {
+        requireFit(key, value);
+        mount.open.items.create(key, seq, value);
+    }
+
+    @Override
+    public void delete(Key key) {
+        mount.open.items.delete(key, seq);
+    }
+
+    private static void requireFit(Key key, byte[] value) {
+        if (value.length > Item.VALUE_BYTES_MAX)
+            throw new IllegalArgumentException("a value of %d bytes for %s".formatted(value.length, key));
+    }
+
+    // ---- the transaction
+
+    @Override
+    public long seq() {
+        return mount.open.seq;
+    }
+
+    @Override
+    public long horizon() {
+        if (lacking.horizon == 0) throw lacking.of(Kind.HORIZON);
+        return lacking.horizon;
+    }
+
+    @Override
+    public CommittedItems committed() {
+        return new CommittedItems(mount.runs(), mount.cache);
+    }
+
+    @Override
+    public Tx snapshot(RunSet runs, long seq) {
+        return new SnapshotTx(new CommittedItems(runs, mount.cache), seq, mount.data, space(), volumeSeconds());
+    }
+
+    @Override
+    public long newInodeGroup() {
+        if (mount.inodeGroups.left() <= groupsTaken) throw lacking.untilPassed(Kind.COMMIT, mount.open);     // each commit brings more
+        return mount.inodeGroups.peek(groupsTaken++) * InodeGroups.INODES;
+    }
+
+    @Override
+    public long numberOfFile(long dir, long next) {
+        long number = mount.fileNumbers.next(dir, next);
+        numberedIn = dir;
+        return numbered = number != 0 ? number : newInodeGroup();
+    }
+
+    @Override
+    public void add(Total total, long... counts) {
+        added.add(new Added(total, counts));
+        if (finished != null || mount.limits.get(total) == null || counts[Total.FILES] < 0) return;
+        long files = 0, blocks = 0;
+        for (var each : added)
+            if (each.total.equals(total)) {
+                files += each.counts[Total.FILES];
+                blocks += total.size(place -> each.counts[place]);
+            }
+        requireRoom(total, files, blocks);
+    }
+
+    @Override
+    public void requireRoom(Total total, long blocks) {
+        if (!mount.limits.isEmpty()) requireRoom(total, 0, blocks);
+    }
+
+    private void requireRoom(Total total, long files, long blocks) {
+        switch (mount.limits.ask(total, mount.uncommitted(total, Total.FILES),
+                total.size(place -> mount.uncommitted(total, place)), files, blocks)) {
+            case ROOM -> {}
+            case COMMIT_FIRST -> throw lacking.untilPassed(Kind.COMMIT, mount.frozen != null ? mount.frozen : mount.open);
+            case LOOK_FIRST -> throw lacking.limit(total, false);
+            case ALL_COMMIT_FIRST -> throw lacking.limit(total, true);
+            case FULL -> throw Errno.EDQUOT.failure();
+        }
+    }
+
+    @Override
+    public boolean hasLimits() {
+        return !mount.limits.isEmpty();
+    }
+
+    @Override
+    public TotalCounts limited(Total total) {
+        var known = mount.limits.get(total);
+        if (known == null) return null;
+        var now = known.toBuilder();
+        for (int place = 0; place < known.getCountsCount(); place++) now.setCounts(place, known.getCounts(place) + mount.uncommitted(total, place));
+        return now.build();
+    }
+
+    @Override
+    public long volumeSeconds() {
+        return mount.clock.getUnixSeconds();
+    }
+
+    @Override
+    public int format() {
+        return mount.format;
+    }
+
+    @Override
+    public boolean compliance() {
+        return mount.clock.getCompliance();
+    }
+
+    @Override
+    public ServerReply ask(ServerRequest.Builder question) {
+        if (lacking.answer == null) throw lacking.answer(question);
+        return lacking.answer;
+    }
+
+    @Override
+    public boolean metadataLow() {
+        lowSeen |= mount.share.metadataLow();
+        return mount.share.metadataLow();
+    }
+
+    @Override
+    public boolean metadataScarce() {
+        lowSeen |= mount.share.metadataScarce();
+        return mount.share.metadataScarce();
+    }
+
+    @Override
+    public boolean maySplitExtent() {
+        boolean may = mount.share.takeSplit();
+        lowSeen |= !may;
+        return may;
+    }
+
+    /// Whether the attempt was told that there is too little metadata.
+    public boolean sawLowMetadata() {
+        return lowSeen;
+    }
+
+    // ---- data blocks
+
+    @Override
+    public Extent reserveData(long count, long goal) {
+        return reserveData(count, goal, 0, 0);
+    }
+
+    @Override
+    public Extent reserveData(long count, long goal, long lead, long room) {
+        avoidFragments(count);
+        long spare = mount.share.dataBlocks() + replacements - mount.share.overwriteReserve();
+        var extent = spare > 0 ? mount.share.reserveData(Math.min(count, spare), goal, lead, room) : null;
+        if (extent == null) {
+            failedAtFloor = mount.share.overwriteReserve();
+            // No commit brings back what this attempt has reserved: its operation gets on with that, and asks again.
+            throw reserved.isEmpty() ? lackOfData() : Errno.ENOSPC.failure();
+        }
+        reserved.add(extent);
+        return extent;
+    }
+
+    @Override
+    public Extent reserveReplacement(long count, long goal) {
+        avoidFragments(count);
+        var extent = mount.share.reserveReplacement(count, goal);
+        if (extent == null) {
+            failedAtFloor = 0;
+            return null;
+        }
+        reserved.add(extent);
+        replacements += extent.count();
+        return extent;
+    }
+
+    /// A large write rather takes long extents that wait for their discard.
+    private void avoidFragments(long count) {
+        if (count >= MountShare.FRAGMENT_BLOCKS && mount.share.hasOnlyFragments() && mount.discarding.hasRun(MountShare.FRAGMENT_BLOCKS))
+            throw lacking.of(Kind.DISCARD);
+    }
+
+    @Override
+    public void cut(long ino) {
+        mount.open.cutFiles.add(ino);
+    }
+
+    @Override
+    public boolean hasUncommittedCut(long ino) {
+        return mount.open.cutFiles.contains(ino) || mount.frozen != null && mount.frozen.cutFiles.contains(ino);
+    }
+
+    // Section 6: ENOSPC when the server has said that it is low, and nobody frees any; else a commit brings more. Blocks that this mount has
+    // freed come back by a commit and a discard, so those are waited for first, unless they only refill the overwrite reserve.
+    @Override
+    public RuntimeException lackOfData() {
+        if (failedAtFloor < 0) return Errno.ENOSPC.failure();
+        long open = mount.open.dataFreed.blocks(), frozen = mount.frozen == null ? 0 : mount.frozen.dataFreed.blocks();
+        if (mount.share.dataBlocks() + replacements + open + frozen + mount.discarding.blocks() > failedAtFloor) {
+            if (!mount.discarding.isEmpty()) return lacking.of(Kind.DISCARD);
+            if (frozen > 0) return lacking.untilPassed(Kind.SPACE, mount.frozen);
+            if (open > 0) return lacking.untilPassed(Kind.SPACE, mount.open);
+        }
+        // Writes between plan and finish may hold the whole reserve. A commit waits for them.
+        if (failedAtFloor == 0 && mount.setAside.get() > 0) return lacking.untilPassed(Kind.SPACE, mount.open);
+        // A grant has a bounded number of extents: of fragmented free space it leaves the share low, and the next one brings more.
+        if (!mount.share.dataLow() || mount.share.report().getData().getFree() > 0) return lacking.untilPassed(Kind.SPACE, mount.open);
+        return mount.share.dataComes() ? lacking.of(Kind.FREED) : Errno.ENOSPC.failure();
+    }
+
+    @Override
+    public void referData(Extent blocks) {
+        referred.add(blocks);
+    }
+
+    @Override
+    public void returnData(Extent blocks) {
+        returned.add(blocks);
+    }
+
+    @Override
+    public void freeData(Extent blocks) {
+        freed.add(blocks);
+    }
+
+    @Override
+    public void contentsCame(long ino, long block, long count) {
+        contentsCame.add(BlockRange.newBuilder().setIno(ino).setFirst(block).setCount(count).build());
+    }
+
+    @Override
+    public DataPin pinData(int itemsOfFinish) {
+        var pin = new Pin(mount, locks, itemsOfFinish);
+        pins.add(pin);
+        return pin;
+    }
+
+    @Override
+    public SpaceReport space() {
+        return mount.space();
+    }
+}
