@@ -4,7 +4,6 @@ import com.google.protobuf.MessageOrBuilder;
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
 import dev.cairn.node.scrub.Scrubber;
-import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.OrderReply;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotChange;
@@ -58,32 +57,31 @@ final class AdminHttp implements AutoCloseable {
         authorization = ("Bearer " + token).getBytes(StandardCharsets.UTF_8);
     }
 
-    /// With port 0, the port of last time when it is still free, otherwise any.
     static AdminHttp start(NodeConfig.Http config, StateDirectory state, Node node) throws IOException {
-        var address = InetAddress.getByName(config.address());
-        HttpServer listener = null;
-        var remembered = config.port() == 0 ? state.rememberedPort() : java.util.Optional.<Integer>empty();
-        if (remembered.isPresent()) {
-            try {
-                listener = HttpServer.create(new InetSocketAddress(address, remembered.get()), 0);
-            } catch (BindException takenMeanwhile) {
-                LOG.info("port {} is taken, choosing another one for HTTP", remembered.get());
-            }
-        }
-        if (listener == null) {
-            try {
-                listener = HttpServer.create(new InetSocketAddress(address, config.port()), 0);
-            } catch (BindException e) {
-                throw new IOException("cannot listen on " + config.address() + ":" + config.port() + " for HTTP (" + e.getMessage()
-                        + "): choose another http.port, or 0 for any free one", e);
-            }
-        }
+        var listener = listen(config, state);
         if (config.port() == 0) state.rememberPort(listener.getAddress().getPort());
         var http = new AdminHttp(listener, node, state.token());
         listener.setExecutor(Executors.newVirtualThreadPerTaskExecutor());
         listener.createContext("/", http::handle);
         listener.start();
         return http;
+    }
+
+    /// With port 0, the port of last time when it is still free, otherwise any.
+    private static HttpServer listen(NodeConfig.Http config, StateDirectory state) throws IOException {
+        var address = InetAddress.getByName(config.address());
+        var remembered = config.port() == 0 ? state.rememberedPort() : Optional.<Integer>empty();
+        try {
+            if (remembered.isPresent()) return HttpServer.create(new InetSocketAddress(address, remembered.get()), 0);
+        } catch (BindException takenMeanwhile) {
+            LOG.info("port {} is taken, choosing another one for HTTP", remembered.get());
+        }
+        try {
+            return HttpServer.create(new InetSocketAddress(address, config.port()), 0);
+        } catch (BindException e) {
+            throw new IOException("cannot listen on " + config.address() + ":" + config.port() + " for HTTP (" + e.getMessage()
+                    + "): choose another http.port, or 0 for any free one", e);
+        }
     }
 
     /// host:port, with the address that a client on this machine uses.
@@ -128,14 +126,14 @@ final class AdminHttp implements AutoCloseable {
         var order = order(path);
         return switch (exchange.getRequestMethod()) {
             case "GET", "HEAD" -> switch (path) {
-                case "/metrics" -> new Answer(200, TEXT, node.metrics());
+                case "/metrics" -> new Answer(200, TEXT, node.meters.scrape());
                 case "/status" -> json(200, node.report());
                 case "/health" -> status(NodeStatus::healthy);
                 case "/ready" -> {
                     node.awaitStart(Duration.ofMillis(millis(query(exchange), "within")));
                     yield status(NodeStatus::ready);
                 }
-                case "/history" -> json(200, node.history(millis(query(exchange), "since")));
+                case "/history" -> json(200, node.history.since(millis(query(exchange), "since")));
                 case "/" -> page(exchange);
                 default -> order == null ? refusal(404, "there is no " + path) : refusal(405, "want POST");
             };
@@ -245,22 +243,11 @@ final class AdminHttp implements AutoCloseable {
     }
 
     // It holds everything that it needs, and may load nothing from anywhere else: what a node says is nobody else's business.
-    private static Answer page(HttpExchange exchange) {
+    private static Answer page(HttpExchange exchange) throws IOException {
         exchange.getResponseHeaders().set("Content-Security-Policy",
                 "default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; connect-src 'self'; img-src data:");
-        return new Answer(200, "text/html; charset=utf-8", Page.TEXT);
-    }
-
-    // Read when the page is first asked for, which on most nodes is never.
-    private static final class Page {
-        static final String TEXT = read();
-
-        private static String read() {
-            try (var page = AdminHttp.class.getResourceAsStream("page.html")) {
-                return new String(page.readAllBytes(), StandardCharsets.UTF_8);
-            } catch (IOException e) {
-                throw new java.io.UncheckedIOException("the node's page is missing from its JAR", e);
-            }
+        try (var page = AdminHttp.class.getResourceAsStream("page.html")) {
+            return new Answer(200, "text/html; charset=utf-8", new String(page.readAllBytes(), StandardCharsets.UTF_8));
         }
     }
 

@@ -1,6 +1,7 @@
 package dev.cairn.node;
 
 import dev.cairn.proto.ConditionReport;
+import dev.cairn.proto.NodeReport;
 import dev.cairn.quorum.journal.SlotTrouble;
 
 /// One thing that is wrong with a node: a stable name for alert rules, what was found, and what to do about it.
@@ -57,8 +58,11 @@ public record Condition(Name name, String what) {
         }, trouble.what());
     }
 
-    public ConditionReport report() {
-        return ConditionReport.newBuilder().setName(name.text()).setSeverity(name.severity.name().toLowerCase(java.util.Locale.ROOT))
-                .setWhat(what).setAction(name.action).build();
+    /// Also lowers the report's health to what this condition allows.
+    public NodeReport.Builder addTo(NodeReport.Builder report) {
+        if (name.severity == Severity.CRITICAL) report.setHealth("failed");
+        else if (report.getHealth().equals("ok")) report.setHealth("warning");
+        return report.addConditions(ConditionReport.newBuilder().setName(name.text())
+                .setSeverity(name.severity.name().toLowerCase(java.util.Locale.ROOT)).setWhat(what).setAction(name.action));
     }
 }

@@ -1,15 +1,14 @@
 package dev.cairn.node;
 
 import com.sun.nio.file.ExtendedOpenOption;
+import dev.cairn.quorum.journal.FileTree;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
-import java.nio.file.FileVisitResult;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.OpenOption;
 import java.nio.file.Path;
-import java.nio.file.SimpleFileVisitor;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.BasicFileAttributes;
 import java.util.Random;
@@ -32,7 +31,7 @@ public final class DirectoryBench implements AutoCloseable {
         }
     }
 
-    private interface Step {
+    private interface Call {
         void run(int nr) throws IOException;
     }
 
@@ -77,9 +76,9 @@ public final class DirectoryBench implements AutoCloseable {
         };
     }
 
-    private static double rate(int count, Step step) throws IOException {
+    private static double rate(int count, Call call) throws IOException {
         long start = System.nanoTime();
-        for (int nr = 0; nr < count; nr++) step.run(nr);
+        for (int nr = 0; nr < count; nr++) call.run(nr);
         return perSecond(count, start);
     }
 
@@ -162,13 +161,6 @@ public final class DirectoryBench implements AutoCloseable {
 
     @Override
     public void close() throws IOException {
-        Files.walkFileTree(dir, new SimpleFileVisitor<>() {
-            @Override
-            public FileVisitResult visitFile(Path file, BasicFileAttributes attributes) throws IOException {
-                Files.delete(file);
-                return FileVisitResult.CONTINUE;
-            }
-        });
-        Files.delete(dir);
+        FileTree.delete(dir);
     }
 }

@@ -2,7 +2,6 @@ package dev.cairn.node;
 
 import dev.cairn.proto.HistoryReport;
 import dev.cairn.proto.Space;
-import dev.cairn.proto.SpaceReport;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.Gauge;
@@ -43,12 +42,12 @@ final class HistoryRecorder implements AutoCloseable {
     private void sample() {
         try {
             var now = status.get();
-            var space = now.space().orElse(SpaceReport.getDefaultInstance());
+            var space = now.report().getSpace();
             Space metadata = space.getMetadata(), data = space.getData();
             history.add(System.currentTimeMillis(),
                     metadata.getTotal(), metadata.getUsed(), metadata.getFree(), metadata.getReserved(), metadata.getHeld(),
                     data.getTotal(), data.getUsed(), data.getFree(), data.getReserved(), data.getHeld(),
-                    space.getInodeCount(), now.mounts().stream().filter(NodeStatus.Mount::serving).count(),
+                    space.getInodeCount(), now.servingMounts(),
                     count("cairn.commit"), micros("cairn.commit"), count("cairn_fuse_requests"), micros("cairn_fuse_requests"),
                     gauges("cairn.operation.waiting"), gauges("cairn.merge.debt"),
                     (long) meters.find("cairn.enospc").counters().stream().mapToDouble(Counter::count).sum(),

@@ -30,6 +30,7 @@ import java.util.ArrayDeque;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import org.apache.pekko.actor.typed.ActorSystem;
 
@@ -52,7 +53,7 @@ final class LocalVolume {
     private final MeterRegistry meters;
     private final Consumer<Path> unmounted;
     private volatile boolean mountingCancelled;
-    private LocalMount mount;    // null: not mounted; guarded by this
+    private final AtomicReference<LocalMount> mount = new AtomicReference<>();    // null: not mounted
 
     private LocalVolume(NodeConfig config, NodeDevices devices, NodeIdentity identity, ServerAccess server, Optional<SlotDoor> door,
                         Presence presence, MeterRegistry meters, Consumer<Path> unmounted) {
@@ -197,19 +198,16 @@ final class LocalVolume {
 
     // ---- mounts
 
-    synchronized Optional<LocalMount> mounted() {
-        return Optional.ofNullable(mount);
+    Optional<LocalMount> mounted() {
+        return Optional.ofNullable(mount.get());
     }
 
     /// Returns when the mount serves.
     void mount(NodeConfig.Mount wanted) throws IOException {
-        synchronized (this) {
-            if (mount != null) throw new IOException("the volume is mounted at " + mount.dir() + " already");
-        }
+        var other = mount.get();
+        if (other != null) throw new IOException("the volume is mounted at " + other.dir() + " already");
         var made = LocalMount.start(wanted, config.volume().source(), this, meters, this::ended);
-        synchronized (this) {
-            mount = made;
-        }
+        mount.set(made);
         // It may have ended before it was noted down.
         if (made.hasEnded()) ended(made);
     }
@@ -230,27 +228,21 @@ final class LocalVolume {
     }
 
     private void ended(LocalMount which) {
-        synchronized (this) {
-            if (mount != which) return;
-            mount = null;
-        }
-        if (!which.endsByOrder()) unmounted.accept(which.dir());
+        if (mount.compareAndSet(which, null) && !which.endsByOrder()) unmounted.accept(which.dir());
     }
 
     /// See [LocalMount#unmount].
     Optional<String> unmount(Path dir, boolean lazy) throws IOException {
-        var mounted = mounted().orElse(null);
+        var mounted = mount.get();
         if (mounted == null || !mounted.dir().equals(dir)) return Optional.empty();    // by itself, meanwhile
         var lost = mounted.unmount(lazy);
-        synchronized (this) {
-            if (mount == mounted) mount = null;
-        }
+        mount.compareAndSet(mounted, null);
         return lost;
     }
 
     /// Commits everything done so far through the mount.
     void sync() throws IOException {
-        var mounted = mounted().orElse(null);
+        var mounted = mount.get();
         if (mounted != null) mounted.sync();
     }
 

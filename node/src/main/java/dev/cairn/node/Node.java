@@ -1,6 +1,6 @@
 package dev.cairn.node;
 
-import dev.cairn.proto.HistoryReport;
+import dev.cairn.block.Formats;
 import dev.cairn.proto.NodeReport;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
@@ -10,7 +10,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CountDownLatch;
@@ -29,12 +28,12 @@ final class Node implements AutoCloseable {
 
     private final NodeConfig config;
     private final StateDirectory state;
-    private final PrometheusMeterRegistry meters = new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
-    private final HistoryRecorder history = new HistoryRecorder(this::status, meters);
+    final PrometheusMeterRegistry meters = new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
+    final HistoryRecorder history = new HistoryRecorder(this::status, meters);
     private final long startedNanos = System.nanoTime();
     private final CompletableFuture<Integer> end = new CompletableFuture<>();
-    private Path wanted;     // where the volume should be mounted, or null; guarded by this
-    private boolean lost;    // that mount has ended by itself; guarded by this
+    private volatile Path wanted;     // where the volume should be mounted, or null; written under this lock
+    private volatile boolean lost;    // that mount has ended by itself; written under this lock
 
     private AdminHttp http;
     private volatile LocalVolume volume;
@@ -57,7 +56,7 @@ final class Node implements AutoCloseable {
             var volume = LocalVolume.open(config, state, node.meters, node::ended);
             node.volume = volume;
             LOG.info("volume {} on {}, {}", volume.devices().label().fsidText(), config.volume().source(), volume.server().where());
-            NodeMetrics.bind(node, node.meters);
+            new NodeMetrics(node).bind();
             node.history.start();
             stoppable.accept(node);
             try {
@@ -105,7 +104,7 @@ final class Node implements AutoCloseable {
 
     /// @return what has become of changes that could not be committed, if there were any
     Optional<String> unmount(Path dir, boolean lazy) throws IOException {
-        if (!dir.equals(wanted())) throw new IllegalStateException(dir + " is not mounted by this node");
+        if (!dir.equals(wanted)) throw new IllegalStateException(dir + " is not mounted by this node");
         var uncommitted = takeAway(dir, lazy);
         if (config.stopWhenUnmounted()) endWith(0);
         return uncommitted;
@@ -117,7 +116,7 @@ final class Node implements AutoCloseable {
             volume.cancelMounting();
             awaitStart(CANCELLED_WITHIN);
         }
-        var dir = wanted();
+        var dir = wanted;
         var uncommitted = dir == null ? Optional.<String>empty() : takeAway(dir, lazy);
         endWith(uncommitted.isEmpty() ? 0 : 1);
         return uncommitted;
@@ -148,14 +147,6 @@ final class Node implements AutoCloseable {
         end.completeAsync(() -> code, CompletableFuture.delayedExecutor(50, TimeUnit.MILLISECONDS));
     }
 
-    private synchronized Path wanted() {
-        return wanted;
-    }
-
-    private synchronized boolean isLost() {
-        return lost;
-    }
-
     LocalVolume volume() {
         var open = volume;
         if (open == null) throw new IllegalStateException("the node is still opening its devices and journal");
@@ -165,26 +156,26 @@ final class Node implements AutoCloseable {
     // ---- what it says about itself
 
     NodeStatus status() {
+        var report = NodeReport.newBuilder().setPid((int) ProcessHandle.current().pid()).setVersion(Formats.programVersion())
+                .setState(state.dir().toString()).setHttp(http == null ? "" : http.address())
+                .setUptimeSeconds((int) Duration.ofNanos(System.nanoTime() - startedNanos).toSeconds());
+        config.slot().ifPresent(report::setSlot);
         var open = volume;
-        var uptime = Duration.ofNanos(System.nanoTime() - startedNanos);
-        long pid = ProcessHandle.current().pid();
-        var address = http == null ? "" : http.address();
-        if (open == null)
-            return new NodeStatus(pid, version(), state.dir(), "", config.slot(), OptionalLong.empty(), "not started yet",
-                    address, uptime, List.of(), Optional.empty(),
-                    List.of(new Condition(Condition.Name.STARTING, Format1Conversion.progress().orElse("it is opening its devices and journal"))));
+        if (open == null) return NodeStatus.of(report.setServer("not started yet"), List.of(starting("it is opening its devices and journal")));
         var health = new VolumeHealth(open, meters);
-        var mounts = health.mounts();
+        health.addFacts(report);
         var conditions = new ArrayList<>(health.conditions());
-        var dir = wanted();
-        if (dir != null && mounts.isEmpty())
-            conditions.add(isLost() ? new Condition(Condition.Name.MOUNT_ENDED, dir + " is not mounted any more")
-                    : new Condition(Condition.Name.STARTING, Format1Conversion.progress().orElse(dir + " is being mounted")));
+        var dir = wanted;
+        if (dir != null && report.getMountsCount() == 0)
+            conditions.add(lost ? new Condition(Condition.Name.MOUNT_ENDED, dir + " is not mounted any more") : starting(dir + " is being mounted"));
         if (started.getCount() > 0) conditions.add(new Condition(Condition.Name.STARTING, "it is about to mount"));
         else if (dir == null && !config.mounts().isEmpty())
             conditions.add(new Condition(Condition.Name.NOT_MOUNTED, "the volume is not mounted"));
-        return new NodeStatus(pid, version(), state.dir(), open.devices().label().fsidText(), config.slot(), health.term(), open.server().where(),
-                address, uptime, mounts, health.space(), List.copyOf(conditions));
+        return NodeStatus.of(report, conditions);
+    }
+
+    private static Condition starting(String what) {
+        return new Condition(Condition.Name.STARTING, Format1Conversion.progress().orElse(what));
     }
 
     /// Returns when the node has started, or the time is over.
@@ -203,19 +194,6 @@ final class Node implements AutoCloseable {
         return report.build();
     }
 
-    String metrics() {
-        return meters.scrape();
-    }
-
-    HistoryReport history(long sinceMillis) {
-        return history.since(sinceMillis);
-    }
-
-    private static String version() {
-        var version = Node.class.getPackage().getImplementationVersion();
-        return version == null ? "development" : version;
-    }
-
     @Override
     public void close() throws IOException {
         synchronized (this) {
@@ -227,7 +205,7 @@ final class Node implements AutoCloseable {
         try {
             var open = volume;
             if (open != null) {
-                var dir = wanted();
+                var dir = wanted;
                 if (dir != null) {
                     open.unmount(dir, true);
                     gone(dir);

@@ -13,13 +13,7 @@ import java.util.Map;
 /// The nodes of this user on this machine, so that `umount DIR` finds the one that serves a directory: a directory that
 /// does not outlive the machine's uptime, with one symbolic link to the state directory for each node, named by its pid.
 /// A link proves nothing; [StateDirectory#nodeAlive] does.
-public final class RunningNodes {
-    private final Path dir;
-
-    RunningNodes(Path dir) {
-        this.dir = dir;
-    }
-
+public record RunningNodes(Path dir) {
     public static RunningNodes of(Map<String, String> environment) {
         var runtime = environment.get("XDG_RUNTIME_DIR");
         if (ThisUser.isRoot()) return new RunningNodes(Path.of("/run/cairn"));

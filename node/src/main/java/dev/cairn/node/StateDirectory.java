@@ -20,22 +20,12 @@ import java.util.concurrent.locks.LockSupport;
 
 /// What one node keeps between its starts, and how other processes find it while it runs.
 /// docs/configuration.md lists the files.
-public final class StateDirectory {
+public record StateDirectory(Path dir) {
     private static final SecureRandom RANDOM = new SecureRandom();
     private static final HexFormat HEX = HexFormat.of();
 
-    private final Path dir;
-
-    public StateDirectory(Path dir) {
-        this.dir = dir;
-    }
-
     /// A running node: where it is to be asked. `http` is host:port.
     public record Running(long pid, String http, String token) {}
-
-    public Path dir() {
-        return dir;
-    }
 
     public Path config() {
         return dir.resolve("node.conf");

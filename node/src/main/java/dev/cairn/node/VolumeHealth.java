@@ -17,7 +17,6 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
-import java.util.OptionalLong;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -28,19 +27,20 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
     private static final Duration LONG_WAIT = Duration.ofSeconds(10);
     private static final Duration DESCRIBED_WITHIN = Duration.ofSeconds(1);
 
-    /// The server's term, once this node or its mount has heard it.
-    OptionalLong term() {
+    /// Adds what this node knows without asking anybody.
+    void addFacts(NodeReport.Builder report) {
+        report.setFsid(volume.devices().label().fsidText()).setServer(volume.server().where());
+        // The mount may have heard of a term before this node has.
         long term = Math.max(volume.server().status().term(), volume.mounted().map(mount -> mount.status().term()).orElse(0L));
-        return term > 0 ? OptionalLong.of(term) : OptionalLong.empty();
-    }
-
-    List<NodeStatus.Mount> mounts() {
-        return volume.mounted().stream().map(mount -> new NodeStatus.Mount(mount.dir(), "%016x".formatted(mount.status().rid()),
-                mount.status().serving(), mount.transport().label())).toList();
+        if (term > 0) report.setTerm(term);
+        volume.mounted().ifPresent(mount -> report.addMountsBuilder().setDir(mount.dir().toString())
+                .setRid("%016x".formatted(mount.status().rid())).setServing(mount.status().serving())
+                .setTransport(mount.transport().label()));
+        space().ifPresent(report::setSpace);
     }
 
     /// The mount's figures come first, because `df` shows them. The server counts the mount's blocks as held, the mount as free.
-    Optional<SpaceReport> space() {
+    private Optional<SpaceReport> space() {
         var server = Optional.of(volume.server().status()).filter(status -> status.phase() == ServerStatus.Phase.SERVING);
         return volume.mounted().map(LocalMount::status).filter(MountStatus::serving).map(MountStatus::space)
                 .filter(SpaceReport::hasMetadata).or(() -> server.map(ServerStatus::space).filter(SpaceReport::hasMetadata));
@@ -72,10 +72,7 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
 
     /// The server's own node has the condition already.
     private static void addOnce(NodeReport.Builder report, Condition condition) {
-        if (report.getConditionsList().stream().anyMatch(known -> known.getWhat().equals(condition.what()))) return;
-        report.addConditions(condition.report());
-        if (condition.name().severity == Condition.Severity.CRITICAL) report.setHealth("failed");
-        else if (report.getHealth().equals("ok")) report.setHealth("warning");
+        if (report.getConditionsList().stream().noneMatch(known -> known.getWhat().equals(condition.what()))) condition.addTo(report);
     }
 
     List<Condition> conditions() {

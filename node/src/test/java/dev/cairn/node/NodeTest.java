@@ -9,6 +9,7 @@ import dev.cairn.block.QuorumSlot;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.Environment;
+import dev.cairn.proto.NodeReport;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.net.InetAddress;
@@ -19,12 +20,10 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
-import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -136,7 +135,7 @@ class NodeTest {
 
     @Test
     void without_a_term_it_is_healthy_but_not_ready() {
-        var status = new NodeStatus(1, "", dir, "", OptionalInt.empty(), OptionalLong.empty(), "", "", Duration.ZERO, List.of(), Optional.empty(), List.of());
+        var status = NodeStatus.of(NodeReport.newBuilder(), List.of());
         assertThat(status.healthy()).isTrue();
         assertThat(status.ready()).isFalse();
     }

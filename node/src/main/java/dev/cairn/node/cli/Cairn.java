@@ -1,7 +1,10 @@
 package dev.cairn.node.cli;
 
+import com.google.protobuf.MessageOrBuilder;
+import dev.cairn.block.Formats;
 import dev.cairn.linux.FileNames;
 import dev.cairn.node.Bytes;
+import dev.cairn.node.Json;
 import dev.cairn.node.Numbers;
 import dev.cairn.node.Reason;
 import dev.cairn.node.cli.archive.ArchiveCommands;
@@ -17,6 +20,8 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.concurrent.Callable;
+import java.util.function.Supplier;
+import java.util.function.UnaryOperator;
 import java.util.stream.Stream;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
@@ -28,8 +33,7 @@ import picocli.CommandLine.Spec;
         description = "Cairn, a clustered archival file system.",
         synopsisSubcommandLabel = "COMMAND",
         footer = {"", "'cairn COMMAND --help' explains a command. A command that fails says why in one line and exits with 1,",
-                  "or with 2 after a usage error; CAIRN_DEBUG=1 adds the stack trace."},
-        versionProvider = Cairn.Version.class)
+            "or with 2 after a usage error; CAIRN_DEBUG=1 adds the stack trace."})
 public final class Cairn implements Callable<Integer> {
     public static final int OK = 0, FAILED = 1, USAGE = 2, NOT_RUNNING = 3;
 
@@ -106,6 +110,7 @@ public final class Cairn implements Callable<Integer> {
     /// longer than most of them do.
     private static CommandLine commandLine(Environment environment, String... args) {
         var line = new CommandLine(new Cairn(environment));
+        line.getCommandSpec().version("cairn " + Formats.programVersion());
         var called = SUBCOMMANDS.stream().filter(type -> args.length > 0 && name(type).equals(args[0])).toList();
         for (var type : called.isEmpty() ? SUBCOMMANDS : called) line.addSubcommand(type);
         for (var subcommand : line.getSubcommands().values()) {
@@ -166,19 +171,6 @@ public final class Cairn implements Callable<Integer> {
         return text == null ? "no reason given" : text.strip().replaceAll("\\s*\\R\\s*", " ");
     }
 
-    static final class Version implements CommandLine.IVersionProvider {
-        @Override
-        public String[] getVersion() {
-            return new String[] {"cairn " + current()};
-        }
-
-        /// From the JAR's manifest; absent when run from classes.
-        static String current() {
-            var version = Cairn.class.getPackage().getImplementationVersion();
-            return version == null ? "development" : version;
-        }
-    }
-
     /// What every subcommand is.
     public abstract static class Subcommand implements Callable<Integer> {
         @Spec
@@ -186,6 +178,27 @@ public final class Cairn implements Callable<Integer> {
 
         @CommandLine.Option(names = "--help", usageHelp = true, description = "Show this help and exit.")
         boolean help;
+
+        private int exitCode = OK;
+
+        /// Ends with 0 unless it throws or has asked for another code.
+        public abstract void run() throws Exception;
+
+        @Override
+        public final Integer call() throws Exception {
+            run();
+            return exitCode;
+        }
+
+        /// The command goes on. Of several codes the highest counts.
+        public void exitWith(int code) {
+            exitCode = Math.max(exitCode, code);
+        }
+
+        /// For a failure that the output explains.
+        public void failIf(boolean failed) {
+            if (failed) exitWith(FAILED);
+        }
 
         /// For what annotations cannot say.
         public void configure(CommandLine line) {}
@@ -214,20 +227,35 @@ public final class Cairn implements Callable<Integer> {
             }
         }
 
-        public void json(com.google.protobuf.MessageOrBuilder message) {
-            environment().out().println(dev.cairn.node.Json.pretty(message));
+        public void json(MessageOrBuilder message) {
+            environment().out().println(Json.pretty(message));
+        }
+
+        /// One object in each line, for lists that may be very long or have no end.
+        public void jsonLine(MessageOrBuilder message) {
+            environment().out().println(Json.line(message));
         }
 
         public Progress progress() {
             return new Progress(environment().err(), spec.qualifiedName());
         }
 
-        public long size(String option, String text) {
+        /// Turns the parser's IllegalArgumentException into a usage error.
+        public <T> T parsed(Supplier<T> parser) {
+            return parsed(parser, why -> why);
+        }
+
+        /// @param complaint makes the message from the parser's
+        public <T> T parsed(Supplier<T> parser, UnaryOperator<String> complaint) {
             try {
-                return Bytes.parse(text);
+                return parser.get();
             } catch (IllegalArgumentException e) {
-                throw usage(option + ": " + e.getMessage());
+                throw usage(complaint.apply(e.getMessage()));
             }
+        }
+
+        public long size(String option, String text) {
+            return parsed(() -> Bytes.parse(text), why -> option + ": " + why);
         }
 
         public OptionalLong optionalSize(String option, String text) {
@@ -237,6 +265,15 @@ public final class Cairn implements Callable<Integer> {
         /// A wrong command line that the option parser could not see.
         public RuntimeException usage(String message) {
             return new CommandLine.ParameterException(spec.commandLine(), message);
+        }
+    }
+
+    /// A command that only names others. Alone it prints its help.
+    public abstract static class Group extends Subcommand {
+        @Override
+        public void run() {
+            spec.commandLine().usage(environment().out());
+            exitWith(USAGE);
         }
     }
 }

@@ -5,16 +5,8 @@ import java.time.Duration;
 import java.util.function.Supplier;
 
 /// Says on standard error what is being waited for, so that nobody wonders: a person after a second, a script's log after ten.
-public final class Progress {
+public record Progress(PrintStream err, String command) {
     private static final Duration LOOK_AGAIN = Duration.ofMillis(20), RENEW = Duration.ofMillis(200), REPEAT = Duration.ofSeconds(10);
-
-    private final PrintStream err;
-    private final String command;
-
-    Progress(PrintStream err, String command) {
-        this.err = err;
-        this.command = command;
-    }
 
     private static boolean personWatches() {
         return System.console() != null && System.console().isTerminal();

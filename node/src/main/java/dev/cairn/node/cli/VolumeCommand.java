@@ -11,7 +11,10 @@ import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.GetTotals;
 import dev.cairn.proto.SnapshotList;
+import dev.cairn.proto.StatMore;
+import dev.cairn.proto.StatMoreReply;
 import dev.cairn.proto.StatVolume;
+import dev.cairn.proto.StatVolumeReply;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Total;
@@ -22,14 +25,23 @@ import java.util.List;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
 
 /// A command that asks a mounted volume something.
 public abstract class VolumeCommand extends Cairn.Subcommand {
     public static final long BLOCK = DeviceLabel.DATA_BLOCK_BYTES;
-    private static final int PROTOCOL = 1, ENOTCONN = 107;
+    private static final int ENOTCONN = 107;
 
     public AdminReply ask(Path path, Consumer<AdminRequest.Builder> body) {
         return ask(path, request(body));
+    }
+
+    public final StatMoreReply statMore(Path file) {
+        return ask(file, request -> request.setStatMore(StatMore.getDefaultInstance())).getStatMore();
+    }
+
+    public final StatVolumeReply statVolume(Path mount) {
+        return ask(mount, request -> request.setStatVolume(StatVolume.getDefaultInstance())).getStatVolume();
     }
 
     /// Asks for all pages of a list.
@@ -37,19 +49,24 @@ public abstract class VolumeCommand extends Cairn.Subcommand {
         pages(path, first, page, () -> false);
     }
 
-    /// As [#eachPage], but it stops when nobody reads the output any more (`cairn find | head`). Returns the exit code.
-    public final int printPages(Path path, Consumer<AdminRequest.Builder> first, Consumer<AdminReply> page) {
-        return pages(path, first, page, environment().out()::checkError);
+    /// As [#eachPage], but it stops when nobody reads the output any more (`cairn find | head`).
+    public final void printPages(Path path, Consumer<AdminRequest.Builder> first, Consumer<AdminReply> page) {
+        pages(path, first, page, this::outputFailed);
     }
 
-    private int pages(Path path, Consumer<AdminRequest.Builder> first, Consumer<AdminReply> page, BooleanSupplier failed) {
+    /// If so, the command fails without a message.
+    public final boolean outputFailed() {
+        boolean failed = environment().out().checkError();
+        failIf(failed);
+        return failed;
+    }
+
+    private void pages(Path path, Consumer<AdminRequest.Builder> first, Consumer<AdminReply> page, BooleanSupplier stop) {
         for (var request = request(first); request != null; ) {
             var reply = ask(path, request);
             page.accept(reply);
-            if (failed.getAsBoolean()) return Cairn.FAILED;
-            request = Pages.next(request, reply);
+            request = stop.getAsBoolean() ? null : Pages.next(request, reply);
         }
-        return Cairn.OK;
     }
 
     public final List<TotalCounts> totals(Path mount, Total first, Total last, boolean limited) {
@@ -66,13 +83,13 @@ public abstract class VolumeCommand extends Cairn.Subcommand {
     public final SnapshotList snapshots(Path mount) {
         var all = SnapshotList.newBuilder();
         // A node of the previous release does not know the question.
-        if (ask(mount, request -> request.setStatVolume(StatVolume.getDefaultInstance())).getStatVolume().getFormat() >= Formats.V3)
+        if (statVolume(mount).getFormat() >= Formats.V3)
             eachPage(mount, request -> request.setGetSnapshots(GetSnapshots.newBuilder().setSizes(true)), page -> all.mergeFrom(page.getSnapshots()));
         return all.build();
     }
 
     private static AdminRequest request(Consumer<AdminRequest.Builder> body) {
-        var request = AdminRequest.newBuilder().setProtocol(PROTOCOL);
+        var request = AdminRequest.newBuilder();
         body.accept(request);
         return request.build();
     }
@@ -129,6 +146,16 @@ public abstract class VolumeCommand extends Cairn.Subcommand {
     public abstract static class AtPath extends Mounted {
         @Option(names = "--json", description = "Print JSON.")
         public boolean json;
+    }
+
+    /// The last argument may name the mount.
+    public abstract static class AtDir extends AtPath {
+        @Parameters(index = "+", arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
+        Path dir;
+
+        public Path mount() {
+            return mount(dir);
+        }
     }
 
     /// The mount to ask: as an argument, by -p, by the environment, or the current directory, in this order.

@@ -1,6 +1,5 @@
 package dev.cairn.node.cli.archive;
 
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.proto.Restore;
 import dev.cairn.transaction.Errno;
 import java.nio.file.Path;
@@ -30,7 +29,7 @@ abstract class AttributesCommand extends ArchiveCommand {
                 : "refused: a size needs a data_version above 0, --offline needs a size, and these need a regular file that was never written; retention needs a regular file";
     }
 
-    final int restore(Long version, String ctime, Long project, String retention) {
+    final void restore(Long version, String ctime, Long project, String retention) {
         var restore = Restore.newBuilder().setOffline(offline);
         if (version != null) restore.setDataVersion(version);
         if (size != null) restore.setSize(size("-s", size));
@@ -40,7 +39,6 @@ abstract class AttributesCommand extends ArchiveCommand {
         if (retention != null && !retention.matches("[01]")) throw usage("-t takes 0 or 1, not '" + retention + "'");
         if (retention != null) restore.setRetained(retention.equals("1"));
         ask(environment().absolute(file), request -> request.setRestore(restore));
-        return Cairn.OK;
     }
 
     private long seconds(String time) {

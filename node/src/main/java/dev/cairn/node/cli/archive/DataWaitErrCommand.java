@@ -1,20 +1,17 @@
 package dev.cairn.node.cli.archive;
 
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.BlockRange;
 import dev.cairn.proto.FailWaits;
-import java.nio.file.Path;
 import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.Parameters;
 
 @Command(name = "data-wait-err",
         description = {"Fails the calls that wait for offline contents, on any mount of the volume.", "",
             "Use it when the contents will not come. The file stays as it is, and the next reader waits again. Needs root, or the user who runs",
             "the node."})
-final class DataWaitErrCommand extends VolumeCommand.AtPath {
+final class DataWaitErrCommand extends VolumeCommand.AtDir {
     private enum Use { read, write, change_size }
 
     @Option(names = {"-I", "--inode"}, required = true, paramLabel = "INO", description = "The inode, as 'cairn data-waiting' prints it.")
@@ -35,11 +32,8 @@ final class DataWaitErrCommand extends VolumeCommand.AtPath {
     @Option(names = {"-E", "--err"}, required = true, paramLabel = "ERRNO", description = "The error number: 5 or -5 is EIO.")
     int errno;
 
-    @Parameters(arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
-    Path dir;
-
     @Override
-    public Integer call() {
+    public void run() {
         if (errno == 0) throw usage("the error number must not be 0");
         long first = size("-F", offset);
         long end = count == null ? Long.MAX_VALUE - BLOCK : first + size("-C", count);
@@ -47,9 +41,8 @@ final class DataWaitErrCommand extends VolumeCommand.AtPath {
                 .setFirst(first / BLOCK).setCount(Math.ceilDiv(end, BLOCK) - first / BLOCK));
         boolean reads = uses.contains(Use.read), writes = uses.contains(Use.write) || uses.contains(Use.change_size);
         if (reads != writes) fail.setWrite(writes);
-        var failed = ask(mount(dir), request -> request.setFailWaits(fail)).getWaitsFailed();
+        var failed = ask(mount(), request -> request.setFailWaits(fail)).getWaitsFailed();
         if (json) json(failed);
         else print("data_wait_err found %d waiters.", failed.getCount());
-        return Cairn.OK;
     }
 }

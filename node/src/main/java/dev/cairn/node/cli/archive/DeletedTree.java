@@ -14,7 +14,6 @@ import dev.cairn.proto.ListDeleted;
 import dev.cairn.proto.ListDeletedReply.Row;
 import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatMoreReply;
-import dev.cairn.proto.StatVolume;
 import dev.cairn.proto.Undelete;
 import dev.cairn.transaction.Errno;
 import java.io.IOException;
@@ -63,7 +62,7 @@ final class DeletedTree {
         }
     }
 
-    private interface Step {
+    private interface Restoration {
         void run(Path file, Row row) throws IOException;
     }
 
@@ -129,15 +128,15 @@ final class DeletedTree {
             throw new CommandFailure(top + ": no deleted file of this name can be brought back" + hint);
         }
         // This commits. A directory that is removed again before a commit leaves no name behind, and its files no path.
-        command.ask(above, request -> request.setStatVolume(StatVolume.getDefaultInstance()));
+        command.statVolume(above);
         if (missing > MISSING_SHOWN) warn(top, (missing - MISSING_SHOWN) + " more files have no copy");
         if (recursive) command.print("%d files are back", files);
         return failed;
     }
 
-    private void attempt(Step step, Path file, Row row) {
+    private void attempt(Restoration restoration, Path file, Row row) {
         try {
-            step.run(file, row);
+            restoration.run(file, row);
         } catch (IOException e) {
             failed++;
             warn(file, Reason.of(e));

@@ -1,8 +1,6 @@
 package dev.cairn.node.cli.archive;
 
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.VolumeCommand;
-import dev.cairn.proto.StatMore;
 import java.nio.file.Path;
 import java.util.LinkedHashMap;
 import picocli.CommandLine.Command;
@@ -45,11 +43,11 @@ final class GetAttrXCommand extends VolumeCommand.Printing {
     Path file;
 
     @Override
-    public Integer call() {
-        var stat = ask(environment().absolute(file), request -> request.setStatMore(StatMore.getDefaultInstance())).getStatMore();
+    public void run() {
+        var stat = statMore(environment().absolute(file));
         if (json) {
             json(stat);
-            return Cairn.OK;
+            return;
         }
         boolean all = !(metaSeq || dataSeq || dataVersion || onlineBlocks || offlineBlocks || ctime || crtime || size || project || retention);
         var values = new LinkedHashMap<String, String>();
@@ -65,6 +63,5 @@ final class GetAttrXCommand extends VolumeCommand.Printing {
         if (all || retention) values.put("retention", Integer.toString(stat.getRetained()));
         if (values.size() == 1) print("%s", values.firstEntry().getValue());
         else values.forEach((name, value) -> print("%s: %s", name, value));
-        return Cairn.OK;
     }
 }

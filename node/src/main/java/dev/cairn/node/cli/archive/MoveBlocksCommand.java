@@ -2,7 +2,6 @@ package dev.cairn.node.cli.archive;
 
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.proto.MoveBlocks;
 import java.nio.file.Path;
@@ -31,7 +30,7 @@ final class MoveBlocksCommand extends ArchiveCommand {
     Path to;
 
     @Override
-    public Integer call() {
+    public void run() {
         var path = environment().absolute(to);
         var source = Libc.stat(environment().absolute(from).toString());
         if (source.errno() != 0) throw new CommandFailure(from + ": " + Libc.reason(source.errno()));
@@ -39,6 +38,5 @@ final class MoveBlocksCommand extends ArchiveCommand {
         if (target.errno() == 0 && target.stat().device() != source.stat().device()) throw new CommandFailure(from + " and " + to + " are on two file systems");
         ask(path, request -> request.setMoveBlocks(MoveBlocks.newBuilder().setFromIno(source.stat().inode()).setFromOffset(size("-f", fromOffset))
                 .setOffset(size("-t", toOffset)).setLength(size("-l", length))));
-        return Cairn.OK;
     }
 }

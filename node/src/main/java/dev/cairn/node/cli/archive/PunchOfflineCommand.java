@@ -1,6 +1,5 @@
 package dev.cairn.node.cli.archive;
 
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.proto.PunchOffline;
 import java.nio.file.Path;
 import picocli.CommandLine.Command;
@@ -24,9 +23,8 @@ final class PunchOfflineCommand extends ArchiveCommand {
     Path file;
 
     @Override
-    public Integer call() {
+    public void run() {
         var punch = PunchOffline.newBuilder().setOffset(size("-o", offset)).setLength(size("-l", length)).setDataVersion(version);
         ask(environment().absolute(file), request -> request.setPunchOffline(punch));
-        return Cairn.OK;
     }
 }

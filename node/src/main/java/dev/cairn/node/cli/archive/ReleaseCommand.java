@@ -2,7 +2,6 @@ package dev.cairn.node.cli.archive;
 
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.proto.Release;
 import java.nio.file.Path;
 import picocli.CommandLine.Command;
@@ -28,15 +27,14 @@ final class ReleaseCommand extends ArchiveCommand {
     Path file;
 
     @Override
-    public Integer call() {
+    public void run() {
         var path = environment().absolute(file);
         long from = size("-o", offset);
         long bytes = length != null ? size("-l", length) : Math.max(0, Math.ceilDiv(bytesOf(path), BLOCK) * BLOCK - from);
         ask(path, request -> request.setRelease(Release.newBuilder().setOffset(from).setLength(bytes).setDataVersion(version)));
-        return Cairn.OK;
     }
 
-    static long bytesOf(Path path) {
+    private static long bytesOf(Path path) {
         var answer = Libc.stat(FileNames.text(path));
         return answer.errno() == 0 ? answer.stat().bytes() : 0;
     }

@@ -18,7 +18,7 @@ final class SetAttrXCommand extends AttributesCommand {
     String retention;
 
     @Override
-    public Integer call() {
-        return restore(version, ctime, project, retention);
+    public void run() {
+        restore(version, ctime, project, retention);
     }
 }

@@ -12,7 +12,7 @@ final class SetattrCommand extends AttributesCommand {
     String ctime;
 
     @Override
-    public Integer call() {
-        return restore(version, ctime, null, null);
+    public void run() {
+        restore(version, ctime, null, null);
     }
 }

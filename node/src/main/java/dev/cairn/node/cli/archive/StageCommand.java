@@ -3,16 +3,12 @@ package dev.cairn.node.cli.archive;
 import dev.cairn.fuse.calls.StagingFile;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.proto.MapExtents;
-import dev.cairn.proto.StatMore;
-import dev.cairn.proto.StatMoreReply;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.nio.channels.FileChannel;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import picocli.CommandLine.Command;
@@ -46,18 +42,17 @@ final class StageCommand extends ArchiveCommand {
     List<Path> paths;
 
     @Override
-    public Integer call() throws IOException {
-        if (version == null) return fromTiers();
-        if (version == 0) throw usage("no contents have data_version 0: 'cairn fiemap --json' shows that of the offline blocks");
-        if (paths.size() != 2) throw usage("-V needs two arguments: ARCHIVE and FILE");
-        fromFile(environment().absolute(paths.get(0)), environment().absolute(paths.get(1)));
-        return Cairn.OK;
+    public void run() throws IOException {
+        if (version == null) fromTiers();
+        else if (version == 0) throw usage("no contents have data_version 0: 'cairn fiemap --json' shows that of the offline blocks");
+        else if (paths.size() != 2) throw usage("-V needs two arguments: ARCHIVE and FILE");
+        else fromFile(environment().absolute(paths.get(0)), environment().absolute(paths.get(1)));
     }
 
-    private int fromTiers() {
+    private void fromTiers() {
         var starts = paths.stream().map(environment()::absolute).toList();
         for (var start : starts) if (!recursive && stat(start).isDirectory()) throw new CommandFailure(start + " is a directory: -r brings everything below it");
-        return new WantedFiles(this, starts).bring(progress()) ? Cairn.OK : Cairn.FAILED;
+        failIf(!new WantedFiles(this, starts).bring(progress()));
     }
 
     private void fromFile(Path archive, Path path) throws IOException {
@@ -90,10 +85,6 @@ final class StageCommand extends ArchiveCommand {
             throw new CommandFailure(("%s: byte %d is not offline and differs from the archive, so it was not staged. Holes and unwritten blocks never"
                     + " become offline: 'cairn setattr -V VERSION -o -s SIZE' makes an empty file offline").formatted(path, differsAt));
         environment().err().println("%s: blocks that were written after data_version %d keep their newer contents, first at byte %d".formatted(path, version, differsAt));
-    }
-
-    private StatMoreReply statMore(Path path) {
-        return ask(path, request -> request.setStatMore(StatMore.getDefaultInstance())).getStatMore();
     }
 
     private boolean isOffline(Path path, long from, long bytes) {

@@ -1,6 +1,5 @@
 package dev.cairn.node.cli.archive;
 
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.tier.BucketUsers;
@@ -8,7 +7,6 @@ import dev.cairn.node.tier.Tier;
 import dev.cairn.node.tier.TierDirectory;
 import dev.cairn.node.tier.store.Bucket;
 import dev.cairn.node.tier.store.S3Store;
-import dev.cairn.proto.StatVolume;
 import java.io.IOException;
 import java.nio.file.Path;
 import picocli.CommandLine.Command;
@@ -43,31 +41,22 @@ final class TierAddCommand extends VolumeCommand.Mounted {
     Path credentials;
 
     @Override
-    public Integer call() throws IOException {
-        try {
-            new Tier(name, 1);
-        } catch (IllegalArgumentException e) {
-            throw usage(e.getMessage());
-        }
+    public void run() throws IOException {
+        parsed(() -> new Tier(name, 1));
         var tier = TierDirectory.of(mount(dir), name);
         if (tier.exists()) throw new CommandFailure("there is a tier " + name + " already: " + tier.policyFile());
-        Bucket bucket;
-        try {
-            bucket = Bucket.of(url, endpoint, region, storageClass, credentials == null ? "" : environment().absolute(credentials).toString());
-        } catch (IllegalArgumentException e) {
-            throw usage(e.getMessage());
-        }
+        var credentialsFile = credentials == null ? "" : environment().absolute(credentials).toString();
+        var bucket = parsed(() -> Bucket.of(url, endpoint, region, storageClass, credentialsFile));
         try (var store = new S3Store(bucket)) {
             var found = store.probe();
             print("works      %s", String.join(", ", found.works()));
             found.warnings().forEach(warning -> print("warning    %s", warning));
-            long fsid = ask(mount(dir), request -> request.setStatVolume(StatVolume.getDefaultInstance())).getStatVolume().getFsid();
+            long fsid = statVolume(mount(dir)).getFsid();
             new BucketUsers(store, Long.toHexString(fsid)).others().forEach((other, last) ->
                     print("warning    volume %s uses this prefix (last write %s): unless you want to restore it, choose another prefix", other, last));
         }
         tier.make(bucket);
         print("policy     %s", tier.policyFile());
         print("start      cairn tier run %s %s", name, mount(dir));
-        return Cairn.OK;
     }
 }

@@ -16,13 +16,7 @@ import picocli.CommandLine.Parameters;
         synopsisSubcommandLabel = "ACTION",
         subcommands = {TierAddCommand.class, TierStatusCommand.class, TierRunCommand.class, TierRemoveCommand.class, TierRestoreCommand.class,
             TierForgetCommand.class})
-final class TierCommand extends Cairn.Subcommand {
-    @Override
-    public Integer call() {
-        spec.commandLine().usage(environment().out());
-        return Cairn.USAGE;
-    }
-
+final class TierCommand extends Cairn.Group {
     abstract static class OfOneTier extends VolumeCommand.Mounted {
         @Parameters(index = "0", paramLabel = "NAME", description = "The tier's name.")
         String name;

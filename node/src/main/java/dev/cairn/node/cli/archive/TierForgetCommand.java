@@ -1,6 +1,5 @@
 package dev.cairn.node.cli.archive;
 
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.tier.store.S3Store;
 import java.io.IOException;
 import picocli.CommandLine.Command;
@@ -20,7 +19,7 @@ final class TierForgetCommand extends TierCommand.OfOneTier {
     boolean force;
 
     @Override
-    public Integer call() throws IOException {
+    public void run() throws IOException {
         var tier = tier();
         try (var store = new S3Store(tier.policy().bucket())) {
             tier.forget(store, volume, force);
@@ -28,6 +27,5 @@ final class TierForgetCommand extends TierCommand.OfOneTier {
             print("forgotten  volume %s; %s", volume, others.isEmpty() ? "agents now delete what this volume does not need in " + store
                     : "nothing is deleted yet, because the bucket is still shared with " + String.join(", ", others));
         }
-        return Cairn.OK;
     }
 }

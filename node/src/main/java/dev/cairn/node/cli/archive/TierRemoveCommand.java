@@ -1,6 +1,5 @@
 package dev.cairn.node.cli.archive;
 
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import java.io.IOException;
 import picocli.CommandLine.Command;
@@ -10,7 +9,7 @@ import picocli.CommandLine.Command;
             "Refuses while contents are offline. 'cairn stage -r DIR' brings them back. Stop the tier's agents first."})
 final class TierRemoveCommand extends TierCommand.OfOneTier {
     @Override
-    public Integer call() throws IOException {
+    public void run() throws IOException {
         var tier = tier();
         var report = TierStatusCommand.report(this, mount(dir), false);
         var own = report.getTiersList().stream().filter(one -> one.getName().equals(name)).findFirst().orElseThrow();
@@ -22,6 +21,5 @@ final class TierRemoveCommand extends TierCommand.OfOneTier {
                 throw new CommandFailure("snapshot " + snapshot.getName() + " has offline files, which may be in this tier alone: delete it first");
         tier.remove();
         print("removed    tier %s; what is in %s stays there until you delete it", name, own.getUrl());
-        return Cairn.OK;
     }
 }

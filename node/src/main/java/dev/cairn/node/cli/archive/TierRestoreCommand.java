@@ -1,7 +1,6 @@
 package dev.cairn.node.cli.archive;
 
 import dev.cairn.node.Bytes;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.tier.BucketUsers;
 import dev.cairn.node.tier.TreeWriter;
@@ -9,7 +8,6 @@ import dev.cairn.node.tier.store.Catalogue;
 import dev.cairn.node.tier.store.CatalogueTree;
 import dev.cairn.node.tier.store.S3Store;
 import dev.cairn.node.tier.store.StoreException;
-import dev.cairn.proto.StatVolume;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
@@ -35,9 +33,9 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
     Path scratch = Path.of(System.getProperty("java.io.tmpdir"));
 
     @Override
-    public Integer call() throws IOException {
+    public void run() throws IOException {
         var tier = tier();
-        var own = Long.toHexString(ask(mount(dir), request -> request.setStatVolume(StatVolume.getDefaultInstance())).getStatVolume().getFsid());
+        var own = Long.toHexString(statVolume(mount(dir)).getFsid());
         try (var store = new S3Store(tier.policy().bucket())) {
             var users = new BucketUsers(store, own);
             var volumes = Catalogue.volumes(store);
@@ -72,7 +70,6 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
             print("           this one, after a drill: cairn tier forget %s OLD-MOUNT --volume %s", name, own);
         }
         print("start      cairn tier run %s %s", name, mount(dir));
-        return Cairn.OK;
     }
 
     private String choose(SortedMap<String, Instant> volumes, String own, String store) {

@@ -2,7 +2,6 @@ package dev.cairn.node.cli.archive;
 
 import dev.cairn.node.LogSetup;
 import dev.cairn.node.NodeConfig;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.tier.Agent;
 import dev.cairn.node.tier.store.S3Store;
 import java.io.IOException;
@@ -17,7 +16,7 @@ final class TierRunCommand extends TierCommand.OfOneTier {
     boolean once;
 
     @Override
-    public Integer call() throws IOException, InterruptedException {
+    public void run() throws IOException, InterruptedException {
         var tier = tier();
         LogSetup.level(NodeConfig.LogLevel.INFO);
         var policy = tier.policy();
@@ -25,6 +24,5 @@ final class TierRunCommand extends TierCommand.OfOneTier {
         if (!once) print("agent      of tier %s, %s; 'cairn tier status' shows its progress, Ctrl-C stops it", name, policy.bucket().url());
         environment().out().flush();
         new Agent(tier, new S3Store(tier.policy().bucket()), Agent.Settings.DEFAULT).run(once);
-        return Cairn.OK;
     }
 }

@@ -2,7 +2,6 @@ package dev.cairn.node.cli.archive;
 
 import dev.cairn.linux.FileNames;
 import dev.cairn.node.Bytes;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.tier.TierDirectory;
 import dev.cairn.node.tier.TierHealth;
@@ -17,21 +16,17 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.Parameters;
 
 @Command(name = "status",
         description = {"Shows whether all is copied, which files cannot be read, how many calls wait, and which agents run.", "",
             "Exits with 1 when a tier or an agent has a problem, or when calls wait and no agent runs."})
-final class TierStatusCommand extends VolumeCommand.AtPath {
-    @Parameters(arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
-    Path dir;
-
+final class TierStatusCommand extends VolumeCommand.AtDir {
     @Option(names = "--all", description = "Count every uncopied file and name every unreadable one, however many there are.")
     boolean all;
 
     @Override
-    public Integer call() throws IOException {
-        var report = report(this, mount(dir), all);
+    public void run() throws IOException {
+        var report = report(this, mount(), all);
         boolean trouble = report.getTiersList().stream().anyMatch(tier -> tier.getProblemsCount() > 0
                 || tier.getAgentsList().stream().anyMatch(agent -> !agent.getTrouble().isEmpty()));
         boolean nobody = report.getWaits() > 0 && report.getTiersList().stream().allMatch(tier -> tier.getAgentsCount() == 0);
@@ -41,7 +36,7 @@ final class TierStatusCommand extends VolumeCommand.AtPath {
                     report.getWaits(), report.getWaits() == 1 ? " waits" : "s wait", nobody ? ", and no agent is there: 'cairn tier run'" : "");
             report.getTiersList().forEach(this::print);
         }
-        return trouble || nobody ? Cairn.FAILED : Cairn.OK;
+        failIf(trouble || nobody);
     }
 
     private void print(TierReport tier) {
@@ -82,8 +77,8 @@ final class TierStatusCommand extends VolumeCommand.AtPath {
     static TiersReport report(VolumeCommand command, Path mount, boolean all) throws IOException {
         var report = TiersReport.newBuilder();
         for (var total : command.totals(mount, new Total(Kind.USER, 0), new Total(Kind.USER, -1, -1, -1), false)) {
-            report.setOnlineBytes(report.getOnlineBytes() + total.getCounts(2) * VolumeCommand.BLOCK);
-            report.setOfflineBytes(report.getOfflineBytes() + total.getCounts(3) * VolumeCommand.BLOCK);
+            report.setOnlineBytes(report.getOnlineBytes() + total.getCounts(Total.ONLINE) * VolumeCommand.BLOCK);
+            report.setOfflineBytes(report.getOfflineBytes() + total.getCounts(Total.OFFLINE) * VolumeCommand.BLOCK);
         }
         var listed = waits(command, mount, 0);
         for (; listed.getWaitsCount() > 0; listed = waits(command, mount, listed.getWaits(listed.getWaitsCount() - 1).getNr()))
@@ -93,7 +88,7 @@ final class TierStatusCommand extends VolumeCommand.AtPath {
             var identity = TierHealth.examine(dir, tier, all);
             var total = identity == null ? null : new Total(Kind.XATTR, identity.index(), 0, 0);
             if (total != null) for (var copied : command.totals(mount, total, total, false))
-                tier.setCopiedFiles(copied.getCounts(0)).setCopiedBytes(copied.getCounts(1));
+                tier.setCopiedFiles(copied.getCounts(Total.FILES)).setCopiedBytes(copied.getCounts(Total.BYTES));
             listed.getAgentsList().stream().filter(agent -> agent.getTier().equals(dir.name())).forEach(tier::addAgents);
         }
         return report.build();

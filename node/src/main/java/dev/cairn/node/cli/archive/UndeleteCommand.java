@@ -2,8 +2,6 @@ package dev.cairn.node.cli.archive;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.linux.FileNames;
-import dev.cairn.node.Json;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.tier.Copy;
 import dev.cairn.node.tier.KeptInodes;
@@ -45,18 +43,16 @@ final class UndeleteCommand extends VolumeCommand.Printing {
     private final Map<String, Long> kept = new HashMap<>();
 
     @Override
-    public Integer call() {
+    public void run() {
         if (list) {
             for (var path : paths.isEmpty() ? List.of(environment().cwd()) : paths) {
                 var tree = new DeletedTree(this, environment().absolute(path));
                 tree.list(ListDeleted.newBuilder(), (file, row) -> print(tree.above, file, row));
             }
-            return Cairn.OK;
+            return;
         }
         if (paths.isEmpty()) throw usage("which file? 'cairn undelete --list' shows what can be brought back");
-        int failed = 0;
-        for (var path : paths) failed += new DeletedTree(this, environment().absolute(path)).bringBack(recursive);
-        return failed == 0 ? Cairn.OK : Cairn.FAILED;
+        for (var path : paths) failIf(new DeletedTree(this, environment().absolute(path)).bringBack(recursive) > 0);
     }
 
     private void print(Path above, Path path, Row row) {
@@ -68,7 +64,7 @@ final class UndeleteCommand extends VolumeCommand.Printing {
         var file = DeletedFile.newBuilder().setPath(path.toString()).setIno(row.getIno()).setSize(row.getSize()).setDeletedSec(row.getDeletedSec()).setUntilSec(until);
         var bytes = ByteString.copyFrom(FileNames.bytes(path));
         if (!bytes.isValidUtf8()) file.setPathBase64(bytes);
-        if (json) environment().out().println(Json.line(file));
+        if (json) jsonLine(file);
         else print("%s  until %-16s %12d %s", TIME.format(Instant.ofEpochSecond(row.getDeletedSec())), until == 0 ? "-" : TIME.format(Instant.ofEpochSecond(until)), row.getSize(), path);
     }
 

@@ -35,7 +35,7 @@ final class WantedFiles {
     /// An agent that sees so many can put together what lies together.
     private static final int AT_ONCE = 64;
     private static final Duration STALLED_AFTER = Duration.ofSeconds(10);
-    private static final int NICE_LOWEST = 19, BLOCK = 4096;
+    private static final int NICE_LOWEST = 19;
     private static final FindTest OFFLINE = FindTest.newBuilder().setAll(FindTest.Tests.newBuilder()
             .addTests(FindTest.newBuilder().setTypes("f")).addTests(FindTest.newBuilder().setOffline(true))).build();
 
@@ -171,7 +171,7 @@ final class WantedFiles {
     /// How much of it is here already.
     private long here(Wanted file) {
         try {
-            return Math.max(0, file.row.getSize() - ask(file, AdminRequest.newBuilder().setStatMore(StatMore.getDefaultInstance())).getStatMore().getOfflineBlocks() * BLOCK);
+            return Math.max(0, file.row.getSize() - ask(file, AdminRequest.newBuilder().setStatMore(StatMore.getDefaultInstance())).getStatMore().getOfflineBlocks() * VolumeCommand.BLOCK);
         } catch (IOException e) {
             return 0;
         }

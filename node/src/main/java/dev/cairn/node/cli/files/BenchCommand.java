@@ -34,7 +34,7 @@ final class BenchCommand extends Cairn.Subcommand {
     boolean json;
 
     @Override
-    public Integer call() throws IOException {
+    public void run() throws IOException {
         if (files < 1 || largeMib < 1 || rounds < 1) throw usage("--files, --large and --rounds are at least 1");
         var rates = new ArrayList<Map<DirectoryBench.Phase, List<Double>>>();
         for (var _ : dirs) rates.add(new EnumMap<>(DirectoryBench.Phase.class));
@@ -57,7 +57,6 @@ final class BenchCommand extends Cairn.Subcommand {
         }
         if (json) json(report);
         else table(report);
-        return Cairn.OK;
     }
 
     private static double median(List<Double> rates) {

@@ -1,7 +1,5 @@
 package dev.cairn.node.cli.files;
 
-import dev.cairn.node.Json;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.Change;
@@ -64,22 +62,18 @@ final class ChangesCommand extends VolumeCommand.AtPath {
     private Row held;
 
     @Override
-    public Integer call() throws InterruptedException {
-        try {
-            cursor = Cursor.parse(since);
-        } catch (NumberFormatException e) {
-            throw usage("'" + since + "' is not the 'seq' of a line");
-        }
+    public void run() throws InterruptedException {
+        cursor = parsed(() -> Cursor.parse(since), _ -> "'" + since + "' is not the 'seq' of a line");
         var mount = mount(dir);
         if (forget) {
             eachPage(mount, request -> request.setForgetNames(ForgetNames.getDefaultInstance()), _ -> {});
-            return Cairn.OK;
+            return;
         }
         for (; ; Thread.sleep(LOOK_EVERY)) {
             var question = ListChanges.newBuilder().setSince(cursor.since).setFrom(cursor.from).setBelow(dir != null).setManifest(manifest);
             manifest = 0;
-            int code = printPages(mount, request -> request.setListChanges(question), page -> print(page.getListChanges()));
-            if (code != Cairn.OK || !follow) return code;
+            printPages(mount, request -> request.setListChanges(question), page -> print(page.getListChanges()));
+            if (outputFailed() || !follow) return;
         }
     }
 
@@ -107,7 +101,7 @@ final class ChangesCommand extends VolumeCommand.AtPath {
         if (held.getOldDir() != 0) line.setOldDir(held.getOldDir()).setOldPath(held.getOldPath().toStringUtf8());
         if (!held.getPath().isValidUtf8()) line.setPathBase64(held.getPath());
         if (!held.getOldPath().isValidUtf8()) line.setOldPathBase64(held.getOldPath());
-        environment().out().println(Json.line(line));
+        jsonLine(line);
         held = null;
     }
 }

@@ -3,31 +3,24 @@ package dev.cairn.node.cli.files;
 import com.google.gson.JsonArray;
 import dev.cairn.node.Bytes;
 import dev.cairn.node.Json;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.Space;
-import dev.cairn.proto.StatVolume;
-import java.nio.file.Path;
 import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.Parameters;
 
 @Command(name = "df",
         description = {"Prints the space of a mounted volume, metadata and data separately.", "",
             "Free is the space that files can still use. It excludes the reserve for deleting, so that 0 free and",
             "'no space left' come together. Held is allotted to other mounts and to merges. Total is the sum of",
             "used, free, reserved and held; Use%% is the share that is not free."})
-final class DfCommand extends VolumeCommand.AtPath {
+final class DfCommand extends VolumeCommand.AtDir {
     @Option(names = {"-h", "--human", "--human-readable"}, description = "Print sizes with a unit instead of blocks.")
     boolean human;
 
-    @Parameters(arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
-    Path dir;
-
     @Override
-    public Integer call() {
-        var volume = ask(mount(dir), request -> request.setStatVolume(StatVolume.getDefaultInstance())).getStatVolume();
+    public void run() {
+        var volume = statVolume(mount());
         var metadata = volume.getSpace().getMetadata();
         var data = volume.getSpace().getData();
         if (json) {
@@ -40,7 +33,7 @@ final class DfCommand extends VolumeCommand.AtPath {
                 both.add(Json.object(data, row -> row.addProperty("type", "Data")));
                 all.add("rows", both);
             }));
-            return Cairn.OK;
+            return;
         }
         var rows = List.of(
                 new String[] {"Type", "Size", "Total", "Used", "Free", "Use%", "Reserved", "Held"},
@@ -48,7 +41,6 @@ final class DfCommand extends VolumeCommand.AtPath {
                 row("Data", data));
         table(rows);
         if (volume.getSpace().getSnapshotCount() > 0) print("%s", SnapshotCommand.held(volume.getSpace()));
-        return Cairn.OK;
     }
 
     private String[] row(String type, Space space) {

@@ -22,10 +22,10 @@ final class FiemapCommand extends VolumeCommand.Printing {
     private long rows;
 
     @Override
-    public Integer call() {
+    public void run() {
         var path = environment().absolute(file);
         if (!json) print(ROW, "#", "logical", "physical", "count", "flags");
-        return printPages(path, request -> request.setMapExtents(MapExtents.getDefaultInstance()), page -> {
+        printPages(path, request -> request.setMapExtents(MapExtents.getDefaultInstance()), page -> {
             var reply = page.getMapExtents();
             for (int i = 0; i < reply.getRowsCount(); i++) row(reply.getRows(i), !reply.getMore() && i == reply.getRowsCount() - 1);
         });

@@ -2,7 +2,6 @@ package dev.cairn.node.cli.files;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.linux.FileNames;
-import dev.cairn.node.Json;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.Find;
 import dev.cairn.proto.FindReply;
@@ -40,22 +39,17 @@ final class FindCommand extends VolumeCommand.Printing {
     }
 
     @Override
-    public Integer call() throws IOException {
+    public void run() throws IOException {
         // As find has it: what comes before the first word of an expression is where to look.
         boolean named = !words.isEmpty() && !words.getFirst().startsWith("-") && !List.of("!", "(").contains(words.getFirst());
         var start = named ? words.getFirst() : ".";
-        FindWords expression;
-        try {
-            expression = new FindWords(words.subList(named ? 1 : 0, words.size()), environment().cwd());
-        } catch (IllegalArgumentException e) {
-            throw usage(e.getMessage());
-        }
+        var expression = parsed(() -> new FindWords(words.subList(named ? 1 : 0, words.size()), environment().cwd()));
         var whole = ByteString.copyFrom(FileNames.bytes(start));
         var unsent = whole.substring(0, Math.max(0, whole.size() - START_BYTES_MAX));
         if (!unsent.isEmpty() && words.contains("-path")) throw usage("DIR is too long for -path: start at a directory further up");
         var question = Find.newBuilder().setStart(whole.substring(unsent.size())).setTest(expression.test());
         expression.depthMax().ifPresent(question::setDepthMax);
-        return printPages(environment().absolute(FileNames.path(start)), request -> request.setFind(question), page -> {
+        printPages(environment().absolute(FileNames.path(start)), request -> request.setFind(question), page -> {
             for (var row : page.getFind().getRowsList()) print(row.toBuilder().setPath(unsent.concat(row.getPath())).build(), expression.endsWithZero());
         });
     }
@@ -65,7 +59,7 @@ final class FindCommand extends VolumeCommand.Printing {
         if (json) {
             var file = FoundFile.newBuilder().setPath(row.getPath().toStringUtf8()).setIno(row.getIno()).setType(row.getType()).setSize(row.getSize());
             if (!row.getPath().isValidUtf8()) file.setPathBase64(row.getPath());
-            environment().out().println(Json.line(file));
+            jsonLine(file);
             return;
         }
         environment().out().writeBytes(row.getPath().toByteArray());

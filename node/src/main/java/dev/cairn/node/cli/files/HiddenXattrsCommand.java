@@ -13,8 +13,8 @@ final class HiddenXattrsCommand extends VolumeCommand {
     Path file;
 
     @Override
-    public Integer call() {
-        return printPages(environment().absolute(file), request -> request.setHiddenXattrs(HiddenXattrs.getDefaultInstance()),
+    public void run() {
+        printPages(environment().absolute(file), request -> request.setHiddenXattrs(HiddenXattrs.getDefaultInstance()),
                 page -> page.getHiddenXattrs().getNamesList().forEach(name -> print("%s", FileNames.text(name.toByteArray()))));
     }
 }

@@ -2,37 +2,27 @@ package dev.cairn.node.cli.files;
 
 import dev.cairn.linux.FileNames;
 import dev.cairn.node.Numbers;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.InoPath;
 import dev.cairn.proto.InodePaths;
-import java.nio.file.Path;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "ino-path",
         description = {"Prints every path of an inode, one per line, relative to the volume's root.", "",
             "A file with hard links has several. The volume is not searched. Needs root."})
-final class InoPathCommand extends VolumeCommand.AtPath {
+final class InoPathCommand extends VolumeCommand.AtDir {
     @Parameters(index = "0", paramLabel = "INO", description = "Inode number, as printed by walk-inodes or ls -i.")
     String ino;
-
-    @Parameters(index = "1", arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
-    Path dir;
 
     private int found;
 
     @Override
-    public Integer call() {
-        long number;
-        try {
-            number = Numbers.unsigned(ino);
-        } catch (NumberFormatException e) {
-            throw usage("'" + ino + "' is not an inode number");
-        }
+    public void run() {
+        long number = parsed(() -> Numbers.unsigned(ino), _ -> "'" + ino + "' is not an inode number");
         var inJson = InodePaths.newBuilder();
-        eachPage(mount(dir), request -> request.setInoPath(InoPath.newBuilder().setIno(number)), page -> {
+        eachPage(mount(), request -> request.setInoPath(InoPath.newBuilder().setIno(number)), page -> {
             if (!page.getInoPath().getFound()) return;
             found++;
             // Names are bytes: what is not UTF-8 is printed as it is, except in JSON, which has no way to say it.
@@ -42,6 +32,5 @@ final class InoPathCommand extends VolumeCommand.AtPath {
         });
         if (found == 0) throw new CommandFailure("inode " + ino + " has no path: it does not exist, or was deleted");
         if (json) json(inJson);
-        return Cairn.OK;
     }
 }

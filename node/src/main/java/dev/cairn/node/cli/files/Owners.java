@@ -28,11 +28,7 @@ final class Owners {
     }
 
     static long project(Cairn.Subcommand command, String text) {
-        try {
-            return Numbers.unsigned(text);
-        } catch (NumberFormatException e) {
-            throw command.usage("'" + text + "' is not a project: want its number");
-        }
+        return command.parsed(() -> Numbers.unsigned(text), _ -> "'" + text + "' is not a project: want its number");
     }
 
     private static List<String[]> entries(String database, List<String> keys) {

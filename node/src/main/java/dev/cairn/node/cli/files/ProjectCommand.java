@@ -1,6 +1,5 @@
 package dev.cairn.node.cli.files;
 
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.SetProject;
 import dev.cairn.transaction.Errno;
@@ -27,12 +26,11 @@ final class ProjectCommand extends VolumeCommand {
     boolean recursive;
 
     @Override
-    public Integer call() throws IOException {
+    public void run() throws IOException {
         long project = Owners.project(this, id);
         var top = environment().absolute(path);
         if (recursive) setBelow(this, top, project);
         else set(this, top, project, List.of());
-        return Cairn.OK;
     }
 
     static void setBelow(VolumeCommand command, Path top, long project) throws IOException {

@@ -1,12 +1,9 @@
 package dev.cairn.node.cli.files;
 
-import dev.cairn.node.Json;
 import dev.cairn.node.Numbers;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.proto.Limits;
 import dev.cairn.proto.SetLimits;
-import dev.cairn.proto.StatMore;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.transaction.Total;
@@ -54,15 +51,18 @@ final class QuotaCommand extends TotalsCommand {
     Path dir;
 
     @Override
-    public Integer call() throws IOException {
-        if (action == Action.list) return list();
+    public void run() throws IOException {
+        if (action == Action.list) list();
+        else setLimits();
+    }
+
+    private void setLimits() throws IOException {
         var limits = Limits.newBuilder().setHardBlocks(blocks("--size", size)).setSoftBlocks(blocks("--soft-size", softSize)).setHardFiles(files).setSoftFiles(softFiles).build();
         boolean none = limits.equals(Limits.getDefaultInstance());
         if (none == (action == Action.set)) throw usage(none ? "give a limit: --size, --files, --soft-size or --soft-files" : "'quota remove' removes all limits of an owner: give no limit");
         if (files < 0 || softFiles < 0) throw usage("limits must be positive");
         var total = owner().setLimits(limits);
         ask(tree == null ? mount(dir) : environment().absolute(tree), request -> request.setSetLimits(SetLimits.newBuilder().setTotal(total)));
-        return Cairn.OK;
     }
 
     private long blocks(String option, String text) {
@@ -81,26 +81,23 @@ final class QuotaCommand extends TotalsCommand {
     }
 
     private Total totalOfXattrs() {
-        try {
-            var numbers = Arrays.stream(xattrs.split("\\.", -1)).mapToLong(Numbers::unsigned).toArray();
-            if (numbers.length == 3) return new Total(Kind.XATTR, numbers[0], numbers[1], numbers[2]);
-        } catch (NumberFormatException e) {
-            // Said below.
-        }
-        throw usage("--total is '" + xattrs + "': give three numbers, as in 1.2.3");
+        var complaint = "--total is '" + xattrs + "': give three numbers, as in 1.2.3";
+        var numbers = parsed(() -> Arrays.stream(xattrs.split("\\.", -1)).mapToLong(Numbers::unsigned).toArray(), _ -> complaint);
+        if (numbers.length != 3) throw usage(complaint);
+        return new Total(Kind.XATTR, numbers[0], numbers[1], numbers[2]);
     }
 
     /// A tree's own project has the number of its directory's inode, which no other directory ever gets.
     private long projectOfTree() throws IOException {
         var top = environment().absolute(tree);
-        var stat = ask(top, request -> request.setStatMore(StatMore.getDefaultInstance())).getStatMore();
+        var stat = statMore(top);
         if (stat.getProject() != 0 && stat.getProject() != stat.getIno())
             throw new CommandFailure(top + " belongs to project " + Long.toUnsignedString(stat.getProject()) + ": limit that with --project, or take the tree out of it with 'cairn project 0 -r'");
         if (stat.getProject() == 0 && action == Action.set) ProjectCommand.setBelow(this, top, stat.getIno());
         return stat.getIno();
     }
 
-    private Integer list() throws IOException {
+    private void list() throws IOException {
         var found = new ArrayList<TotalCounts>();
         for (var kind : List.of(Kind.USER, Kind.GROUP, Kind.PROJECT, Kind.XATTR)) found.addAll(totals(mount(dir), kind, 0, -1, true));
         if (user != null || group != null || project != null || tree != null || xattrs != null) {
@@ -108,20 +105,19 @@ final class QuotaCommand extends TotalsCommand {
             found.removeIf(total -> !Total.of(total).equals(one));
         }
         if (json) {
-            for (var total : found) environment().out().println(Json.line(total));
-            return Cairn.OK;
+            for (var total : found) jsonLine(total);
+            return;
         }
         var rows = new ArrayList<String[]>();
         rows.add(new String[] {"Owner", "Files", "Soft", "Hard", "Size", "Soft", "Hard"});
         for (var total : found) {
             var limits = total.getLimits();
             long unit = total.getKind() == Kind.XATTR ? 1 : BLOCK;
-            rows.add(new String[] {name(total), Long.toString(total.getCounts(0)), limit(limits.getSoftFiles()), limit(limits.getHardFiles()),
+            rows.add(new String[] {name(total), Long.toString(total.getCounts(Total.FILES)), limit(limits.getSoftFiles()), limit(limits.getHardFiles()),
                 amount(Total.of(total).size(total::getCounts) * unit), limits.getSoftBlocks() == 0 ? "-" : amount(limits.getSoftBlocks() * unit),
                 limits.getHardBlocks() == 0 ? "-" : amount(limits.getHardBlocks() * unit)});
         }
         table(rows);
-        return Cairn.OK;
     }
 
     private static String limit(long files) {

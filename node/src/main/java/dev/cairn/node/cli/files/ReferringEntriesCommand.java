@@ -6,28 +6,24 @@ import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.InoPath;
 import dev.cairn.proto.InoPathReply;
 import dev.cairn.proto.StatMore;
-import java.nio.file.Path;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "get-referring-entries",
         description = {"Prints the directory entries that name an inode, one per line.", "",
             "Each has the directory's inode number, the position in it, the type as d_type, and the name. Needs root."})
-final class ReferringEntriesCommand extends VolumeCommand.AtPath {
+final class ReferringEntriesCommand extends VolumeCommand.AtDir {
     private static final int MODE_TO_TYPE_BITS = 12;
 
     @Parameters(index = "0", paramLabel = "INO", description = "Inode number, as printed by walk-inodes or ls -i.")
     long ino;
 
-    @Parameters(index = "1", arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
-    Path dir;
-
     @Override
-    public Integer call() {
+    public void run() {
         if (ino == 0) throw usage("0 is not an inode number");
-        var mount = mount(dir);
+        var mount = mount();
         int mode = ask(mount, request -> request.setIno(ino).setStatMore(StatMore.getDefaultInstance())).getStatMore().getMode();
-        return printPages(mount, request -> request.setInoPath(InoPath.newBuilder().setIno(ino).setOnlyName(true)), page -> {
+        printPages(mount, request -> request.setInoPath(InoPath.newBuilder().setIno(ino).setOnlyName(true)), page -> {
             if (page.getInoPath().getFound() && ino != Inode.ROOT_INO) show(page.getInoPath(), mode >>> MODE_TO_TYPE_BITS);
         });
     }

@@ -4,7 +4,6 @@ import dev.cairn.linux.FileNames;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.SetRetention;
-import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatMoreReply;
 import dev.cairn.transaction.Errno;
 import java.io.IOException;
@@ -52,10 +51,10 @@ final class RetainCommand extends VolumeCommand.Printing {
     List<Path> files;
 
     @Override
-    public Integer call() throws IOException {
+    public void run() throws IOException {
         if (what.show) {
             show();
-            return Cairn.OK;
+            return;
         }
         long until = what.end ? 0 : seconds(this, what.until);
         for (var file : files) {
@@ -63,7 +62,6 @@ final class RetainCommand extends VolumeCommand.Printing {
             if (recursive) FilesBelow.change(at, (path, inos) -> set(path, until, inos));
             else set(at, until, List.of());
         }
-        return Cairn.OK;
     }
 
     private void set(Path at, long until, List<Long> inos) {
@@ -87,7 +85,7 @@ final class RetainCommand extends VolumeCommand.Printing {
         var rows = new ArrayList<String[]>();
         rows.add(new String[] {"File", "State", "Until"});
         for (var file : files) {
-            var stat = ask(environment().absolute(file), request -> request.setStatMore(StatMore.getDefaultInstance())).getStatMore();
+            var stat = statMore(environment().absolute(file));
             if (json) json(stat);
             else rows.add(new String[] {FileNames.text(file), state(stat), date(stat.getRetainedUntil())});
         }

@@ -15,9 +15,9 @@ final class SearchXattrsCommand extends VolumeCommand.AtPath {
     String name;
 
     @Override
-    public Integer call() {
+    public void run() {
         var question = SearchXattrs.newBuilder().setName(ByteString.copyFrom(FileNames.bytes(name)));
-        return printPages(mount(null), request -> request.setSearchXattrs(question),
+        printPages(mount(null), request -> request.setSearchXattrs(question),
                 page -> page.getSearchXattrs().getInosList().forEach(ino -> print(json ? "\"%s\"" : "%s", Long.toUnsignedString(ino))));
     }
 }

@@ -21,7 +21,7 @@ import picocli.CommandLine.Parameters;
             "A snapshot's files are below .snapshots/NAME in the volume's root. See docs/snapshots.md."})
 final class SnapshotCommand extends Cairn.Subcommand {
     @Override
-    public Integer call() {
+    public void run() {
         throw usage("give a command: create, list, delete or schedule");
     }
 
@@ -44,11 +44,9 @@ final class SnapshotCommand extends Cairn.Subcommand {
                 .formatted(schedule.getHourly(), schedule.getDaily(), schedule.getMonthly());
     }
 
-    abstract static class Named extends VolumeCommand.AtPath {
+    abstract static class Named extends VolumeCommand.AtDir {
         @Parameters(index = "0", paramLabel = "NAME", description = "The snapshot's name.")
         String name;
-        @Parameters(index = "1", arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
-        Path dir;
     }
 
     @Command(name = "create", description = "Makes a snapshot of everything that has been written so far, on all machines.")
@@ -57,12 +55,11 @@ final class SnapshotCommand extends Cairn.Subcommand {
         String until;
 
         @Override
-        public Integer call() {
-            var made = change(this, mount(dir), ChangeSnapshots.newBuilder().setCreate(ChangeSnapshots.Create.newBuilder().setName(name)
+        public void run() {
+            var made = change(this, mount(), ChangeSnapshots.newBuilder().setCreate(ChangeSnapshots.Create.newBuilder().setName(name)
                     .setRetainedUntil(until == null ? 0 : RetainCommand.seconds(this, until))));
             if (json) json(made);
             else print("made .snapshots/%s with %d files and directories", name, made.getFiles());
-            return Cairn.OK;
         }
     }
 
@@ -72,31 +69,28 @@ final class SnapshotCommand extends Cairn.Subcommand {
         boolean force;
 
         @Override
-        public Integer call() {
-            var deleted = change(this, mount(dir),
+        public void run() {
+            var deleted = change(this, mount(),
                     ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(name).setForce(force)));
             if (json) json(deleted);
             else print("deleted snapshot %s and freed %s of data and %s of metadata", name,
                     Bytes.human(deleted.getUniqueDataBlocks() * SpacePools.DATA_BLOCK_BYTES),
                     Bytes.human(deleted.getUniqueMetadataBlocks() * SpacePools.METADATA_BLOCK_BYTES));
-            return Cairn.OK;
         }
     }
 
     @Command(name = "list", description = {"Lists the snapshots, oldest first.", "",
         "Data and Metadata count the blocks that deleting the snapshot would free. Seq is for 'cairn changes --since'."})
-    static final class Listing extends VolumeCommand.AtPath {
+    static final class Listing extends VolumeCommand.AtDir {
         @Option(names = {"-h", "--human"}, description = "Print sizes with a unit instead of blocks.")
         boolean human;
-        @Parameters(arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
-        Path dir;
 
         @Override
-        public Integer call() {
-            var all = snapshots(mount(dir));
+        public void run() {
+            var all = snapshots(mount());
             if (json) {
                 json(all);
-                return Cairn.OK;
+                return;
             }
             var rows = new ArrayList<String[]>();
             rows.add(new String[] {"Name", "Created", "Files", "Data", "Metadata", "Seq", "Retained"});
@@ -107,7 +101,6 @@ final class SnapshotCommand extends Cairn.Subcommand {
                     Long.toString(one.getSeq()), RetainCommand.date(one.getRetainedUntil())});
             table(rows);
             if (!all.getSchedule().equals(SnapshotSchedule.getDefaultInstance())) print("%s", describe(all.getSchedule()));
-            return Cairn.OK;
         }
 
         private String amount(long blocks, int blockBytes) {
@@ -117,27 +110,24 @@ final class SnapshotCommand extends Cairn.Subcommand {
 
     @Command(name = "schedule", description = {"Sets or prints how many snapshots the volume makes and keeps by itself.", "",
         "A count that is not given stays as it is. A lower count deletes the oldest snapshots of its kind at once."})
-    static final class Schedule extends VolumeCommand.AtPath {
+    static final class Schedule extends VolumeCommand.AtDir {
         @Option(names = "--hourly", paramLabel = "N", description = "Keep this many hourly snapshots.")
         Integer hourly;
         @Option(names = "--daily", paramLabel = "N", description = "Keep this many daily snapshots.")
         Integer daily;
         @Option(names = "--monthly", paramLabel = "N", description = "Keep this many monthly snapshots.")
         Integer monthly;
-        @Parameters(arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
-        Path dir;
 
         @Override
-        public Integer call() {
-            var before = snapshots(mount(dir)).getSchedule();
+        public void run() {
+            var before = snapshots(mount()).getSchedule();
             var wanted = before.toBuilder();
             if (hourly != null) wanted.setHourly(hourly);
             if (daily != null) wanted.setDaily(daily);
             if (monthly != null) wanted.setMonthly(monthly);
-            if (!wanted.build().equals(before)) change(this, mount(dir), ChangeSnapshots.newBuilder().setSchedule(wanted));
+            if (!wanted.build().equals(before)) change(this, mount(), ChangeSnapshots.newBuilder().setSchedule(wanted));
             if (json) json(wanted);
             else print("%s", describe(wanted.build()));
-            return Cairn.OK;
         }
     }
 }

@@ -2,9 +2,7 @@ package dev.cairn.node.cli.files;
 
 import com.google.gson.JsonObject;
 import dev.cairn.node.Json;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.VolumeCommand;
-import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatMoreReply;
 import java.nio.file.Path;
 import picocli.CommandLine.Command;
@@ -26,11 +24,10 @@ final class StatCommand extends VolumeCommand.Printing {
     Path file;
 
     @Override
-    public Integer call() {
-        var reply = ask(environment().absolute(file), request -> request.setStatMore(StatMore.getDefaultInstance())).getStatMore();
+    public void run() {
+        var reply = statMore(environment().absolute(file));
         if (json && field.name == null) json(reply);
         else field.print(this, Json.object(reply, StatCommand::leaveOutWhatStatShows), json && !Json.PROTOBUF);
-        return Cairn.OK;
     }
 
     private static void leaveOutWhatStatShows(JsonObject values) {

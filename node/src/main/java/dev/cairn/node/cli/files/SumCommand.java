@@ -43,10 +43,8 @@ final class SumCommand extends VolumeCommand.Printing {
     @Parameters(arity = "1..*", paramLabel = "FILE", description = "Files on a mounted volume.")
     List<Path> files;
 
-    private boolean failed;
-
     @Override
-    public Integer call() {
+    public void run() {
         for (var file : files) {
             var found = Libc.stat(FileNames.text(located(file)));
             if (found.errno() != 0) fail(file, Libc.reason(found.errno()));
@@ -55,7 +53,7 @@ final class SumCommand extends VolumeCommand.Printing {
             else if (recursive) walk(file, found.stat().device());
             else fail(file, "is a directory; use -r");
         }
-        return failed || environment().out().checkError() ? Cairn.FAILED : Cairn.OK;
+        failIf(outputFailed());
     }
 
     /// Not normalized: `..` after a symbolic link means what it means to sha256sum.
@@ -66,7 +64,7 @@ final class SumCommand extends VolumeCommand.Printing {
     private void walk(Path top, long device) {
         var pending = new ArrayDeque<Path>();
         list(top, pending);
-        while (!pending.isEmpty() && !environment().out().checkError()) {
+        while (!pending.isEmpty() && !outputFailed()) {
             var file = pending.pop();
             try (var near = new ShortPath(located(file))) {
                 var found = TreeCalls.stat(FileNames.bytes(near.path()));
@@ -115,7 +113,7 @@ final class SumCommand extends VolumeCommand.Printing {
 
     private void report(Path file, ByteString sum, ByteString known, boolean read) {
         boolean differs = !known.isEmpty() && !known.equals(sum);
-        failed |= differs;
+        failIf(differs);
         var name = FileNames.text(file);
         // sha256sum begins a line with a backslash when the name in it is escaped.
         var escaped = name.replace("\\", "\\\\").replace("\n", "\\n").replace("\r", "\\r");
@@ -130,7 +128,7 @@ final class SumCommand extends VolumeCommand.Printing {
     }
 
     private void fail(Path file, String why) {
-        failed = true;
+        exitWith(Cairn.FAILED);
         environment().err().println("cairn sum: " + file + ": " + why);
     }
 }

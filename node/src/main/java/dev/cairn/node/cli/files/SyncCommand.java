@@ -20,7 +20,7 @@ final class SyncCommand extends Cairn.Subcommand {
     Path dir;
 
     @Override
-    public Integer call() {
+    public void run() {
         var path = environment().absolute(dir);
         var found = Libc.stat(FileNames.text(path));
         if (found.errno() != 0 || !found.stat().isDirectory()) throw new CommandFailure(path + ": no such directory");
@@ -30,6 +30,5 @@ final class SyncCommand extends Cairn.Subcommand {
         } catch (IOException e) {
             throw new CommandFailure(path + " could not be committed: " + e.getMessage() + "; the node's log says why", e);
         }
-        return Cairn.OK;
     }
 }

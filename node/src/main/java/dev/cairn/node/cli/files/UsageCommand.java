@@ -1,11 +1,10 @@
 package dev.cairn.node.cli.files;
 
-import dev.cairn.node.cli.Cairn;
-import dev.cairn.proto.StatVolume;
 import dev.cairn.proto.SumTree;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.proto.UsageReport;
+import dev.cairn.transaction.Total;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -24,7 +23,7 @@ final class UsageCommand extends TotalsCommand {
     List<Path> dirs = List.of();
 
     @Override
-    public Integer call() {
+    public void run() {
         boolean all = user == null && group == null && project == null;
         var report = UsageReport.newBuilder();
         boolean trees = all && !dirs.isEmpty();
@@ -35,7 +34,7 @@ final class UsageCommand extends TotalsCommand {
         if (all && !trees || project != null) report.addAllProjects(usage(Kind.PROJECT, null, project));
         if (json) {
             json(report);
-            return Cairn.OK;
+            return;
         }
         var rows = new ArrayList<String[]>();
         rows.add(new String[] {trees ? "Directory" : "Owner", "Files", "Size", "Online", "Offline"});
@@ -45,10 +44,9 @@ final class UsageCommand extends TotalsCommand {
         report.getProjectsList().forEach(usage -> rows.add(row("project ", usage)));
         table(rows);
         if (all && !trees) {
-            var space = ask(mount(null), request -> request.setStatVolume(StatVolume.getDefaultInstance())).getStatVolume().getSpace();
+            var space = statVolume(mount(null)).getSpace();
             if (space.getSnapshotCount() > 0) print("%s", SnapshotCommand.held(space));
         }
-        return Cairn.OK;
     }
 
     private String[] row(String kind, UsageReport.Usage usage) {
@@ -70,7 +68,7 @@ final class UsageCommand extends TotalsCommand {
         if (one != null && found.isEmpty()) found.add(TotalCounts.newBuilder().setId(first).addAllCounts(List.of(0L, 0L, 0L, 0L)).build());
         var names = database == null ? java.util.Map.<Long, String>of() : Owners.names(database, found.stream().map(TotalCounts::getId).toList());
         return found.stream().map(total -> UsageReport.Usage.newBuilder().setId(total.getId()).setName(names.getOrDefault(total.getId(), ""))
-                .setFiles(total.getCounts(0)).setBytes(total.getCounts(1)).setOnlineBytes(total.getCounts(2) * BLOCK)
-                .setOfflineBytes(total.getCounts(3) * BLOCK).build()).toList();
+                .setFiles(total.getCounts(Total.FILES)).setBytes(total.getCounts(Total.BYTES)).setOnlineBytes(total.getCounts(Total.ONLINE) * BLOCK)
+                .setOfflineBytes(total.getCounts(Total.OFFLINE) * BLOCK).build()).toList();
     }
 }

@@ -2,12 +2,10 @@ package dev.cairn.node.cli.files;
 
 import dev.cairn.node.Json;
 import dev.cairn.node.Numbers;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.InodeIndex;
 import dev.cairn.proto.WalkInodes;
 import dev.cairn.proto.WalkInodesReply;
-import java.nio.file.Path;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
@@ -16,7 +14,7 @@ import picocli.CommandLine.Parameters;
             "Each inode appears once, at the sequence number (major) of its last change. meta_seq lists every change, data_seq only changes to the",
             "contents of regular files. A change appears when it has been committed: within seconds, or after",
             "'cairn sync'. To follow a volume, walk from the last major seen plus one."})
-final class WalkInodesCommand extends VolumeCommand.AtPath {
+final class WalkInodesCommand extends VolumeCommand.AtDir {
     private static final int HEADER_EVERY = 25;
     private static final String ROW = "%-20s %-20s %-10s %-20s";
 
@@ -31,9 +29,6 @@ final class WalkInodesCommand extends VolumeCommand.AtPath {
 
     @Parameters(index = "2", paramLabel = "LAST", description = "Last position, included. Omitted parts are the greatest number.")
     String last;
-
-    @Parameters(index = "3", arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
-    Path dir;
 
     private long rows;
 
@@ -64,23 +59,18 @@ final class WalkInodesCommand extends VolumeCommand.AtPath {
     }
 
     @Override
-    public Integer call() {
-        Position from, to;
-        try {
-            from = Position.parse(first, false);
-            to = Position.parse(last, true);
-        } catch (IllegalArgumentException e) {
-            throw usage(e.getMessage());
-        }
+    public void run() {
+        var from = parsed(() -> Position.parse(first, false));
+        var to = parsed(() -> Position.parse(last, true));
         // Every row has minor 0. Behind it the first position begins with the next major; a last one covers all of its own.
         if (from.minor() != 0) {
-            if (from.major() == -1) return Cairn.OK;
+            if (from.major() == -1) return;
             from = new Position(from.major() + 1, 0, 0);
         }
         if (to.minor() != 0) to = new Position(to.major(), 0, -1);
         var walk = WalkInodes.newBuilder().setIndex(index == Index.meta_seq ? InodeIndex.META_SEQ : InodeIndex.DATA_SEQ)
                 .setFirstMajor(from.major()).setFirstIno(from.ino()).setLastMajor(to.major()).setLastIno(to.ino());
-        return printPages(mount(dir), request -> request.setWalkInodes(walk), page -> page.getWalkInodes().getRowsList().forEach(row -> row(rows++, row)));
+        printPages(mount(), request -> request.setWalkInodes(walk), page -> page.getWalkInodes().getRowsList().forEach(row -> row(rows++, row)));
     }
 
     // JSON is one object in each line here: a walk may have a billion of them.

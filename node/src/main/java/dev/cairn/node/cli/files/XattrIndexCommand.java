@@ -1,6 +1,5 @@
 package dev.cairn.node.cli.files;
 
-import dev.cairn.node.Json;
 import dev.cairn.node.Numbers;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
@@ -33,14 +32,14 @@ final class XattrIndexCommand extends VolumeCommand.AtPath {
     }
 
     @Override
-    public Integer call() {
+    public void run() {
         var mount = mount(null);
         XattrPosition from = position(first, 0), to = position(last, -1);
         if (Arrays.compareUnsigned(new long[] {from.getMajor(), from.getMinor(), from.getIno()}, new long[] {to.getMajor(), to.getMinor(), to.getIno()}) > 0)
             throw new CommandFailure("the first position, " + first + ", comes after the last, " + last + ": swap them");
-        return printPages(mount, request -> request.setWalkXattrIndex(WalkXattrIndex.newBuilder().setFirst(from).setLast(to)), page -> {
+        printPages(mount, request -> request.setWalkXattrIndex(WalkXattrIndex.newBuilder().setFirst(from).setLast(to)), page -> {
             for (var row : page.getWalkXattrIndex().getRowsList())
-                if (json) environment().out().println(Json.line(row));
+                if (json) jsonLine(row);
                 else print("%s.%s = %s", Long.toUnsignedString(row.getMajor()), Long.toUnsignedString(row.getMinor()), Long.toUnsignedString(row.getIno()));
         });
     }

@@ -1,7 +1,5 @@
 package dev.cairn.node.cli.files;
 
-import dev.cairn.node.Json;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.transaction.Total;
@@ -12,12 +10,11 @@ import picocli.CommandLine.Command;
             "The attribute's name ends with the three numbers, and its value is added to the total. Needs root."})
 final class XattrTotalsCommand extends VolumeCommand.AtPath {
     @Override
-    public Integer call() {
+    public void run() {
         for (var total : totals(mount(null), new Total(Kind.XATTR, 0), new Total(Kind.XATTR, -1, -1, -1), false)) {
-            if (json) environment().out().println(Json.line(total));
+            if (json) jsonLine(total);
             else print("%s.%s.%s = %s, %d", Long.toUnsignedString(total.getId()), Long.toUnsignedString(total.getSecond()), Long.toUnsignedString(total.getThird()),
                     Long.toUnsignedString(total.getCounts(1)), total.getCounts(0));
         }
-        return Cairn.OK;
     }
 }

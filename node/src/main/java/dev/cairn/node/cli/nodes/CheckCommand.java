@@ -4,7 +4,6 @@ import dev.cairn.node.CheckedVolume;
 import dev.cairn.node.LogSetup;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.proto.CheckReport;
 import java.io.IOException;
@@ -15,7 +14,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Function;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "check",
@@ -24,18 +22,15 @@ import picocli.CommandLine.Parameters;
             "back. Changes nothing. A mounted volume is checked by its node, as of the last commit, and stays in use. A",
             "stopped volume is checked on its devices; that needs a slot's journal on this machine.",
             "Exits with 0 when all is well and with 1 when there are problems, one line each."})
-final class CheckCommand extends StateCommand {
+final class CheckCommand extends StateCommand.Printing {
     static final Duration WITHIN = Duration.ofHours(12);
-
-    @Option(names = "--json", description = "Print JSON.")
-    boolean json;
 
     @Parameters(arity = "0..2", paramLabel = "DIR | META DATA",
             description = "A mount, or the two devices. Default: the volume of the state directory.")
     List<Path> where = List.of();
 
     @Override
-    public Integer call() throws IOException {
+    public void run() throws IOException {
         var found = switch (where.size()) {
             case 0 -> state().nodeAlive() ? online(running(state())) : offline();
             case 1 -> online(nodeOf(environment().absolute(where.getFirst())));
@@ -43,7 +38,7 @@ final class CheckCommand extends StateCommand {
         };
         if (json) json(found);
         else print(found);
-        return found.getProblemCount() == 0 ? Cairn.OK : Cairn.FAILED;
+        failIf(found.getProblemCount() > 0);
     }
 
     private void print(CheckReport found) {

@@ -25,7 +25,7 @@ final class DownCommand extends StateCommand {
     boolean lazy;
 
     @Override
-    public Integer call() throws IOException {
+    public void run() throws IOException {
         if (timeoutSeconds < 1) throw usage("--timeout is " + timeoutSeconds + ": want at least 1");
         var state = state();
         if (!state.exists()) throw new CommandFailure("there is no volume in " + state.dir(), null, Cairn.NOT_RUNNING);
@@ -35,7 +35,7 @@ final class DownCommand extends StateCommand {
             for (var mount : mounts)
                 if (!Relocation.isCopy(state.config()) && StaleMounts.detach(mount, progress())) print("removed the dead mount at %s", mount);
             print("not running");
-            return Cairn.OK;
+            return;
         }
         var within = Duration.ofSeconds(timeoutSeconds);
         Optional<String> lost;
@@ -47,7 +47,6 @@ final class DownCommand extends StateCommand {
         if (!progress().await(within, () -> "waiting for the node to exit", () -> !state.nodeAlive())) throw notInTime(state);
         if (lost.isPresent()) throw new CommandFailure("the node has stopped, " + lost.get());
         print("stopped; everything is committed");
-        return Cairn.OK;
     }
 
     private Optional<String> stop(StateDirectory state, List<java.nio.file.Path> mounts, Duration within) throws IOException {
@@ -61,9 +60,7 @@ final class DownCommand extends StateCommand {
         try {
             return new NodeClient(running.get()).stop(lazy, within);
         } catch (CommandFailure refused) {
-            var users = mounts.stream().flatMap(mount -> MountUsers.of(mount).stream()).distinct().limit(5).toList();
-            throw users.isEmpty() ? refused : new CommandFailure(refused.getMessage() + "; in use by " + String.join(", ", users)
-                    + ": stop these first, or detach the mount with --lazy", refused);
+            throw MountUsers.explain(refused, mounts);
         }
     }
 

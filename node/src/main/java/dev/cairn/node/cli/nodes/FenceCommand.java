@@ -20,13 +20,9 @@ final class FenceCommand extends Cairn.Subcommand {
     String ridArgument;
 
     @Override
-    public Integer call() throws IOException {
-        long rid;
-        try {
-            rid = Long.parseUnsignedLong(ridArgument, 16);
-        } catch (NumberFormatException e) {
-            throw usage("'" + ridArgument + "' is not a mount: want its rid, as 'cairn status' shows it");
-        }
+    public void run() throws IOException {
+        long rid = parsed(() -> Long.parseUnsignedLong(ridArgument, 16),
+                _ -> "'" + ridArgument + "' is not a mount: want its rid, as 'cairn status' shows it");
         for (var state : RunningNodes.of(environment().variables()).list()) {
             var running = state.running();
             if (running.isEmpty()) continue;
@@ -34,14 +30,14 @@ final class FenceCommand extends Cairn.Subcommand {
             if (!knows(node, rid)) continue;
             node.fence(rid, WITHIN);
             print("released the locks and space of mount %016x", rid);
-            return Cairn.OK;
+            return;
         }
         throw new CommandFailure("no volume that is mounted here has a mount %016x; 'cairn status' shows them".formatted(rid));
     }
 
     private static boolean knows(NodeClient node, long rid) {
         try {
-            return node.status().getVolumeMountsList().stream().anyMatch(mount -> mount.getRid() == rid);
+            return node.status().report().getVolumeMountsList().stream().anyMatch(mount -> mount.getRid() == rid);
         } catch (IOException notAnswering) {
             // It may be the very node that is in the way.
             return false;

@@ -6,10 +6,10 @@ import dev.cairn.block.FormatRequest;
 import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeFormat;
-import dev.cairn.block.VolumeFormatException;
+import dev.cairn.node.Bytes;
 import dev.cairn.node.cli.Cairn;
-import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.proto.MadeVolume;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
 import picocli.CommandLine.Command;
@@ -63,43 +63,27 @@ final class MkfsCommand extends Cairn.Subcommand {
     Path data;
 
     @Override
-    public Integer call() {
+    public void run() throws IOException {
         if (format < Formats.V2 || format > Formats.NEWEST) throw usage("--format: this Cairn makes formats 2 to " + Formats.NEWEST);
-        var parsed = slots.stream().map(this::slot).toList();
+        var quorum = parsed(() -> slots.stream().map(QuorumSlot::parse).toList(), why -> "-Q: " + why);
         var metaPath = environment().absolute(meta);
         var dataPath = environment().absolute(data);
-        var request = new FormatRequest(metaPath, dataPath, optionalSize("-m", metaSize), optionalSize("-d", dataSize), parsed, zoneBlocks,
+        var request = new FormatRequest(metaPath, dataPath, optionalSize("-m", metaSize), optionalSize("-d", dataSize), quorum, zoneBlocks,
                 META_BYTES_MIN, DATA_BYTES_MIN, allowSmall, force, exclusive, compliance, format);
-        VolumeFormat.Formatted made;
-        try {
-            made = VolumeFormat.format(request);
-        } catch (VolumeFormatException e) {
-            throw new CommandFailure(e.getMessage(), e);
-        }
+        var made = VolumeFormat.format(request);
         if (json) {
             json(MadeVolume.newBuilder().setFsid("%016x".formatted(made.fsid())).setMetaDevice(metaPath.toString()).setMetaBlocks(made.metaBlocks())
                     .setDataDevice(dataPath.toString()).setDataBlocks(made.dataBlocks()).addAllQuorumSlots(made.slots().stream().map(QuorumSlot::toString).toList()));
-            return Cairn.OK;
+            return;
         }
         print("made volume %016x", made.fsid());
         print("  metadata device  %s", metaPath);
         print("  data device      %s", dataPath);
-        print("  64KB metadata blocks  %d (%s)", made.metaBlocks(),
-                dev.cairn.node.Bytes.human(made.metaBlocks() * DeviceLabel.METADATA_BLOCK_BYTES));
-        print("  4KB data blocks       %d (%s)", made.dataBlocks(),
-                dev.cairn.node.Bytes.human(made.dataBlocks() * DeviceLabel.DATA_BLOCK_BYTES));
+        print("  64KB metadata blocks  %d (%s)", made.metaBlocks(), Bytes.human(made.metaBlocks() * DeviceLabel.METADATA_BLOCK_BYTES));
+        print("  4KB data blocks       %d (%s)", made.dataBlocks(), Bytes.human(made.dataBlocks() * DeviceLabel.DATA_BLOCK_BYTES));
         for (var slot : made.slots()) print("  quorum slot %d  %s port %d", slot.nr(), slot.address(), slot.port());
         int slots = made.slots().size();
         if (slots == 2) print("both slots have to run for the volume to be served; with a third, any two would do");
         else if (slots > 2) print("%d of the %d slots have to run for the volume to be served", slots / 2 + 1, slots);
-        return Cairn.OK;
-    }
-
-    private QuorumSlot slot(String text) {
-        try {
-            return QuorumSlot.parse(text);
-        } catch (IllegalArgumentException e) {
-            throw usage("-Q: " + e.getMessage());
-        }
     }
 }

@@ -1,12 +1,10 @@
 package dev.cairn.node.cli.nodes;
 
-import dev.cairn.block.DeviceException;
-import dev.cairn.block.LocalDevice;
-import dev.cairn.block.VolumeDevices;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.NodeRunner;
 import dev.cairn.node.StateDirectory;
+import dev.cairn.node.StoppedVolume;
 import dev.cairn.node.VolumeSecret;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
@@ -46,14 +44,9 @@ final class MountCommand extends Cairn.Subcommand {
     }
 
     @Override
-    public Integer call() throws IOException {
+    public void run() throws IOException {
         var dir = environment().absolute(dirArgument);
-        NodeConfig parsed;
-        try {
-            parsed = MountArguments.parse(source, options, dir, environment());
-        } catch (IllegalArgumentException e) {
-            throw usage(e.getMessage());
-        }
+        var parsed = parsed(() -> MountArguments.parse(source, options, dir, environment()));
         StaleMounts.release(environment(), progress());
         StaleMounts.detach(dir, progress());
         if (!Files.isDirectory(dir)) throw new CommandFailure(dir + " is not a directory: make it first");
@@ -68,20 +61,13 @@ final class MountCommand extends Cairn.Subcommand {
         if (parsed.slot().isPresent() && parsed.volume() instanceof NodeConfig.Devices devices) Relocation.beforeMount(state, devices, progress());
         var config = parsed.withState(state.dir());
         state.configure(config);
-        if (foreground) return NodeRunner.run(config, environment().variables());
-        new NodeProcess(environment(), state, progress()).start();
-        return Cairn.OK;
+        if (foreground) exitWith(NodeRunner.run(config, environment().variables()));
+        else new NodeProcess(environment(), state, progress()).start();
     }
 
     private static String fsid(NodeConfig.Volume volume) throws IOException {
         return switch (volume) {
-            case NodeConfig.Devices(var meta, var data) -> {
-                try (var devices = VolumeDevices.open(meta, data, LocalDevice.Mode.READ_ONLY)) {
-                    yield devices.label().fsidText();
-                } catch (DeviceException e) {
-                    throw new CommandFailure(e.getMessage(), e);
-                }
-            }
+            case NodeConfig.Devices devices -> StoppedVolume.label(devices).fsidText();
             case NodeConfig.Served served -> VolumeSecret.read(served.secret()).fsidText();
         };
     }

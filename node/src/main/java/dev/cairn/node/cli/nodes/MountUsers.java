@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.node.cli.CommandFailure;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -11,7 +12,14 @@ import java.util.List;
 final class MountUsers {
     private MountUsers() {}
 
-    static List<String> of(Path mount) {
+    /// Adds to a refusal who uses the mounts, if anybody can be named.
+    static CommandFailure explain(CommandFailure refused, List<Path> mounts) {
+        var users = mounts.stream().flatMap(mount -> of(mount).stream()).distinct().limit(5).toList();
+        return users.isEmpty() ? refused : new CommandFailure(refused.getMessage() + "; in use by " + String.join(", ", users)
+                + ": stop these first, or detach the mount with --lazy", refused);
+    }
+
+    private static List<String> of(Path mount) {
         var users = new ArrayList<String>();
         try (var processes = Files.newDirectoryStream(Path.of("/proc"), "[0-9]*")) {
             for (var process : processes)

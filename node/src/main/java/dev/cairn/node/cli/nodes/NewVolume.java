@@ -28,19 +28,11 @@ import java.util.random.RandomGenerator;
 /// The files are formatted under other names; then data, metadata and configuration get theirs, in this order. So a
 /// configuration means that all is there, a metadata file without configuration still is a whole volume and is never
 /// formatted again, and anything less is rubbish of an interrupted attempt.
-final class NewVolume {
+record NewVolume(Environment environment, StateDirectory state) {
     private static final String LOOPBACK = "127.0.0.1";
     // Below the ports that outgoing connections take, so that nobody sits on it by chance at a later start.
     private static final int PORT_MIN = 20_000, PORT_MAX = 30_000, PORT_TRIES = 200;
     private static final long GIB = 1L << 30, META_BYTES_MAX = 64 * GIB, META_BYTES_MIN = 256L << 20, DATA_BYTES_MIN = 256L << 20;
-
-    private final Environment environment;
-    private final StateDirectory state;
-
-    NewVolume(Environment environment, StateDirectory state) {
-        this.environment = environment;
-        this.state = state;
-    }
 
     void make(String metaSize, String dataSize, Path mount) throws IOException {
         if (Files.exists(state.metaImage())) {
@@ -57,7 +49,7 @@ final class NewVolume {
     private void format(String metaSize, String dataSize) throws IOException {
         // Files.getFileStore looks for the mount point, which a chroot may not have.
         long free = state.dir().toFile().getUsableSpace();
-        long metaBytes = metaSize == null ? clamp(roundDown(free / 8), META_BYTES_MIN, META_BYTES_MAX) : parse("--meta-size", metaSize);
+        long metaBytes = metaSize == null ? Math.clamp(roundDown(free / 8), META_BYTES_MIN, META_BYTES_MAX) : parse("--meta-size", metaSize);
         long dataBytes = dataSize == null ? Math.max(roundDown(free / 4 * 3), DATA_BYTES_MIN) : parse("--data-size", dataSize);
         var meta = state.dir().resolve("meta.img.new");
         var data = state.dir().resolve("data.img.new");
@@ -110,9 +102,5 @@ final class NewVolume {
 
     private static long roundDown(long bytes) {
         return bytes < GIB ? bytes / (1 << 20) * (1 << 20) : bytes / GIB * GIB;
-    }
-
-    private static long clamp(long value, long min, long max) {
-        return Math.max(min, Math.min(max, value));
     }
 }

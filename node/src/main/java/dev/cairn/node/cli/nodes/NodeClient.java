@@ -3,6 +3,7 @@ package dev.cairn.node.cli.nodes;
 import com.google.protobuf.Message;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.Json;
+import dev.cairn.node.NodeStatus;
 import dev.cairn.node.RunningNodes;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.CommandFailure;
@@ -31,14 +32,8 @@ import java.util.function.Predicate;
 
 /// Talks to a running node through its admin HTTP. (HttpURLConnection because it starts in a tenth of the time of the
 /// newer client, and a command lives no longer than that.)
-final class NodeClient {
+record NodeClient(StateDirectory.Running node) {
     private static final Duration ANSWER_WITHIN = Duration.ofSeconds(5), STARTING = Duration.ofSeconds(1);
-
-    private final StateDirectory.Running node;
-
-    NodeClient(StateDirectory.Running node) {
-        this.node = node;
-    }
 
     /// The node of this user that serves the mount at `dir`.
     static Optional<StateDirectory> serving(Environment environment, Path dir) throws IOException {
@@ -80,8 +75,8 @@ final class NodeClient {
         }
     }
 
-    NodeReport status() throws IOException {
-        return call("GET", "/status", ANSWER_WITHIN).read(NodeReport.newBuilder()).build();
+    NodeStatus status() throws IOException {
+        return new NodeStatus(call("GET", "/status", ANSWER_WITHIN).read(NodeReport.newBuilder()).build());
     }
 
     /// Whether it can be used. Waits a while for one that is starting.
@@ -91,7 +86,7 @@ final class NodeClient {
 
     /// Directories of its mounts, serving or about to.
     List<Path> servedMounts() throws IOException {
-        return status().getMountsList().stream().map(mount -> Path.of(mount.getDir())).toList();
+        return status().report().getMountsList().stream().map(mount -> Path.of(mount.getDir())).toList();
     }
 
     void mount(Path dir, Duration within) throws IOException {

@@ -16,9 +16,9 @@ final class NodeCommand extends Cairn.Subcommand {
     Path config;
 
     @Override
-    public Integer call() throws IOException {
+    public void run() throws IOException {
         var settings = Relocation.settle(environment().absolute(config), progress());
         StaleMounts.release(environment(), new StateDirectory(settings.state()), settings.mounts(), progress());
-        return NodeRunner.run(settings, environment().variables());
+        exitWith(NodeRunner.run(settings, environment().variables()));
     }
 }

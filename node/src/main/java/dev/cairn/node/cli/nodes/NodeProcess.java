@@ -7,8 +7,6 @@ import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Environment;
 import dev.cairn.node.cli.Progress;
-import dev.cairn.proto.ConditionReport;
-import dev.cairn.proto.NodeReport;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -20,21 +18,11 @@ import java.util.List;
 import java.util.Optional;
 
 /// Starts a node in the background and waits until its mounts are usable.
-final class NodeProcess {
+record NodeProcess(Environment environment, StateDirectory state, Progress progress) {
     static final Duration USABLE_WITHIN = Duration.ofSeconds(90);
     private static final Duration STOPS_WITHIN = Duration.ofSeconds(30);
     private static final long LOG_BYTES_MAX = 16 << 20;
     private static final String LAUNCHER = "cairn.launcher";
-
-    private final Environment environment;
-    private final StateDirectory state;
-    private final Progress progress;
-
-    NodeProcess(Environment environment, StateDirectory state, Progress progress) {
-        this.environment = environment;
-        this.state = state;
-        this.progress = progress;
-    }
 
     void start() throws IOException {
         state.clearFailure();
@@ -107,10 +95,10 @@ final class NodeProcess {
         });
     }
 
-    private boolean servesDespiteFaults(NodeReport report) {
-        if (!NodeStatus.serves(report)) return false;
-        if (!report.getWhyNotReady().isEmpty())
-            progress.warn("mounted, but " + report.getWhyNotReady() + "; 'cairn status --state " + state.dir() + "' says what to do");
+    private boolean servesDespiteFaults(NodeStatus status) {
+        if (!status.serves()) return false;
+        if (!status.ready())
+            progress.warn("mounted, but " + status.report().getWhyNotReady() + "; 'cairn status --state " + state.dir() + "' says what to do");
         return true;
     }
 
@@ -119,8 +107,7 @@ final class NodeProcess {
         try {
             var running = state.running();
             if (running.isEmpty()) return Optional.empty();
-            return new NodeClient(running.get()).status().getConditionsList().stream()
-                    .filter(condition -> condition.getName().equals(Condition.Name.SLOTS_MISSING.text())).map(ConditionReport::getWhat).findFirst();
+            return new NodeClient(running.get()).status().what(Condition.Name.SLOTS_MISSING);
         } catch (IOException e) {
             return Optional.empty();
         }
@@ -130,7 +117,7 @@ final class NodeProcess {
         try {
             var running = state.running();
             if (running.isEmpty()) return "it has not opened its devices and journal yet, see " + state.log();
-            return new NodeClient(running.get()).status().getWhyNotReady();
+            return new NodeClient(running.get()).status().report().getWhyNotReady();
         } catch (IOException e) {
             return "it does not answer (" + e.getMessage() + ")";
         }
@@ -145,7 +132,6 @@ final class NodeProcess {
 
     /// The launcher knows how a node's JVM is to be started; without it, this JVM's own program is started anew.
     private List<String> command() {
-        var arguments = List.of("node-in-background", state.config().toString());
         // Out of the session of whoever started this: its terminal closes, and Ctrl-C is not for the node.
         var command = new ArrayList<>(List.of("setsid"));
         var launcher = System.getProperty(LAUNCHER);
@@ -160,7 +146,7 @@ final class NodeProcess {
             command.add(System.getProperty("java.class.path"));
             command.add("dev.cairn.node.Main");
         }
-        command.addAll(arguments);
+        command.addAll(List.of("node-in-background", state.config().toString()));
         return command;
     }
 

@@ -2,7 +2,6 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.node.StoppedVolume;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.proto.SlotsChanged;
 import dev.cairn.quorum.SlotChange;
@@ -13,7 +12,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "quorum",
@@ -27,11 +25,8 @@ import picocli.CommandLine.Parameters;
             "                        META DATA or --state instead of DIR", "",
             "More than half of the other slots must be running. Then mount the volume on the new slot's machine (quorum_slot_nr=NR):",
             "it catches up by itself, and votes from then on."})
-final class QuorumCommand extends StateCommand {
+final class QuorumCommand extends StateCommand.Printing {
     private static final Duration WITHIN = Duration.ofSeconds(60);
-
-    @Option(names = "--json", description = "Print JSON.")
-    boolean json;
 
     @Parameters(index = "0", paramLabel = "add|replace|remove|move", description = "What to do.")
     String action;
@@ -42,33 +37,27 @@ final class QuorumCommand extends StateCommand {
     @Parameters(index = "2..*", paramLabel = "DIR", description = "The mount point on a node with a quorum slot.")
     List<String> rest = List.of();
 
-    private int move() throws IOException {
+    private void move() throws IOException {
         var slots = new ArrayList<QuorumSlot>();
         var paths = new ArrayList<Path>();
-        try {
-            slots.add(QuorumSlot.parse(slot));
-            for (var argument : rest)
-                if (argument.matches("\\d+,.*")) slots.add(QuorumSlot.parse(argument));
-                else paths.add(Path.of(argument));
-        } catch (IllegalArgumentException e) {
-            throw usage(e.getMessage());
-        }
+        slots.add(parsed(() -> QuorumSlot.parse(slot)));
+        for (var argument : rest)
+            if (argument.matches("\\d+,.*")) slots.add(parsed(() -> QuorumSlot.parse(argument)));
+            else paths.add(parsed(() -> Path.of(argument)));
         var all = StoppedVolume.move(devices(paths), slots).stream().map(QuorumSlot::toString).toList();
         if (json) json(SlotsChanged.newBuilder().addAllSlots(all));
         else print("quorum slots: %s", String.join("  ", all));
-        return Cairn.OK;
     }
 
     @Override
-    public Integer call() throws IOException {
-        if (action.equals("move")) return move();
+    public void run() throws IOException {
+        if (action.equals("move")) move();
+        else change();
+    }
+
+    private void change() throws IOException {
         if (rest.size() != 1 || stateOption != null) throw usage("want one slot and DIR, the mount point");
-        SlotChange change;
-        try {
-            change = SlotChange.parse(action, slot);
-        } catch (IllegalArgumentException e) {
-            throw usage(e.getMessage());
-        }
+        var change = parsed(() -> SlotChange.parse(action, slot));
         var dir = environment().absolute(Path.of(rest.getFirst()));
         SlotsChanged changed;
         try {
@@ -78,7 +67,7 @@ final class QuorumCommand extends StateCommand {
         }
         if (json) {
             json(changed);
-            return Cairn.OK;
+            return;
         }
         print("quorum slots: %s", String.join("  ", changed.getSlotsList()));
         if (changed.getStartAgain()) print("This node has the devices open exclusively. Restart it to share them: cairn umount %s, and mount as before.", dir);
@@ -88,6 +77,5 @@ final class QuorumCommand extends StateCommand {
             case SlotChange.Remove _ -> null;
         };
         if (started != null) print("On the machine with %s: cairn mount -o quorum_slot_nr=%d,metadev_path=META DATA DIR", started.address(), started.nr());
-        return Cairn.OK;
     }
 }

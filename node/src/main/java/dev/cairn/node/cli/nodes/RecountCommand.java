@@ -17,13 +17,12 @@ final class RecountCommand extends Cairn.Subcommand {
     Path dirArgument;
 
     @Override
-    public Integer call() throws IOException {
+    public void run() throws IOException {
         var dir = environment().absolute(dirArgument);
         var node = NodeClient.servingAround(environment(), dir).flatMap(StateDirectory::running)
                 .orElseThrow(() -> new CommandFailure("no node of this user serves " + dir + "; 'cairn status' shows what is mounted"));
         var found = new NodeClient(node).check(true, CheckCommand.WITHIN);
         int mended = found.getMissingCount() + found.getTreesCount();
         print(mended == 0 ? "all totals were right" : "%d totals were wrong and are right now", mended);
-        return Cairn.OK;
     }
 }

@@ -34,7 +34,7 @@ final class ResizeCommand extends Cairn.Subcommand {
     Path dirArgument;
 
     @Override
-    public Integer call() throws IOException {
+    public void run() throws IOException {
         OptionalLong meta = optionalSize("-m", metaSize), data = optionalSize("-d", dataSize);
         var dir = environment().absolute(dirArgument);
         Resized resized;
@@ -45,11 +45,10 @@ final class ResizeCommand extends Cairn.Subcommand {
         }
         if (json) {
             json(resized);
-            return Cairn.OK;
+            return;
         }
         say("metadata", "64KB", DeviceLabel.METADATA_BLOCK_BYTES, resized.getMetadataBlocksBefore(), resized.getMetadataBlocks());
         say("data", "4KB", DeviceLabel.DATA_BLOCK_BYTES, resized.getDataBlocksBefore(), resized.getDataBlocks());
-        return Cairn.OK;
     }
 
     private void say(String device, String size, int blockBytes, long before, long now) {

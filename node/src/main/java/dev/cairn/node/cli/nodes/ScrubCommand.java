@@ -8,12 +8,10 @@ import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.scrub.Scrubber;
 import dev.cairn.proto.ScrubReport;
 import java.io.IOException;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.Parameters;
 
 @Command(name = "scrub",
         description = {"Reads all metadata and file data, and reports damage by path.", "",
@@ -21,21 +19,12 @@ import picocli.CommandLine.Parameters;
             + "adds checksums to data of older formats, and defragments files. See docs/integrity.md."},
         synopsisSubcommandLabel = "ACTION",
         subcommands = {ScrubCommand.Start.class, ScrubCommand.Status.class, ScrubCommand.Stop.class})
-final class ScrubCommand extends Cairn.Subcommand {
+final class ScrubCommand extends Cairn.Group {
     private static final Duration ASK_EVERY = Duration.ofMillis(250);
 
-    @Override
-    public Integer call() {
-        spec.commandLine().usage(environment().out());
-        return Cairn.USAGE;
-    }
-
-    abstract static class Action extends VolumeCommand.AtPath {
-        @Parameters(arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
-        Path dir;
-
+    abstract static class Action extends VolumeCommand.AtDir {
         NodeClient node() throws IOException {
-            var at = mount(dir);
+            var at = mount();
             stat(at);
             return new NodeClient(NodeClient.servingAround(environment(), at.toRealPath()).flatMap(StateDirectory::running).orElseThrow(
                     () -> new CommandFailure("no node of this user serves " + at + "; 'cairn status' shows what is mounted")));
@@ -93,7 +82,7 @@ final class ScrubCommand extends Cairn.Subcommand {
         boolean await;
 
         @Override
-        public Integer call() throws IOException, InterruptedException {
+        public void run() throws IOException, InterruptedException {
             var order = "start&restart=" + restart + "&rate=" + bytesPerSecond();
             var node = node();
             var report = node.scrub(order);
@@ -105,7 +94,7 @@ final class ScrubCommand extends Cairn.Subcommand {
             progress().now("");
             show(report);
             boolean sound = report.getState() == ScrubReport.State.FINISHED && Scrubber.unrepaired(report) == 0;
-            return !await || sound ? Cairn.OK : Cairn.FAILED;
+            failIf(await && !sound);
         }
 
         private long bytesPerSecond() {
@@ -119,19 +108,18 @@ final class ScrubCommand extends Cairn.Subcommand {
     @Command(name = "status", description = "Shows the progress and the damage. Exits with 1 while damage is left or the scrub has failed.")
     static final class Status extends Action {
         @Override
-        public Integer call() throws IOException {
+        public void run() throws IOException {
             var report = node().scrub("status");
             show(report);
-            return report.getState() != ScrubReport.State.FAILED && Scrubber.unrepaired(report) == 0 ? Cairn.OK : Cairn.FAILED;
+            failIf(report.getState() == ScrubReport.State.FAILED || Scrubber.unrepaired(report) > 0);
         }
     }
 
     @Command(name = "stop", description = "Stops the scrub. The next start resumes it.")
     static final class Stop extends Action {
         @Override
-        public Integer call() throws IOException {
+        public void run() throws IOException {
             show(node().scrub("stop"));
-            return Cairn.OK;
         }
     }
 }

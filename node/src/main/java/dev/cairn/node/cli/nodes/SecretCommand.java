@@ -19,10 +19,9 @@ final class SecretCommand extends Cairn.Subcommand {
     List<Path> where;
 
     @Override
-    public Integer call() throws IOException {
+    public void run() throws IOException {
         print("%s", where.size() == 1 ? ofMount(environment().absolute(where.getFirst()))
                 : ofDevices(environment().absolute(where.get(0)), environment().absolute(where.get(1))));
-        return Cairn.OK;
     }
 
     private VolumeSecret ofMount(Path dir) throws IOException {

@@ -16,9 +16,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 
 /// What a killed node leaves behind: a mount point at which every call fails with "transport endpoint is not connected".
 final class StaleMounts {
@@ -78,15 +76,6 @@ final class StaleMounts {
                 answer.complete(true);
             }
         });
-        try {
-            return answer.get(5, TimeUnit.SECONDS);
-        } catch (TimeoutException e) {
-            return false;
-        } catch (ExecutionException e) {
-            throw new IllegalStateException(e.getCause());
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            return false;
-        }
+        return answer.completeOnTimeout(false, 5, TimeUnit.SECONDS).join();
     }
 }

@@ -54,4 +54,9 @@ abstract class StateCommand extends Cairn.Subcommand {
             return false;    // the full path is always right
         }
     }
+
+    abstract static class Printing extends StateCommand {
+        @Option(names = "--json", description = "Print JSON.")
+        boolean json;
+    }
 }

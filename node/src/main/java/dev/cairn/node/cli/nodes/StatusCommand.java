@@ -14,61 +14,54 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Option;
 
 @Command(name = "status",
         description = {"Shows the nodes on this machine: process, slot, term, mounts, space, problems and what to do about them.", "",
             "Exits with 0 when all is well, 1 when something is wrong, 3 when no node runs."})
-final class StatusCommand extends StateCommand {
-    @Option(names = "--json", description = "Print JSON.")
-    boolean json;
-
+final class StatusCommand extends StateCommand.Printing {
     @Override
-    public Integer call() throws IOException {
+    public void run() throws IOException {
         var nodes = stateOption == null ? RunningNodes.of(environment().variables()).list() : List.<StateDirectory>of();
-        if (nodes.isEmpty()) return look(state());
-        int worst = Cairn.OK;
+        if (nodes.isEmpty()) look(state());
         for (var node : nodes) {
             if (!json && node != nodes.getFirst()) print("");
-            worst = Math.max(worst, look(node));
+            look(node);
         }
-        return worst;
     }
 
-    private int look(StateDirectory state) throws IOException {
-        var running = state.exists() ? state.running() : java.util.Optional.<StateDirectory.Running>empty();
-        if (running.isEmpty()) return notRunning(state);
-        NodeReport status;
+    private void look(StateDirectory state) {
+        var running = state.exists() ? state.running().orElse(null) : null;
+        if (running == null) {
+            problem(state, new Condition(Condition.Name.NOT_RUNNING, whyNotRunning(state)), Cairn.NOT_RUNNING);
+            return;
+        }
         try {
-            status = new NodeClient(running.get()).status();
+            var status = new NodeClient(running).status();
+            if (json) json(status.report());
+            else render(status.report()).forEach(line -> print("%s", line));
+            failIf(!status.healthy() || status.has(Condition.Name.STARTING));
         } catch (IOException e) {
-            return problem(state, new Condition(Condition.Name.NOT_ANSWERING,
-                    "the node with pid " + running.get().pid() + " does not answer at " + running.get().http() + " (" + e.getMessage() + ")"), Cairn.FAILED);
+            problem(state, new Condition(Condition.Name.NOT_ANSWERING,
+                    "the node with pid " + running.pid() + " does not answer at " + running.http() + " (" + e.getMessage() + ")"), Cairn.FAILED);
         }
-        if (json) json(status);
-        else render(status).forEach(line -> print("%s", line));
-        boolean starting = status.getConditionsList().stream().anyMatch(condition -> condition.getName().equals(Condition.Name.STARTING.text()));
-        return status.getHealth().equals("failed") || starting ? Cairn.FAILED : Cairn.OK;
     }
 
-    private int notRunning(StateDirectory state) {
-        String what;
-        if (!state.exists()) what = "there is no volume in " + state.dir();
-        else if (state.nodeAlive()) what = "the node is starting, see " + state.log();
-        else what = "the node is not running" + state.failure().map(why -> "; it ended because: " + why).orElse("");
-        return problem(state, new Condition(Condition.Name.NOT_RUNNING, what), Cairn.NOT_RUNNING);
+    private static String whyNotRunning(StateDirectory state) {
+        if (!state.exists()) return "there is no volume in " + state.dir();
+        if (state.nodeAlive()) return "the node is starting, see " + state.log();
+        return "the node is not running" + state.failure().map(why -> "; it ended because: " + why).orElse("");
     }
 
-    private int problem(StateDirectory state, Condition condition, int code) {
+    private void problem(StateDirectory state, Condition condition, int code) {
         if (json) {
-            json(NodeReport.newBuilder().setHealth("failed").setState(state.dir().toString()).addConditions(condition.report()));
+            json(condition.addTo(NodeReport.newBuilder().setState(state.dir().toString())));
         } else {
             print("health     failed");
             print("state      %s", state.dir());
             print("problem    %s: %s", condition.name().text(), condition.what());
             print("           what to do: %s", condition.name().action);
         }
-        return code;
+        exitWith(code);
     }
 
     static List<String> render(NodeReport status) {

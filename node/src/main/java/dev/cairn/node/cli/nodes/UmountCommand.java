@@ -10,6 +10,7 @@ import java.io.IOException;
 import java.net.SocketTimeoutException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -30,19 +31,19 @@ final class UmountCommand extends Cairn.Subcommand {
     Path dirArgument;
 
     @Override
-    public Integer call() throws IOException {
+    public void run() throws IOException {
         if (timeoutSeconds < 1) throw usage("--timeout is " + timeoutSeconds + ": want at least 1");
         var dir = environment().absolute(dirArgument);
         var within = Duration.ofSeconds(timeoutSeconds);
         var node = NodeClient.serving(environment(), dir);
         if (node.isEmpty()) {
-            if (StaleMounts.detach(dir, progress())) return Cairn.OK;
-            if (!MountTable.read().cairnAt(dir) && stopWaitingNode(dir, within)) return Cairn.OK;
+            if (StaleMounts.detach(dir, progress())) return;
+            if (!MountTable.read().cairnAt(dir) && stopWaitingNode(dir, within)) return;
             if (!MountTable.read().cairnAt(dir)) throw new CommandFailure(dir + " is not a Cairn mount");
             if (!ThisUser.isRoot()) throw new CommandFailure(dir + " is served by a node of another user: unmount it as that user");
             // Its node sees that the mount has gone, and commits.
             StaleMounts.takeAway(dir, lazy, progress());
-            return Cairn.OK;
+            return;
         }
         var running = node.get().running().orElseThrow(() -> new CommandFailure("the node of " + dir + " has just ended; try again"));
         Optional<String> lost;
@@ -51,15 +52,12 @@ final class UmountCommand extends Cairn.Subcommand {
         } catch (SocketTimeoutException e) {
             throw new CommandFailure(dir + " is still being unmounted, see " + node.get().log(), e);
         } catch (CommandFailure refused) {
-            var users = MountUsers.of(dir).stream().limit(5).toList();
-            throw users.isEmpty() ? refused : new CommandFailure(refused.getMessage() + "; in use by " + String.join(", ", users)
-                    + ": stop these first, or detach the mount with --lazy", refused);
+            throw MountUsers.explain(refused, List.of(dir));
         }
         boolean ends = NodeConfig.load(node.get().config()).stopWhenUnmounted();
         if (ends && !progress().await(within, () -> "waiting for the node to exit", () -> !node.get().nodeAlive()))
             throw new CommandFailure(lost.orElse(dir + " is unmounted and committed") + "; its node is still stopping, see " + node.get().log());
         if (lost.isPresent()) throw new CommandFailure(lost.get());
-        return Cairn.OK;
     }
 
     /// Stops the node of a `cairn mount` that still waits for other slots. Returns false when there is none.

@@ -4,7 +4,6 @@ import dev.cairn.fuse.transport.Transport;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
@@ -38,10 +37,10 @@ final class UpCommand extends StateCommand {
     Path dirArgument;
 
     @Override
-    public Integer call() throws IOException {
+    public void run() throws IOException {
         var dir = environment().absolute(dirArgument);
         var state = state();
-        var transport = transport();
+        var transport = transportName == null ? null : parsed(() -> Transport.of(transportName), why -> "--" + why);
         if (dir.startsWith(state.dir()) || state.dir().startsWith(dir))
             throw usage("DIR and STATE lie within each other (" + dir + " and " + state.dir() + ")");
         state.create();
@@ -54,15 +53,6 @@ final class UpCommand extends StateCommand {
             bringUp(state, dir, transport);
         }
         report(state, dir);
-        return Cairn.OK;
-    }
-
-    private Transport transport() {
-        try {
-            return transportName == null ? null : Transport.of(transportName);
-        } catch (IllegalArgumentException e) {
-            throw usage("--" + e.getMessage());
-        }
     }
 
     /// @param transport null: as it was

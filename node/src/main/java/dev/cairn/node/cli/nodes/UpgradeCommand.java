@@ -7,7 +7,6 @@ import dev.cairn.node.LogSetup;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.StoppedVolume;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.proto.FormatRaised;
 import java.io.IOException;
@@ -18,25 +17,21 @@ import java.util.Optional;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.FutureTask;
 import picocli.CommandLine.Command;
-import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "upgrade",
         description = {"Raises a volume's format to the newest. Older versions of Cairn cannot use the volume afterwards.", "",
             "First restart every node with this version, one at a time. Then run this command once, while the volume is mounted",
             "or while all its nodes are stopped. It can be interrupted and repeated."})
-final class UpgradeCommand extends StateCommand {
+final class UpgradeCommand extends StateCommand.Printing {
     private static final Duration WITHIN = Duration.ofMinutes(3);
-
-    @Option(names = "--json", description = "Print JSON.")
-    boolean json;
 
     @Parameters(arity = "0..2", paramLabel = "DIR | META DATA",
             description = "A mount point, or the two devices. Default: the volume of the state directory.")
     List<Path> where = List.of();
 
     @Override
-    public Integer call() throws Exception {
+    public void run() throws Exception {
         var node = where.size() == 1 ? Optional.of(NodeClient.mountedAt(environment(), environment().absolute(where.getFirst())))
                 : state().running().filter(_ -> where.isEmpty()).map(NodeClient::new);
         var raised = node.isPresent() ? running(node.get()) : stopped();
@@ -47,11 +42,10 @@ final class UpgradeCommand extends StateCommand {
         } else {
             print("the volume had format %d and has format %d now", raised.getFormatBefore(), raised.getFormat());
         }
-        return Cairn.OK;
     }
 
     private FormatRaised running(NodeClient node) throws IOException {
-        var status = node.status();
+        var status = node.status().report();
         if (status.getVersion().startsWith("0.1.")) {
             throw new CommandFailure("this node runs Cairn %s; restart every node with Cairn %s, one at a time, then run 'cairn upgrade'"
                     .formatted(status.getVersion(), Formats.programVersion()));
