@@ -89,11 +89,11 @@ public final class SteppedAgent implements AutoCloseable {
     }
 
     public void findLeftovers() throws IOException {
-        new Leftovers(volume, dir.path(), tier, store, batches()).look(Instant.MAX);
+        new Leftovers(volume, dir, tier, store, batches()).look(Instant.MAX);
     }
 
     public String id() throws IOException {
-        return MountedVolume.id(volume.volume());
+        return volume.id();
     }
 
     public void restore(String origin, Path scratch) throws IOException {

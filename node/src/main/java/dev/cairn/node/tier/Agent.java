@@ -74,7 +74,7 @@ public final class Agent {
         copier = new Copier(volume, tier, store, batches, figures);
         releaser = new Releaser(volume, dir.path(), tier, store, batches, figures);
         expiry = new Expiry(volume, tier, batches);
-        leftovers = new Leftovers(volume, dir.path(), tier, store, batches);
+        leftovers = new Leftovers(volume, dir, tier, store, batches);
         stager = new Stager(volume, dir.path(), tier, store, Math.toIntExact(settings.ahead / PartSums.PART_BYTES), this::hasRoom, figures, this::report);
     }
 

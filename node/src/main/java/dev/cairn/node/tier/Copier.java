@@ -51,9 +51,9 @@ final class Copier {
         this.store = store;
         this.batches = batches;
         this.figures = figures;
-        catalogue = new Catalogue(store, MountedVolume.id(volume.volume()));
+        catalogue = new Catalogue(store, volume.id());
         tree = new TreeReader(volume, tier);
-        users = new BucketUsers(store, MountedVolume.id(volume.volume()));
+        users = new BucketUsers(store, volume.id());
         recalls = new Recalls(volume, tier);
     }
 
@@ -231,23 +231,9 @@ final class Copier {
                     putOff(batch, file, e);
                 }
             }
-            if (end > 0) store.put(object, of(pack.asSlice(0, end)));
+            if (end > 0) store.put(object, ObjectStore.Contents.of(pack.asSlice(0, end)));
         }
         return copies;
-    }
-
-    private static ObjectStore.Contents of(MemorySegment bytes) {
-        return new ObjectStore.Contents() {
-            @Override
-            public long size() {
-                return bytes.byteSize();
-            }
-
-            @Override
-            public void read(long offset, MemorySegment into) {
-                into.copyFrom(bytes.asSlice(offset, into.byteSize()));
-            }
-        };
     }
 
     private Map<StatMoreReply, Copy> storeFile(String object, StatMoreReply file, Runnable progress) throws IOException {

@@ -9,18 +9,8 @@ import java.util.ArrayList;
 
 /// Finds files that were deleted so long ago that the tier keeps them no longer. They go into batches: who works on one forgets the files, which
 /// then cannot be brought back, and after that deletes the objects that no file refers to. Twice does no harm.
-final class Expiry {
+record Expiry(MountedVolume volume, Tier tier, Batches batches) {
     private static final int FILES_PER_BATCH = 1000;
-
-    private final MountedVolume volume;
-    private final Tier tier;
-    private final Batches batches;
-
-    Expiry(MountedVolume volume, Tier tier, Batches batches) {
-        this.volume = volume;
-        this.tier = tier;
-        this.batches = batches;
-    }
 
     void round(Duration keep) throws IOException {
         long before = System.currentTimeMillis() / 1000 - keep.toSeconds();

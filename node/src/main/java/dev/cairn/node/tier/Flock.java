@@ -2,7 +2,6 @@ package dev.cairn.node.tier;
 
 import dev.cairn.linux.Libc;
 import java.io.IOException;
-import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 
 /// An flock(2) on a file of the volume: one agent has it, on whatever machine. It is free again when that one lets it go, or has ended.
@@ -18,9 +17,7 @@ record Flock(int fd) implements AutoCloseable {
     }
 
     private static Flock of(Path file, int how) throws IOException {
-        int fd = Libc.open(file.toString(), Libc.O_RDONLY | Libc.O_CLOEXEC);
-        if (fd == -Libc.ENOENT) throw new NoSuchFileException(file.toString());
-        if (fd < 0) throw new IOException("cannot open " + file + ": " + Libc.reason(-fd));
+        int fd = new StateFile(file).open();
         int answer = Libc.flock(fd, how);
         if (answer == 0) return new Flock(fd);
         Libc.close(fd);

@@ -19,8 +19,6 @@ import java.util.Set;
 public final class KeptInodes {
     /// The tier's name follows. The value is the inode's data_version.
     public static final String NOTE = "cairn.hide.srch.kept.";
-    /// Older nodes take every deleted inode for a regular file with a copy.
-    private static final int FORMAT_MIN = 3;
     private static final int SEEN_MAX = 100_000;
 
     private final MountedVolume volume;
@@ -33,7 +31,8 @@ public final class KeptInodes {
         this.volume = volume;
         this.tier = tier;
         this.wanted = wanted;
-        allowed = volume.volume().getFormat() >= FORMAT_MIN;
+        // Older nodes take every deleted inode for a regular file with a copy.
+        allowed = volume.hasFormat3();
     }
 
     /// Marks, once, what agents passed before the volume was upgraded.

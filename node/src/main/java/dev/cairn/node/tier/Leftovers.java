@@ -5,8 +5,6 @@ import dev.cairn.node.tier.store.ObjectStore;
 import dev.cairn.proto.BatchLine;
 import java.io.IOException;
 import java.nio.file.Files;
-import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.FileTime;
 import java.time.Duration;
 import java.time.Instant;
@@ -20,51 +18,37 @@ import java.util.Map;
 ///
 /// Nothing goes while the bucket has other users ([BucketUsers]). Objects that are older than this tier go only after an operator has said
 /// that a volume is gone.
-final class Leftovers {
+record Leftovers(MountedVolume volume, TierDirectory dir, Tier tier, ObjectStore store, Batches batches) {
     private static final Duration EVERY = Duration.ofDays(7), AGE_MIN = Duration.ofDays(1);
     private static final int OBJECTS_PER_BATCH = 1000;
 
-    private final MountedVolume volume;
-    private final Path looked, place;
-    private final TierDirectory dir;
-    private final BucketUsers users;
-    private final Tier tier;
-    private final ObjectStore store;
-    private final Batches batches;
-
-    Leftovers(MountedVolume volume, Path dir, Tier tier, ObjectStore store, Batches batches) throws IOException {
-        this.dir = new TierDirectory(dir);
-        users = new BucketUsers(store, MountedVolume.id(volume.volume()));
-        this.volume = volume;
-        this.tier = tier;
-        this.store = store;
-        this.batches = batches;
-        looked = dir.resolve("looked-for-leftovers");
-        place = dir.resolve("place");
+    private BucketUsers users() throws IOException {
+        return new BucketUsers(store, volume.id());
     }
 
     /// Asks the bucket, and keeps the answer for `cairn tier status`.
     boolean isShared() throws IOException {
-        users.register();
-        var others = List.copyOf(users.others().keySet());
+        users().register();
+        var others = List.copyOf(users().others().keySet());
         dir.sharedWith(others);
         return !others.isEmpty();
     }
 
     void round() throws IOException {
         if (isShared()) return;
+        var looked = dir.path().resolve("looked-for-leftovers");
         // One agent does it. If it is killed, it is done the next time.
         if (Files.exists(looked) && Files.getLastModifiedTime(looked).toInstant().isAfter(Instant.now().minus(EVERY))) return;
-        Files.write(looked, new byte[0], StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+        new StateFile(looked).create();
         Files.setLastModifiedTime(looked, FileTime.from(Instant.now()));
         look(Instant.now().minus(AGE_MIN));
     }
 
     void look(Instant storedBefore) throws IOException {
         // Numbers of batches begin with the seconds of that time.
-        var born = Instant.ofEpochSecond(volume.look(Libc.stat(place.toString()).stat().inode()).getCrtimeSec());
+        var born = Instant.ofEpochSecond(volume.look(Libc.stat(dir.path().resolve("place").toString()).stat().inode()).getCrtimeSec());
         if (isShared() || dir.isRestoring()) return;
-        long firstBatch = users.forgotten().isEmpty() ? born.getEpochSecond() : 0;
+        long firstBatch = users().forgotten().isEmpty() ? born.getEpochSecond() : 0;
         // Another tier of this volume may have been given the same prefix.
         var tiers = new LinkedHashMap<TierDirectory, Tier>(Map.of(dir, tier));
         for (var other : TierDirectory.all(volume.root)) if (!other.equals(dir)) tiers.put(other, other.identity());

@@ -34,6 +34,8 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Function;
 
 /// A mounted volume as an agent uses it. Files are called by their inode numbers, whatever their names are meanwhile.
 final class MountedVolume implements AutoCloseable {
@@ -83,9 +85,9 @@ final class MountedVolume implements AutoCloseable {
         return reply;
     }
 
-    /// By what its catalogue goes.
-    static String id(StatVolumeReply volume) {
-        return Long.toHexString(volume.getFsid());
+    /// The volume's name in a bucket.
+    String id() throws IOException {
+        return Long.toHexString(volume().getFsid());
     }
 
     StatVolumeReply volume() throws IOException {
@@ -137,22 +139,29 @@ final class MountedVolume implements AutoCloseable {
         return found;
     }
 
-    interface FileTest {
-        boolean holds(StatMoreReply file) throws IOException;
+    interface RowTest<T> {
+        boolean holds(T row) throws IOException;
+    }
+
+    /// Goes through all pages of a list, for as long as `goOn` holds.
+    private <T> void walk(AdminRequest.Builder first, Function<AdminReply, List<T>> rows, RowTest<T> goOn) throws IOException {
+        for (var request = first.build(); request != null; ) {
+            var page = get(request.toBuilder());
+            for (var row : rows.apply(page)) if (!goOn.holds(row)) return;
+            request = Pages.next(request, page);
+        }
     }
 
     /// Walks all regular files, oldest contents first, and returns the first that passes the test, or null.
-    StatMoreReply findFile(FileTest test) throws IOException {
-        var walk = WalkInodes.newBuilder().setIndex(InodeIndex.DATA_SEQ).setLastMajor(-1).setLastIno(-1);
-        for (var request = AdminRequest.newBuilder().setWalkInodes(walk).build(); request != null; ) {
-            var page = get(request.toBuilder());
-            for (var row : page.getWalkInodes().getRowsList()) {
-                var file = look(row.getIno());
-                if (file != null && test.holds(file)) return file;
-            }
-            request = Pages.next(request, page);
-        }
-        return null;
+    StatMoreReply findFile(RowTest<StatMoreReply> test) throws IOException {
+        var found = new AtomicReference<StatMoreReply>();
+        var files = WalkInodes.newBuilder().setIndex(InodeIndex.DATA_SEQ).setLastMajor(-1).setLastIno(-1);
+        walk(AdminRequest.newBuilder().setWalkInodes(files), page -> page.getWalkInodes().getRowsList(), row -> {
+            var file = look(row.getIno());
+            if (file != null && test.holds(file)) found.set(file);
+            return found.get() == null;
+        });
+        return found.get();
     }
 
     /// With the notes of all tiers; null when the file is gone.
@@ -194,11 +203,10 @@ final class MountedVolume implements AutoCloseable {
     /// Files that have an attribute of this name.
     void having(String attribute, InodeSink sink) throws IOException {
         var search = SearchXattrs.newBuilder().setName(ByteString.copyFromUtf8(attribute));
-        for (var request = AdminRequest.newBuilder().setSearchXattrs(search).build(); request != null; ) {
-            var page = get(request.toBuilder());
-            for (long ino : page.getSearchXattrs().getInosList()) sink.file(ino);
-            request = Pages.next(request, page);
-        }
+        walk(AdminRequest.newBuilder().setSearchXattrs(search), page -> page.getSearchXattrs().getInosList(), ino -> {
+            sink.file(ino);
+            return true;
+        });
     }
 
     boolean has(String attribute) throws IOException {
@@ -211,34 +219,17 @@ final class MountedVolume implements AutoCloseable {
                 && get(AdminRequest.newBuilder().setSearchSnapshots(ByteString.copyFromUtf8(attribute))).hasSnapshots();
     }
 
-    interface FileSink {
-        /// @return false when it has enough
-        boolean file(long ino, long usedSeconds) throws IOException;
-    }
-
-    /// Files that a tier has a copy of and whose blocks are here, the longest unused first.
-    void here(Tier tier, FileSink sink) throws IOException {
+    /// Files that a tier has a copy of and whose blocks are here, the longest unused first. The minor number is the second of the last use.
+    void here(Tier tier, RowTest<XattrPosition> goOn) throws IOException {
         var from = XattrPosition.newBuilder().setMajor(tier.index()).build();
         var last = XattrPosition.newBuilder().setMajor(tier.index()).setMinor(-1).setIno(-1).build();
-        for (var request = AdminRequest.newBuilder().setWalkXattrIndex(WalkXattrIndex.newBuilder().setFirst(from).setLast(last)).build(); request != null; ) {
-            var page = get(request.toBuilder());
-            for (var row : page.getWalkXattrIndex().getRowsList()) if (!sink.file(row.getIno(), row.getMinor())) return;
-            request = Pages.next(request, page);
-        }
-    }
-
-    interface DeletedSink {
-        /// @return false when it has enough
-        boolean file(ListDeletedReply.Row row) throws IOException;
+        walk(AdminRequest.newBuilder().setWalkXattrIndex(WalkXattrIndex.newBuilder().setFirst(from).setLast(last)),
+                page -> page.getWalkXattrIndex().getRowsList(), goOn);
     }
 
     /// Files that can be brought back, those first that were deleted first.
-    void deleted(DeletedSink sink) throws IOException {
-        for (var request = AdminRequest.newBuilder().setListDeleted(ListDeleted.getDefaultInstance()).build(); request != null; ) {
-            var page = get(request.toBuilder());
-            for (var row : page.getListDeleted().getRowsList()) if (!sink.file(row)) return;
-            request = Pages.next(request, page);
-        }
+    void deleted(RowTest<ListDeletedReply.Row> goOn) throws IOException {
+        walk(AdminRequest.newBuilder().setListDeleted(ListDeleted.getDefaultInstance()), page -> page.getListDeleted().getRowsList(), goOn);
     }
 
     /// Takes what a tier has noted away from a deleted file. With its last copy it is gone for good.

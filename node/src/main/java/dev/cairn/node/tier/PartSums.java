@@ -1,10 +1,9 @@
 package dev.cairn.node.tier;
 
+import dev.cairn.node.FileDigest;
 import dev.cairn.node.tier.store.ObjectStore;
 import java.io.ByteArrayOutputStream;
 import java.lang.foreign.MemorySegment;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.Arrays;
 import java.util.HexFormat;
 
@@ -62,12 +61,8 @@ final class PartSums {
     }
 
     private static byte[] digest(MemorySegment contents) {
-        try {
-            var digest = MessageDigest.getInstance("SHA-256");
-            digest.update(contents.asByteBuffer());
-            return digest.digest();
-        } catch (NoSuchAlgorithmException e) {
-            throw new AssertionError("every JDK has SHA-256", e);
-        }
+        var digest = FileDigest.sha256();
+        digest.update(contents.asByteBuffer());
+        return digest.digest();
     }
 }

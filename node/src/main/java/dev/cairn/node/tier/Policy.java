@@ -1,9 +1,10 @@
 package dev.cairn.node.tier;
 
+import static com.typesafe.config.ConfigUtil.quoteString;
+
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigException;
 import com.typesafe.config.ConfigFactory;
-import com.typesafe.config.ConfigUtil;
 import dev.cairn.node.ConfigText;
 import dev.cairn.node.tier.store.Bucket;
 import java.nio.file.FileSystems;
@@ -173,10 +174,6 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
 
                 # The tier's number on this volume. It stays as it is.
                 index = %d
-                """.formatted(quoted(bucket.url()), quoted(bucket.endpoint()), quoted(bucket.region()), quoted(bucket.storageClass()), quoted(bucket.credentials()), index);
-    }
-
-    private static String quoted(String text) {
-        return ConfigUtil.quoteString(text);
+                """.formatted(quoteString(bucket.url()), quoteString(bucket.endpoint()), quoteString(bucket.region()), quoteString(bucket.storageClass()), quoteString(bucket.credentials()), index);
     }
 }

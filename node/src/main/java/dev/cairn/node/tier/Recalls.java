@@ -67,7 +67,7 @@ final class Recalls {
 
     /// The names of the tiers whose copy has blocks of this data_version, and is not known to be damaged.
     static List<String> suppliers(StatMoreReply file, long version) {
-        var notes = file.getNotesList().stream().map(note -> note.getName().toStringUtf8()).toList();
+        var notes = Tier.notes(file).keySet();
         var suppliers = new ArrayList<String>();
         for (var name : Tier.holders(file)) {
             try {

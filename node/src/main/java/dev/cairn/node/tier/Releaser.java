@@ -10,7 +10,6 @@ import dev.cairn.proto.StatMoreReply;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -46,7 +45,7 @@ final class Releaser {
         this.batches = batches;
         this.figures = figures;
         lock = dir.resolve("releasing");
-        Files.write(lock, new byte[0], StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+        new StateFile(lock).create();
     }
 
     /// One agent does it at a time, so that no more is released than has to be.
@@ -77,7 +76,8 @@ final class Releaser {
         var released = new long[1];
         var more = new boolean[1];
         long began = System.nanoTime();
-        volume.here(tier, (ino, used) -> {
+        volume.here(tier, row -> {
+            long ino = row.getIno(), used = row.getMinor();
             if (released[0] >= wanted && used > usedBefore) return false;
             try {
                 released[0] += release(ino, used, sizes);

@@ -111,7 +111,8 @@ record StateFile(Path path) {
         }
     }
 
-    private int open() throws IOException {
+    /// @return a descriptor, for reading
+    int open() throws IOException {
         int fd = Libc.open(path.toString(), Libc.O_RDONLY | Libc.O_CLOEXEC);
         if (fd == -Libc.ENOENT) {
             throw new NoSuchFileException(path.toString());

@@ -74,12 +74,10 @@ final class StoredCopy {
                 "%s in %s has other contents than were stored: %s".formatted(key, store, why), null);
     }
 
-    /// Asks the store to thaw every object of a copy, and returns whether all of them can be read.
-    static boolean thaw(ObjectStore store, Copy copy) throws StoreException {
-        boolean ready = true;
+    /// Asks the store to thaw every object of a copy.
+    static void thaw(ObjectStore store, Copy copy) throws StoreException {
         for (var key : copy.keys()) {
-            ready &= store.thaw(key) == ObjectStore.Thaw.READY;
+            store.thaw(key);
         }
-        return ready;
     }
 }

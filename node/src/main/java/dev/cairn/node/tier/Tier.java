@@ -7,7 +7,6 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.stream.Stream;
 
 /// What a file has noted of its copy in one tier, as hidden attributes that are written together:
 ///
@@ -29,14 +28,12 @@ public record Tier(String name, int index) {
 
     /// Null when it has none, or one that nobody understands: then it is copied again.
     Copy copy(StatMoreReply file) {
-        for (var note : file.getNotesList())
-            if (note.getName().toStringUtf8().equals(Copy.attribute(name)))
-                try {
-                    return Copy.parse(note.getValue().toStringUtf8());
-                } catch (IllegalArgumentException e) {
-                    return null;
-                }
-        return null;
+        var text = notes(file).get(Copy.attribute(name));
+        try {
+            return text == null ? null : Copy.parse(text);
+        } catch (IllegalArgumentException e) {
+            return null;
+        }
     }
 
     /// By this attribute is found who has something in an object.
@@ -55,7 +52,7 @@ public record Tier(String name, int index) {
 
     /// @param version of the contents that somebody needs
     boolean hasLost(StatMoreReply file, long version) {
-        return file.getNotesList().stream().anyMatch(note -> note.getName().toStringUtf8().equals(lost()) && note.getValue().toStringUtf8().equals(Long.toString(version)));
+        return Long.toString(version).equals(notes(file).get(lost()));
     }
 
     /// This attribute finds the files whose copies could not be read.
@@ -80,23 +77,26 @@ public record Tier(String name, int index) {
 
     /// Whether the [Releaser] finds the file.
     boolean hasPosition(StatMoreReply file) {
-        return names(file).anyMatch(this::isPosition);
+        return notes(file).keySet().stream().anyMatch(this::isPosition);
     }
 
     /// Whether the file refers to its copy under this tier's index.
     boolean isReferredToBy(StatMoreReply file) {
         var copy = copy(file);
-        return copy != null && names(file).anyMatch(reference(copy.object())::equals);
+        return copy != null && notes(file).containsKey(reference(copy.object()));
     }
 
     /// The names of all tiers that have a copy of the file.
     static List<String> holders(StatMoreReply file) {
         var prefix = Copy.attribute("");
-        return names(file).filter(note -> note.startsWith(prefix)).map(note -> note.substring(prefix.length())).toList();
+        return notes(file).keySet().stream().filter(note -> note.startsWith(prefix)).map(note -> note.substring(prefix.length())).toList();
     }
 
-    private static Stream<String> names(StatMoreReply file) {
-        return file.getNotesList().stream().map(note -> note.getName().toStringUtf8());
+    /// By name, those of all tiers.
+    static Map<String, String> notes(StatMoreReply file) {
+        var notes = new LinkedHashMap<String, String>();
+        for (var note : file.getNotesList()) notes.put(note.getName().toStringUtf8(), note.getValue().toStringUtf8());
+        return notes;
     }
 
     private boolean isOurs(String note) {
@@ -120,11 +120,8 @@ public record Tier(String name, int index) {
 
     /// The copy of these contents is in another object now.
     List<Note> moved(StatMoreReply file, Copy copy) {
-        var wanted = new LinkedHashMap<String, String>();
-        for (var note : file.getNotesList()) {
-            var noted = note.getName().toStringUtf8();
-            if (isPosition(noted)) wanted.put(noted, note.getValue().toStringUtf8());
-        }
+        var wanted = notes(file);
+        wanted.keySet().removeIf(note -> !isPosition(note));
         wanted.putAll(Map.of(Copy.attribute(name), copy.toString(), reference(copy.object()), Long.toString(copy.size())));
         return changes(file, wanted);
     }
@@ -147,15 +144,12 @@ public record Tier(String name, int index) {
 
     /// Some of it is here.
     List<Note> online(StatMoreReply file, long usedSeconds) {
-        var wanted = keep(file);
-        wanted.put(position(usedSeconds), "");
-        return changes(file, wanted);
+        return staged(file, usedSeconds, false);
     }
 
     private Map<String, String> keep(StatMoreReply file) {
-        var kept = new LinkedHashMap<String, String>();
-        for (var note : file.getNotesList())
-            if (!isPosition(note.getName().toStringUtf8())) kept.put(note.getName().toStringUtf8(), note.getValue().toStringUtf8());
+        var kept = notes(file);
+        kept.keySet().removeIf(this::isPosition);
         return kept;
     }
 

@@ -168,8 +168,8 @@ public record TierDirectory(Path path) {
         if (isRestoring()) throw new IOException("the restore is not complete: run 'cairn tier restore " + name() + "' again first");
         var tier = tier();
         try (var volume = MountedVolume.of(path)) {
-            new BucketUsers(store, MountedVolume.id(volume.volume())).forget(other, force);
-            new Leftovers(volume, path, tier, store, new Batches(volume, path)).look(Instant.MAX);
+            new BucketUsers(store, volume.id()).forget(other, force);
+            new Leftovers(volume, this, tier, store, new Batches(volume, path)).look(Instant.MAX);
         }
     }
 
@@ -177,7 +177,7 @@ public record TierDirectory(Path path) {
     public void remove() throws IOException {
         var tier = tier();
         try (var volume = MountedVolume.of(path)) {
-            MountedVolume.FileTest needsTier = file -> file.getOfflineBlocks() > 0 && tier.copy(file) != null;
+            MountedVolume.RowTest<StatMoreReply> needsTier = file -> file.getOfflineBlocks() > 0 && tier.copy(file) != null;
             var offline = volume.findFile(needsTier);
             if (offline == null) offline = volume.findFile(file -> {
                 if (file.getOfflineBlocks() == 0) volume.note(file, tier.forgotten(file), 0);

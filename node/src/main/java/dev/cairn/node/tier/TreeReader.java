@@ -1,6 +1,7 @@
 package dev.cairn.node.tier;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.filesystem.Inode;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.TreeCalls;
 import dev.cairn.node.tier.Batches.Batch;
@@ -15,15 +16,7 @@ import java.util.ArrayList;
 import java.util.List;
 
 /// Says of inodes of a volume what a tier's [Catalogue] has of them. [TreeWriter] does the reverse.
-final class TreeReader {
-    private final MountedVolume volume;
-    private final Tier tier;
-
-    TreeReader(MountedVolume volume, Tier tier) {
-        this.volume = volume;
-        this.tier = tier;
-    }
-
+record TreeReader(MountedVolume volume, Tier tier) {
     /// The seq is asked for first: what is looked at later has at least that.
     List<CatalogueInode> read(Batch batch) throws IOException {
         long seq = volume.volume().getCommittedSeq();
@@ -59,7 +52,7 @@ final class TreeReader {
     }
 
     static boolean isFile(int mode) {
-        return (mode & 0170000) == 0100000;
+        return (mode & Inode.S_IFMT) == Inode.S_IFREG;
     }
 
     private void names(CatalogueInode.Builder inode) throws IOException {

@@ -1,5 +1,6 @@
 package dev.cairn.node.tier;
 
+import dev.cairn.filesystem.Inode;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.TreeCalls;
 import dev.cairn.node.tier.store.Catalogue;
@@ -21,8 +22,6 @@ import java.util.function.Consumer;
 ///
 /// An inode gets its ctime last: by that is known what is complete. A directory gets its attributes when everything is in it.
 public final class TreeWriter implements AutoCloseable {
-    private static final int SYMLINK = 0120000, DIRECTORY = 0040000, TYPE = 0170000, PERMISSIONS = 07777;
-
     /// @param withoutCopy files whose contents no bucket has: reading them fails
     public record Summary(long made, long bytes, long alreadyThere, long withoutCopy) {}
 
@@ -102,15 +101,15 @@ public final class TreeWriter implements AutoCloseable {
             link(first, path, name, inode);
             return;
         }
-        int type = inode.getMode() & TYPE;
-        int answer = type == SYMLINK ? TreeCalls.symlink(Catalogue.bytes(inode.getTarget()), path) : TreeCalls.make(path, type | 0600 | (type == DIRECTORY ? 0100 : 0), inode.getDevice());
+        int type = inode.getMode() & Inode.S_IFMT;
+        int answer = type == Inode.S_IFLNK ? TreeCalls.symlink(Catalogue.bytes(inode.getTarget()), path) : TreeCalls.make(path, type | 0600 | (type == Inode.S_IFDIR ? 0100 : 0), inode.getDevice());
         if (answer != -TreeCalls.EEXIST) check(answer, "make", name);
         var stat = TreeCalls.stat(path);
         check(-stat.errno(), "look at", name);
-        if ((stat.stat().mode() & TYPE) != type) throw new IOException("'" + name + "' exists with another type: rebuild on an empty volume");
+        if ((stat.stat().mode() & Inode.S_IFMT) != type) throw new IOException("'" + name + "' exists with another type: rebuild on an empty volume");
         long now = stat.stat().inode();
         if (inode.getNamesCount() > 1) linked.put(inode.getIno(), now);
-        if (type == DIRECTORY) {
+        if (type == Inode.S_IFDIR) {
             directories.add(new Directory(inode.getIno(), now));
             if (answer == 0) made++;
             else alreadyThere++;
@@ -147,7 +146,7 @@ public final class TreeWriter implements AutoCloseable {
     private void attributes(byte[] path, CatalogueInode inode, long ino) throws IOException {
         var name = inode.getNamesCount() == 0 ? "/" : inode.getNames(0).getName();
         check(TreeCalls.owner(path, inode.getUid(), inode.getGid()), "give an owner to", name);
-        if ((inode.getMode() & TYPE) != SYMLINK) check(TreeCalls.mode(path, inode.getMode() & PERMISSIONS), "set the mode of", name);
+        if ((inode.getMode() & Inode.S_IFMT) != Inode.S_IFLNK) check(TreeCalls.mode(path, inode.getMode() & Inode.PERMISSIONS), "set the mode of", name);
         for (var xattr : inode.getXattrsList())
             check(TreeCalls.setXattr(path, Catalogue.bytes(xattr.getName()), xattr.getValue().toByteArray()), "set " + xattr.getName() + " of", name);
         var contents = Restore.newBuilder();

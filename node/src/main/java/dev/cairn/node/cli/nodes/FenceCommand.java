@@ -3,6 +3,7 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.node.RunningNodes;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.proto.OrderReply;
 import java.io.IOException;
 import java.time.Duration;
 import picocli.CommandLine.Command;
@@ -28,7 +29,7 @@ final class FenceCommand extends Cairn.Subcommand {
             if (running.isEmpty()) continue;
             var node = new NodeClient(running.get());
             if (!knows(node, rid)) continue;
-            node.fence(rid, WITHIN);
+            node.order("/fence?rid=%016x".formatted(rid), WITHIN, OrderReply.newBuilder());
             print("released the locks and space of mount %016x", rid);
             return;
         }

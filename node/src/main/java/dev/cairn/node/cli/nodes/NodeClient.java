@@ -9,12 +9,9 @@ import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Environment;
 import dev.cairn.proto.CheckReport;
-import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.OrderReply;
-import dev.cairn.proto.Resized;
 import dev.cairn.proto.ScrubReport;
-import dev.cairn.proto.SlotsChanged;
 import java.io.IOException;
 import java.net.ConnectException;
 import java.net.HttpURLConnection;
@@ -24,10 +21,8 @@ import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.function.Predicate;
 
 /// Talks to a running node through its admin HTTP. (HttpURLConnection because it starts in a tenth of the time of the
@@ -102,28 +97,6 @@ record NodeClient(StateDirectory.Running node) {
         return Optional.of(reply.getLost()).filter(lost -> !lost.isEmpty());
     }
 
-    /// The node's answer: block counts now and before.
-    Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes, Duration within) throws IOException {
-        var query = new ArrayList<String>();
-        if (metadataBytes.isPresent()) query.add("meta=" + metadataBytes.getAsLong());
-        if (dataBytes.isPresent()) query.add("data=" + dataBytes.getAsLong());
-        return order("/resize" + (query.isEmpty() ? "" : "?" + String.join("&", query)), within, Resized.newBuilder()).build();
-    }
-
-    /// The machine of this mount is off.
-    void fence(long rid, Duration within) throws IOException {
-        order("/fence?rid=%016x".formatted(rid), within, OrderReply.newBuilder());
-    }
-
-    FormatRaised upgrade(Duration within) throws IOException {
-        return order("/upgrade", within, FormatRaised.newBuilder()).build();
-    }
-
-    /// See [dev.cairn.quorum.SlotChange#parse].
-    SlotsChanged changeSlots(String action, String slot, Duration within) throws IOException {
-        return order("/slots?do=%s&slot=%s".formatted(action, slot), within, SlotsChanged.newBuilder()).build();
-    }
-
     /// As [#unmount] of all there is.
     Optional<String> stop(boolean lazy, Duration within) throws IOException {
         return lost(order("/stop?lazy=" + lazy, within, OrderReply.newBuilder()));
@@ -141,8 +114,11 @@ record NodeClient(StateDirectory.Running node) {
         return order("/check?recount=" + recount, within, CheckReport.newBuilder()).build();
     }
 
+    /// Returns when the node has done it. `AdminHttp` lists the paths.
+    ///
+    /// @param into an empty builder of the answer
     /// @throws CommandFailure with the node's own words when it refuses
-    private <B extends Message.Builder> B order(String path, Duration within, B into) throws IOException {
+    <B extends Message.Builder> B order(String path, Duration within, B into) throws IOException {
         var answer = call("POST", path, within);
         if (answer.code != 200) throw new CommandFailure(answer.read(OrderReply.newBuilder()).getRefused());
         return answer.read(into);

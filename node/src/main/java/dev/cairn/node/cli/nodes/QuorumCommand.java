@@ -61,7 +61,8 @@ final class QuorumCommand extends StateCommand.Printing {
         var dir = environment().absolute(Path.of(rest.getFirst()));
         SlotsChanged changed;
         try {
-            changed = NodeClient.mountedAt(environment(), dir).changeSlots(action, slot, WITHIN);
+            changed = NodeClient.mountedAt(environment(), dir)
+                    .order("/slots?do=%s&slot=%s".formatted(action, slot), WITHIN, SlotsChanged.newBuilder()).build();
         } catch (SocketTimeoutException e) {
             throw new CommandFailure("the node has not answered; 'cairn status' shows the slots", e);
         }

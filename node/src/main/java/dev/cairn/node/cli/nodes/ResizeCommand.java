@@ -9,7 +9,7 @@ import java.io.IOException;
 import java.net.SocketTimeoutException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.OptionalLong;
+import java.util.StringJoiner;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -35,11 +35,13 @@ final class ResizeCommand extends Cairn.Subcommand {
 
     @Override
     public void run() throws IOException {
-        OptionalLong meta = optionalSize("-m", metaSize), data = optionalSize("-d", dataSize);
+        var sizes = new StringJoiner("&", "?", "").setEmptyValue("");
+        if (metaSize != null) sizes.add("meta=" + size("-m", metaSize));
+        if (dataSize != null) sizes.add("data=" + size("-d", dataSize));
         var dir = environment().absolute(dirArgument);
         Resized resized;
         try {
-            resized = NodeClient.mountedAt(environment(), dir).resize(meta, data, WITHIN);
+            resized = NodeClient.mountedAt(environment(), dir).order("/resize" + sizes, WITHIN, Resized.newBuilder()).build();
         } catch (SocketTimeoutException e) {
             throw new CommandFailure("the node has not answered; 'cairn df " + dir + "' shows whether the volume has grown", e);
         }

@@ -50,7 +50,7 @@ final class UpgradeCommand extends StateCommand.Printing {
             throw new CommandFailure("this node runs Cairn %s; restart every node with Cairn %s, one at a time, then run 'cairn upgrade'"
                     .formatted(status.getVersion(), Formats.programVersion()));
         }
-        var raised = node.upgrade(WITHIN);
+        var raised = node.order("/upgrade", WITHIN, FormatRaised.newBuilder()).build();
         if (status.getSlotsCount() > 1 && raised.getFormatBefore() < Formats.V3) {
             progress().warn("the slots switch to TLS by themselves; the volume pauses for some seconds");
         }

@@ -73,19 +73,7 @@ public final class CatalogueTree implements AutoCloseable {
 
     /// All of them, also those that are gone.
     Iterator<CatalogueInode> inodes() {
-        var cursor = inodes.cursor(null);
-        return new Iterator<>() {
-            @Override
-            public boolean hasNext() {
-                return cursor.hasNext();
-            }
-
-            @Override
-            public CatalogueInode next() {
-                cursor.next();
-                return parse(cursor.getValue());
-            }
-        };
+        return inodes.values().stream().map(CatalogueTree::parse).iterator();
     }
 
     private void nameAll() {

@@ -47,15 +47,19 @@ public interface ObjectStore extends AutoCloseable {
         void read(long offset, MemorySegment into) throws IOException;
 
         static Contents of(byte[] bytes) {
+            return of(MemorySegment.ofArray(bytes));
+        }
+
+        static Contents of(MemorySegment bytes) {
             return new Contents() {
                 @Override
                 public long size() {
-                    return bytes.length;
+                    return bytes.byteSize();
                 }
 
                 @Override
                 public void read(long offset, MemorySegment into) {
-                    into.copyFrom(MemorySegment.ofArray(bytes).asSlice(offset, into.byteSize()));
+                    into.copyFrom(bytes.asSlice(offset, into.byteSize()));
                 }
             };
         }
