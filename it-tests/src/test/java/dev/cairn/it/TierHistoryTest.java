@@ -2,7 +2,7 @@ package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.node.tier.Copy;
+import dev.cairn.node.tier.TierCopy;
 import dev.cairn.node.tier.store.Catalogue;
 import dev.cairn.node.tier.store.CatalogueTree;
 import java.io.IOException;
@@ -186,7 +186,7 @@ class TierHistoryTest {
             try (var tree = CatalogueTree.read(new Catalogue(bucket, volume.agent.id()), directory, (_, _) -> {})) {
                 tree.list(CatalogueTree.ROOT, (_, inode) -> {
                     var copy = inode.getCopy() + inode.getOlderCopy();
-                    if (!copy.isEmpty()) needed.addAll(Copy.parse(copy).keys());
+                    if (!copy.isEmpty()) needed.addAll(TierCopy.parse(copy).keys());
                 });
             }
             assertThat(needed).isSubsetOf(bucket.objects.keySet());

@@ -24,7 +24,7 @@ public final class SteppedAgent implements AutoCloseable {
     private final MountedVolume volume;
     private final Tier tier;
     private final ObjectStore store;
-    private final Figures figures = new Figures();
+    private final AgentStatus status = new AgentStatus();
     private final List<Thread> threads = new ArrayList<>();
     private Instant now = Instant.now();
 
@@ -43,7 +43,7 @@ public final class SteppedAgent implements AutoCloseable {
 
     public SteppedAgent serveReaders() throws IOException {
         var report = AgentReport.newBuilder().setTier(tier.name()).build();
-        var stager = new Stager(volume, dir.path(), tier, store, 8, () -> true, figures, () -> report);
+        var stager = new Stager(volume, dir.path(), tier, store, 8, () -> true, status, () -> report);
         stager.tell();
         for (var loop : List.<Loop>of(stager::takeWaits, () -> stager.bringParts(false), () -> stager.bringParts(true))) {
             threads.add(Thread.ofPlatform().daemon().start(() -> {
@@ -65,7 +65,7 @@ public final class SteppedAgent implements AutoCloseable {
     public boolean copyBatch() throws IOException {
         var batches = batches();
         try (var batch = batches.next(Duration.ZERO, ALL.fingerprint())) {
-            if (batch != null) new Copier(volume, tier, store, batches, figures).work(batch, ALL, () -> {});
+            if (batch != null) new Copier(volume, tier, store, batches, status).work(batch, ALL, () -> {});
             return batch != null;
         }
     }
@@ -80,7 +80,7 @@ public final class SteppedAgent implements AutoCloseable {
     public void release() throws IOException {
         // A file that was used since it was listed only moves in the list at first.
         for (int i = 0; i < 3; i++) {
-            new Releaser(volume, dir.path(), tier, store, batches(), figures).round(new Policy.Releasing(null, 0), Long.MAX_VALUE);
+            new Releaser(volume, dir.path(), tier, store, batches(), status).round(new Policy.Releasing(null, 0), Long.MAX_VALUE);
         }
     }
 
@@ -89,7 +89,7 @@ public final class SteppedAgent implements AutoCloseable {
     }
 
     public void findLeftovers() throws IOException {
-        new Leftovers(volume, dir, tier, store, batches()).look(Instant.MAX);
+        new BucketSweep(volume, dir, tier, store, batches()).look(Instant.MAX);
     }
 
     public String id() throws IOException {
@@ -108,7 +108,7 @@ public final class SteppedAgent implements AutoCloseable {
         return volume.look(Libc.stat(volume.root.resolve(name).toString()).stat().inode());
     }
 
-    public Copy copyOf(String name) throws IOException {
+    public TierCopy copyOf(String name) throws IOException {
         return tier.copy(stat(name));
     }
 

@@ -7,7 +7,7 @@ import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Scrubbing;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.node.ConfigText;
-import dev.cairn.node.tier.Copy;
+import dev.cairn.node.tier.TierCopy;
 import dev.cairn.node.tier.CopyReader;
 import dev.cairn.proto.Damage;
 import dev.cairn.transaction.Errno;
@@ -70,7 +70,7 @@ final class Repair {
     private void repair(Inode inode, Damage.Builder damage) {
         var reasons = new ArrayList<String>();
         for (var note : mount.get(tx -> Scrubbing.copies(tx, inode))) {
-            var tier = new String(note.name(), UTF_8).substring(Copy.attribute("").length());
+            var tier = new String(note.name(), UTF_8).substring(TierCopy.attribute("").length());
             try {
                 copies.read(policy(tier), new String(note.value(), UTF_8), plan.offset(), block.fill((byte) 0).asSlice(0, plan.bytes()));
                 if (Scrubbing.contradicts(plan, block)) throw new IOException("its copy does not match the block's checksum");

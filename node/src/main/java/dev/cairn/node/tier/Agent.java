@@ -2,7 +2,7 @@ package dev.cairn.node.tier;
 
 import dev.cairn.fuse.calls.FullVolume;
 import dev.cairn.node.Reason;
-import dev.cairn.node.tier.Figures.Task;
+import dev.cairn.node.tier.AgentStatus.Task;
 import dev.cairn.node.tier.store.ObjectStore;
 import dev.cairn.proto.AgentReport;
 import java.io.IOException;
@@ -42,12 +42,12 @@ public final class Agent {
     private final TierDirectory dir;
     private final MountedVolume volume;
     private final Tier tier;
-    private final Figures figures = new Figures();
+    private final AgentStatus status = new AgentStatus();
     private final Batches batches;
     private final Copier copier;
     private final Releaser releaser;
     private final Expiry expiry;
-    private final Leftovers leftovers;
+    private final BucketSweep sweep;
     private final Stager stager;
     private final Settings settings;
     private final CompletableFuture<Void> end = new CompletableFuture<>();
@@ -71,11 +71,11 @@ public final class Agent {
         dir.pin(tier);
         volume = MountedVolume.of(dir.path());
         batches = new Batches(volume, dir.path());
-        copier = new Copier(volume, tier, store, batches, figures);
-        releaser = new Releaser(volume, dir.path(), tier, store, batches, figures);
+        copier = new Copier(volume, tier, store, batches, status);
+        releaser = new Releaser(volume, dir.path(), tier, store, batches, status);
         expiry = new Expiry(volume, tier, batches);
-        leftovers = new Leftovers(volume, dir, tier, store, batches);
-        stager = new Stager(volume, dir.path(), tier, store, Math.toIntExact(settings.ahead / PartSums.PART_BYTES), this::hasRoom, figures, this::report);
+        sweep = new BucketSweep(volume, dir, tier, store, batches);
+        stager = new Stager(volume, dir.path(), tier, store, Math.toIntExact(settings.ahead / PartSums.PART_BYTES), this::hasRoom, status, this::report);
     }
 
     /// Until the mount or the tier is gone, which is an exception.
@@ -92,13 +92,13 @@ public final class Agent {
         }
         if (once) {
             expiry.round(policy().keepDeleted());
-            leftovers.isShared();
+            sweep.isShared();
         } else {
             start("tier-release", () -> repeat(Task.RELEASING, LOOK_EVERY, releaseNow,
                     () -> releaser.round(policy().release(), outlook.isFull(System.nanoTime()) ? freeBytesMin : 0)));
             start("tier-expiry", () -> repeat(Task.EXPIRY, EXPIRY_EVERY, new Semaphore(0), () -> {
                 expiry.round(policy().keepDeleted());
-                leftovers.round();
+                sweep.round();
                 KeptInodes.catchUp(volume, dir.path(), tier, policy().copy());
             }));
             start("tier-full", this::answerWhenFull);
@@ -149,11 +149,11 @@ public final class Agent {
                 if (copyBatch()) continue;
                 failures = 0;
                 // What did not work is there still, until somebody has done it.
-                if (!dir.hasBatches()) figures.works(Task.COPYING);
+                if (!dir.hasBatches()) status.works(Task.COPYING);
                 // Another thread may be about to leave some work.
                 if (once && copying.get() == 0) return;
             } catch (IOException e) {
-                figures.fails(Task.COPYING, e);
+                status.fails(Task.COPYING, e);
                 if (once || !dir.exists()) throw e;
                 Thread.sleep(LOOK_EVERY.multipliedBy(1L << Math.min(failures++, BACKOFFS_MAX)));
             }
@@ -174,7 +174,7 @@ public final class Agent {
             } finally {
                 outlook.ended(batch.nr);
             }
-            figures.works(Task.COPYING);
+            status.works(Task.COPYING);
             return true;
         } finally {
             copying.decrementAndGet();
@@ -191,9 +191,9 @@ public final class Agent {
         for (; ; pause(wake, every))
             try {
                 work.run();
-                figures.works(task);
+                status.works(task);
             } catch (IOException e) {
-                figures.fails(task, e);
+                status.fails(task, e);
                 if (!dir.exists()) throw e;
             }
     }
@@ -209,7 +209,7 @@ public final class Agent {
             // An idle mount is short of blocks until it asks for more.
             comes = free >= freeBytesMin;
             if (comes) continue;
-            comes = outlook.full(free, figures.copiedFiles.get() + figures.releasedBytes.get() + longBatches.get(), System.nanoTime());
+            comes = outlook.full(free, status.copiedFiles.get() + status.releasedBytes.get() + longBatches.get(), System.nanoTime());
             if (!comes) continue;
             copyNow.release();
             releaseNow.release();
@@ -236,17 +236,17 @@ public final class Agent {
             var read = dir.policy();
             dir.requireIndex(read, tier);
             policy = read;
-            figures.works(Task.POLICY);
+            status.works(Task.POLICY);
         } catch (IOException e) {
-            figures.fails(Task.POLICY, Reason.of(e) + "; the previous policy stays in force");
+            status.fails(Task.POLICY, Reason.of(e) + "; the previous policy stays in force");
         }
         return policy;
     }
 
     private AgentReport report() {
-        return AgentReport.newBuilder().setTier(tier.name()).setPid((int) ProcessHandle.current().pid()).setTrouble(figures.trouble())
-                .setCopiedFiles(figures.copiedFiles.get()).setCopiedBytes(figures.copiedBytes.get())
-                .setReleasedFiles(figures.releasedFiles.get()).setReleasedBytes(figures.releasedBytes.get())
-                .setStagedBytes(figures.stagedBytes.get()).build();
+        return AgentReport.newBuilder().setTier(tier.name()).setPid((int) ProcessHandle.current().pid()).setTrouble(status.trouble())
+                .setCopiedFiles(status.copiedFiles.get()).setCopiedBytes(status.copiedBytes.get())
+                .setReleasedFiles(status.releasedFiles.get()).setReleasedBytes(status.releasedBytes.get())
+                .setStagedBytes(status.stagedBytes.get()).build();
     }
 }

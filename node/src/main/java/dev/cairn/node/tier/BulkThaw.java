@@ -34,7 +34,7 @@ public final class BulkThaw implements AutoCloseable {
         if (failure != null) throw failure;
         // A thaw costs money, and another tier may have the file at hand.
         if (file.getNotesCount() != 1) return;
-        var dir = TierDirectory.of(onVolume, file.getNotes(0).getName().toStringUtf8().substring(Copy.attribute("").length()));
+        var dir = TierDirectory.of(onVolume, file.getNotes(0).getName().toStringUtf8().substring(TierCopy.attribute("").length()));
         var copy = dir.exists() ? dir.tier().copy(file) : null;
         if (copy == null || !requested.add(copy.object())) return;
         if (requested.size() > REMEMBERED_MAX) requested.removeFirst();
@@ -44,7 +44,7 @@ public final class BulkThaw implements AutoCloseable {
         threads.execute(() -> thaw(store, copy));
     }
 
-    private void thaw(ObjectStore store, Copy copy) {
+    private void thaw(ObjectStore store, TierCopy copy) {
         try {
             if (store.thaw(copy.object()) == ObjectStore.Thaw.READY) return;
             thawing.incrementAndGet();

@@ -37,20 +37,20 @@ final class Copier {
     private final Tier tier;
     private final ObjectStore store;
     private final Batches batches;
-    private final Figures figures;
+    private final AgentStatus status;
     private final Catalogue catalogue;
     private final TreeReader tree;
     private final BucketUsers users;
     private final Recalls recalls;
-    private final Set<StagePlan.Contents> sending = ConcurrentHashMap.newKeySet();
+    private final Set<StagePlan.FileVersion> sending = ConcurrentHashMap.newKeySet();
     private final AtomicInteger batchesDone = new AtomicInteger();
 
-    Copier(MountedVolume volume, Tier tier, ObjectStore store, Batches batches, Figures figures) throws IOException {
+    Copier(MountedVolume volume, Tier tier, ObjectStore store, Batches batches, AgentStatus status) throws IOException {
         this.volume = volume;
         this.tier = tier;
         this.store = store;
         this.batches = batches;
-        this.figures = figures;
+        this.status = status;
         catalogue = new Catalogue(store, volume.id());
         tree = new TreeReader(volume, tier);
         users = new BucketUsers(store, volume.id());
@@ -112,7 +112,7 @@ final class Copier {
     }
 
     /// The copy from which offline blocks may be read. Agents of format 2 could not stage such blocks from the next copy.
-    private Copy previous(StatMoreReply file) throws IOException {
+    private TierCopy previous(StatMoreReply file) throws IOException {
         return file.getOfflineBlocks() > 0 && volume.hasFormat3() ? tier.copy(file) : null;
     }
 
@@ -157,7 +157,7 @@ final class Copier {
     private void copyOrPutOff(Batch batch, Upload upload, Set<String> loose, Runnable progress) throws IOException {
         // A file that changes is in several batches. Two threads would send the same contents.
         var first = upload.files().getFirst();
-        var contents = new StagePlan.Contents(first.getIno(), first.getDataVersion());
+        var contents = new StagePlan.FileVersion(first.getIno(), first.getDataVersion());
         if (!upload.isPack() && !sending.add(contents)) return;
         try {
             copy(batch, upload, loose, progress);
@@ -193,14 +193,14 @@ final class Copier {
             var file = copied.getKey();
             if (!note(batch, file.getIno(), copied.getValue(), loose)) continue;
             noted++;
-            figures.copiedFiles.incrementAndGet();
-            figures.copiedBytes.addAndGet(file.getSize());
+            status.copiedFiles.incrementAndGet();
+            status.copiedBytes.addAndGet(file.getSize());
         }
         if (noted == 0) delete(List.of(object));
         loose.remove(object);
     }
 
-    private boolean note(Batch batch, long ino, Copy copy, Set<String> loose) throws IOException {
+    private boolean note(Batch batch, long ino, TierCopy copy, Set<String> loose) throws IOException {
         // A second try is needed when another agent moves the old copy at this moment.
         for (int tries = 0; tries < 2; tries++) {
             var file = volume.look(ino);
@@ -209,15 +209,15 @@ final class Copier {
             var old = tier.copy(file);
             if (old != null && loose.add(old.object())) batch.writeDown(List.of(old.object()));
             if (!volume.note(file, tier.copied(file, copy, System.currentTimeMillis() / 1000), batch.ino)) continue;
-            figures.isWhole(ino);
+            status.isWhole(ino);
             return true;
         }
         batch.putOff(ino, new IOException("another agent works on it"));
         return false;
     }
 
-    private Map<StatMoreReply, Copy> storePack(Batch batch, String object, List<StatMoreReply> files, Runnable progress) throws IOException {
-        var copies = new LinkedHashMap<StatMoreReply, Copy>();
+    private Map<StatMoreReply, TierCopy> storePack(Batch batch, String object, List<StatMoreReply> files, Runnable progress) throws IOException {
+        var copies = new LinkedHashMap<StatMoreReply, TierCopy>();
         try (var arena = Arena.ofShared()) {
             var pack = arena.allocate(files.stream().mapToLong(StatMoreReply::getSize).sum());
             long end = 0;
@@ -225,7 +225,7 @@ final class Copier {
                 var contents = pack.asSlice(end, file.getSize());
                 try (var source = new FileContents(volume, store, file, previous(file), false, progress)) {
                     source.read(0, contents);
-                    copies.put(file, new Copy(file.getDataVersion(), file.getSize(), object, end, PartSums.whole(source.sums)));
+                    copies.put(file, new TierCopy(file.getDataVersion(), file.getSize(), object, end, PartSums.whole(source.sums)));
                     end += file.getSize();
                 } catch (IOException e) {
                     putOff(batch, file, e);
@@ -236,11 +236,11 @@ final class Copier {
         return copies;
     }
 
-    private Map<StatMoreReply, Copy> storeFile(String object, StatMoreReply file, Runnable progress) throws IOException {
+    private Map<StatMoreReply, TierCopy> storeFile(String object, StatMoreReply file, Runnable progress) throws IOException {
         try (var contents = new FileContents(volume, store, file, previous(file), volume.hasFormat3(), progress)) {
             store.put(object, contents);
             byte[] map = contents.layout.text();
-            var copy = new Copy(file.getDataVersion(), file.getSize(), object, 0, PartSums.whole(contents.sums), contents.size(),
+            var copy = new TierCopy(file.getDataVersion(), file.getSize(), object, 0, PartSums.whole(contents.sums), contents.size(),
                     contents.size() == file.getSize() ? "" : PartSums.of(MemorySegment.ofArray(map)));
             if (copy.hasSumsObject()) store.put(PartSums.besides(object), ObjectStore.Contents.of(contents.sums));
             if (copy.hasHoles()) store.put(Layout.besides(object), ObjectStore.Contents.of(map));
@@ -266,7 +266,7 @@ final class Copier {
     /// 1. Is the batch that stored it done? Otherwise it may still note the object in a file.
     /// 2. Does no file refer to it, not even in a snapshot? Asking commits all notes.
     /// 3. Does the catalogue know that? Otherwise a restore would look for it.
-    /// 4. Is this volume alone in the bucket? A volume that comes later reads that catalogue. If it is not, [Leftovers] finds the object again.
+    /// 4. Is this volume alone in the bucket? A volume that comes later reads that catalogue. If it is not, [BucketSweep] finds the object again.
     private void deleteUnused(Batch batch, Set<String> loose) throws IOException {
         if (loose.isEmpty()) return;
         batch.append(List.of(BatchLine.newBuilder().setCatalogued(true).build()));

@@ -19,7 +19,7 @@ public final class CopyReader {
     /// Fills `into` from one block of the copy.
     ///
     /// @param policy the text of the tier's policy
-    /// @param copy   the value of the file's [Copy#attribute]
+    /// @param copy   the value of the file's [TierCopy#attribute]
     public void read(String policy, String copy, long offset, MemorySegment into) throws IOException {
         var part = new Part(policy, copy, offset / PartSums.PART_BYTES);
         if (part.equals(failed)) throw failure;
@@ -42,7 +42,7 @@ public final class CopyReader {
     }
 
     private void fetch(Part part) throws IOException {
-        var copy = Copy.parse(part.copy);
+        var copy = TierCopy.parse(part.copy);
         fetched = null;
         if (contents == null) contents = Arena.ofAuto().allocate(PartSums.PART_BYTES);
         // Only the bucket matters here, so a doubtful time prevents no repair.

@@ -35,7 +35,7 @@ final class FileContents implements ObjectStore.Contents, AutoCloseable {
     ///
     /// @param old       the copy that may supply offline blocks, or null
     /// @param keepHoles false: holes become zeros
-    FileContents(MountedVolume volume, ObjectStore store, StatMoreReply file, Copy old, boolean keepHoles, Runnable progress)
+    FileContents(MountedVolume volume, ObjectStore store, StatMoreReply file, TierCopy old, boolean keepHoles, Runnable progress)
             throws IOException {
         this.volume = volume;
         this.store = store;
@@ -54,7 +54,7 @@ final class FileContents implements ObjectStore.Contents, AutoCloseable {
         }
     }
 
-    private Ranges findData(Copy old) throws IOException {
+    private Ranges findData(TierCopy old) throws IOException {
         var data = new Ranges();
         for (var extent : volume.extents(file.getIno(), 0, file.getSize())) {
             if (!extent.offline()) {
@@ -173,7 +173,7 @@ final class FileContents implements ObjectStore.Contents, AutoCloseable {
         }
     }
 
-    private StoreException unreadable(Copy old, StoreException why) throws StoreException {
+    private StoreException unreadable(TierCopy old, StoreException why) throws StoreException {
         if (why.kind() == StoreException.Kind.COLD) {
             StoredCopy.thaw(store, old);
         }

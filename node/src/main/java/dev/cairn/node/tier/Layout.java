@@ -12,7 +12,7 @@ import java.util.stream.LongStream;
 /// The object is checked in **pieces**. A piece ends at each 8 MiB of the file, so a reader checks a part by itself, and at each
 /// 8 MiB of the object, so an upload sums what it sends in one pass. Without holes, pieces and parts are the same.
 ///
-/// A copy with holes has its layout in the object `OBJECT.map`, whose SHA-256 is in the [Copy]. It is text, in bytes:
+/// A copy with holes has its layout in the object `OBJECT.map`, whose SHA-256 is in the [TierCopy]. It is text, in bytes:
 ///
 ///     cairn-map 1
 ///     OFFSET LENGTH        one line for each data range, ascending

@@ -186,7 +186,7 @@ final class MountedVolume implements AutoCloseable {
     boolean note(StatMoreReply file, List<Note> notes, long whileExists) throws IOException {
         if (notes.isEmpty()) return true;
         // Otherwise an agent that moves an old copy to a new pack could overwrite the note of a newer copy.
-        var expected = notes.stream().map(Note::getName).filter(name -> name.toStringUtf8().startsWith(Copy.attribute("")))
+        var expected = notes.stream().map(Note::getName).filter(name -> name.toStringUtf8().startsWith(TierCopy.attribute("")))
                 .map(name -> file.getNotesList().stream().filter(seen -> seen.getName().equals(name)).findFirst()
                         .orElse(Note.newBuilder().setName(name).build())).toList();
         var reply = ask(file.getIno(), AdminRequest.newBuilder().setWriteNotes(WriteNotes.newBuilder().setDataVersion(file.getDataVersion()).addAllNotes(notes)

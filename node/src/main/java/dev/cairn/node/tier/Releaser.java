@@ -33,17 +33,17 @@ final class Releaser {
     private final ObjectStore store;
     private final Batches batches;
     private final Path lock;
-    private final Figures figures;
+    private final AgentStatus status;
     private long lookedNanos;
     /// What could not be released.
     private final Set<Long> stay = new HashSet<>();
 
-    Releaser(MountedVolume volume, Path dir, Tier tier, ObjectStore store, Batches batches, Figures figures) throws IOException {
+    Releaser(MountedVolume volume, Path dir, Tier tier, ObjectStore store, Batches batches, AgentStatus status) throws IOException {
         this.volume = volume;
         this.tier = tier;
         this.store = store;
         this.batches = batches;
-        this.figures = figures;
+        this.status = status;
         lock = dir.resolve("releasing");
         new StateFile(lock).create();
     }
@@ -129,8 +129,8 @@ final class Releaser {
         if (reply.getErrno() != 0) throw new IOException("cannot release inode " + file.getIno() + ": " + reply.getWhy());
         volume.note(file, tier.released(file), 0);
         long bytes = file.getOnlineBlocks() * 4096;
-        figures.releasedFiles.incrementAndGet();
-        figures.releasedBytes.addAndGet(bytes);
+        status.releasedFiles.incrementAndGet();
+        status.releasedBytes.addAndGet(bytes);
         return bytes;
     }
 }

@@ -30,7 +30,7 @@ final class Repacking {
     private final Tier tier;
     private final ObjectStore store;
     private final Set<String> unreadable = new LinkedHashSet<>();
-    private final Map<StatMoreReply, Copy> moving = new LinkedHashMap<>();
+    private final Map<StatMoreReply, TierCopy> moving = new LinkedHashMap<>();
 
     Repacking(MountedVolume volume, Tier tier, ObjectStore store) {
         this.volume = volume;
@@ -42,7 +42,7 @@ final class Repacking {
         var inos = new ArrayList<Long>();
         volume.having(tier.reference(pack), inos::add);
         if (inos.isEmpty() || inos.size() > FILES_MAX) return;
-        var files = new LinkedHashMap<StatMoreReply, Copy>();
+        var files = new LinkedHashMap<StatMoreReply, TierCopy>();
         long needed = 0;
         for (long ino : inos) {
             var file = volume.look(ino);
@@ -70,13 +70,13 @@ final class Repacking {
     private void move(Batch batch, List<StatMoreReply> files, int bytes) throws IOException {
         var pack = Upload.packKey(batch.newId());
         var contents = new byte[bytes];
-        var copies = new LinkedHashMap<StatMoreReply, Copy>();
+        var copies = new LinkedHashMap<StatMoreReply, TierCopy>();
         int end = 0;
         for (var file : files) {
             var copy = moving.get(file);
             var part = MemorySegment.ofArray(contents).asSlice(end, copy.size());
             if (!read(copy, part)) continue;
-            copies.put(file, new Copy(copy.version(), copy.size(), pack, end, copy.sum()));
+            copies.put(file, new TierCopy(copy.version(), copy.size(), pack, end, copy.sum()));
             end += (int) copy.size();
         }
         if (end == 0) return;
@@ -93,7 +93,7 @@ final class Repacking {
     }
 
     /// A pack that is cold or damaged stays as it is.
-    private boolean read(Copy copy, MemorySegment into) throws StoreException {
+    private boolean read(TierCopy copy, MemorySegment into) throws StoreException {
         if (unreadable.contains(copy.object())) return false;
         try {
             new StoredCopy(store, copy).readPart(0, into);

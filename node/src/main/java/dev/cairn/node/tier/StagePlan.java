@@ -18,10 +18,10 @@ import java.util.stream.Stream;
 ///                               '--put off--> wanted
 final class StagePlan {
     /// A file's contents of one version.
-    record Contents(long ino, long version) {}
+    record FileVersion(long ino, long version) {}
 
     /// @param nr [#BEHIND]: not a part, but the files that lie behind this one in its pack
-    record Part(Contents of, int nr) {}
+    record Part(FileVersion of, int nr) {}
 
     static final int BEHIND = -1;
 
@@ -43,7 +43,7 @@ final class StagePlan {
     private final Map<Long, ContentsWait> waits = new HashMap<>();
     /// Wishes that came while their part was under way. The attempt may have missed them, so the part gets another one.
     private final Map<Part, Wish> renewed = new HashMap<>();
-    private final Map<Contents, Run> runs = Stager.latest(RUNS_MAX);
+    private final Map<FileVersion, Run> runs = Stager.latest(RUNS_MAX);
     /// The most parts that are brought ahead of a reader.
     private final int aheadMax;
 
@@ -74,8 +74,8 @@ final class StagePlan {
         for (var wait : List.copyOf(waits.values())) if (!busy.contains(contents(wait))) add(wait);
     }
 
-    private static Contents contents(ContentsWait wait) {
-        return new Contents(wait.getRange().getIno(), wait.getDataVersion());
+    private static FileVersion contents(ContentsWait wait) {
+        return new FileVersion(wait.getRange().getIno(), wait.getDataVersion());
     }
 
     /// Whether somebody waits for a part that is under way.
@@ -143,7 +143,7 @@ final class StagePlan {
     /// These contents are not to be had here, or not now.
     ///
     /// @return the waits that wanted them
-    Set<Long> drop(Contents contents) {
+    Set<Long> drop(FileVersion contents) {
         var dropped = new TreeSet<Long>();
         waits.forEach((nr, wait) -> {
             if (contents(wait).equals(contents)) dropped.add(nr);
@@ -156,7 +156,7 @@ final class StagePlan {
     }
 
     /// An older server does not take postponed waits back, so they stay known until [#held] says otherwise.
-    Set<Long> postpone(Contents contents) {
+    Set<Long> postpone(FileVersion contents) {
         var known = new HashMap<>(waits);
         var postponed = drop(contents);
         waits.putAll(known);
@@ -165,6 +165,6 @@ final class StagePlan {
 
     /// Parts that somebody waits for, and those that are being brought.
     int urgent() {
-        return wishes.headSet(new Wish(NOBODY, Long.MIN_VALUE, new Part(new Contents(0, 0), 0))).size() + underWay.size();
+        return wishes.headSet(new Wish(NOBODY, Long.MIN_VALUE, new Part(new FileVersion(0, 0), 0))).size() + underWay.size();
     }
 }

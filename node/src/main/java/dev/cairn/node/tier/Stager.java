@@ -3,7 +3,7 @@ package dev.cairn.node.tier;
 import static dev.cairn.node.tier.MountedVolume.wholeBlocks;
 
 import dev.cairn.fuse.calls.StagingFile;
-import dev.cairn.node.tier.Figures.Task;
+import dev.cairn.node.tier.AgentStatus.Task;
 import dev.cairn.node.tier.StagePlan.Part;
 import dev.cairn.node.tier.store.ObjectStore;
 import dev.cairn.node.tier.store.StoreException;
@@ -54,7 +54,7 @@ final class Stager {
     private final Path dir;
     private final Tier tier;
     private final ObjectStore store;
-    private final Figures figures;
+    private final AgentStatus status;
     private final Supplier<AgentReport> report;
     /// Whether there is space for what nobody waits for.
     private final BooleanSupplier room;
@@ -86,7 +86,7 @@ final class Stager {
     /// When somebody has last needed something; 0: never.
     private long neededNanos;
     private final StagePlan plan;
-    private final Map<Copy, StoredCopy> sources = latest(SOURCES_MAX);
+    private final Map<TierCopy, StoredCopy> sources = latest(SOURCES_MAX);
 
     static <K, V> Map<K, V> latest(int sizeMax) {
         return new LinkedHashMap<>() {
@@ -97,13 +97,13 @@ final class Stager {
         };
     }
 
-    Stager(MountedVolume volume, Path dir, Tier tier, ObjectStore store, int partsAhead, BooleanSupplier room, Figures figures, Supplier<AgentReport> report) {
+    Stager(MountedVolume volume, Path dir, Tier tier, ObjectStore store, int partsAhead, BooleanSupplier room, AgentStatus status, Supplier<AgentReport> report) {
         this.volume = volume;
         this.dir = dir;
         this.tier = tier;
         this.store = store;
         this.room = room;
-        this.figures = figures;
+        this.status = status;
         this.report = report;
         plan = new StagePlan(partsAhead);
     }
@@ -131,18 +131,18 @@ final class Stager {
     /// Says how it goes, and that this agent lives: the request of [#takeWaits] may have been waiting for long.
     void tell() throws IOException {
         int thawing = thaws.count(System.nanoTime());
-        if (thawing == 0) figures.works(Task.THAWING);
-        else figures.fails(Task.THAWING, "readers wait while %s thaws %d of its objects, which can take hours".formatted(store, thawing));
+        if (thawing == 0) status.works(Task.THAWING);
+        else status.fails(Task.THAWING, "readers wait while %s thaws %d of its objects, which can take hours".formatted(store, thawing));
         // Deleting a damaged file, or writing it again, ends its trouble.
-        for (long ino : figures.damagedFiles()) {
+        for (long ino : status.damagedFiles()) {
             var file = volume.look(ino);
             if (file != null && file.getOfflineBlocks() > 0) break;
-            figures.isWhole(ino);
+            status.isWhole(ino);
         }
         Set<Long> known;
         synchronized (plan) {
             known = plan.waits();
-            if (plan.urgent() == 0) figures.works(Task.STAGING);
+            if (plan.urgent() == 0) status.works(Task.STAGING);
         }
         var taken = volume.get(AdminRequest.newBuilder().setTakeWaits(TakeWaits.newBuilder().setAgent(agent).setReport(report.get()))).getWaitsTaken();
         synchronized (plan) {
@@ -168,7 +168,7 @@ final class Stager {
                         plan.notifyAll();
                     }
                 } catch (IOException e) {
-                    figures.fails(Task.STAGING, e);
+                    status.fails(Task.STAGING, e);
                     again(part, AGAIN_AFTER);
                 }
             }
@@ -191,7 +191,7 @@ final class Stager {
         } else {
             try {
                 bring(part, copy, staging, buffer);
-                figures.works(Task.STAGING);
+                status.works(Task.STAGING);
             } catch (StoreException e) {
                 failed(part, copy, e);
             }
@@ -213,7 +213,7 @@ final class Stager {
         return hasRoom;
     }
 
-    private void bring(Part part, Copy copy, StagingFile staging, MemorySegment buffer) throws IOException {
+    private void bring(Part part, TierCopy copy, StagingFile staging, MemorySegment buffer) throws IOException {
         long ino = part.of().ino(), start = (long) part.nr() * PartSums.PART_BYTES;
         var wanted = offline(ino, copy, start, start + PartSums.PART_BYTES);
         if (wanted.isEmpty()) return;
@@ -225,14 +225,14 @@ final class Stager {
             wanted = offline(ino, copy, start, start + PartSums.PART_BYTES);
             if (wanted.isEmpty()) return;
         }
-        figures.stagedBytes.addAndGet(isHere(copy, ino, buffer) ? copy.size() : source.readPart(part.nr(), buffer));
+        status.stagedBytes.addAndGet(isHere(copy, ino, buffer) ? copy.size() : source.readPart(part.nr(), buffer));
         thaws.ended(copy.object());
         // Whole blocks are handed over, because the file may have grown.
         for (var gap : source.layout.data.gaps(start, wanted.getLast().to())) buffer.asSlice(gap.from() - start, gap.bytes()).fill((byte) 0);
         var file = volume.look(ino);
         if (file == null) return;
         // First, so that the releaser does not take the blocks from their reader as long unused.
-        volume.note(file, tier.staged(file, System.currentTimeMillis() / 1000, figures.isWhole(ino, part.nr())), 0);
+        volume.note(file, tier.staged(file, System.currentTimeMillis() / 1000, status.isWhole(ino, part.nr())), 0);
         synchronized (writing[Math.floorMod(ino, writing.length)]) {
             for (var extent : wanted)
                 check(ino, staging.stage(ino, extent.version(), extent.from(), buffer.asSlice(extent.from() - start, extent.to() - extent.from())));
@@ -246,7 +246,7 @@ final class Stager {
         }
     }
 
-    private List<MountedVolume.Extent> offline(long ino, Copy copy, long from, long to) throws IOException {
+    private List<MountedVolume.Extent> offline(long ino, TierCopy copy, long from, long to) throws IOException {
         return volume.extents(ino, from, to).stream().filter(extent -> extent.offline() && copy.covers(extent.version())).toList();
     }
 
@@ -291,7 +291,7 @@ final class Stager {
     }
 
     /// Brings what lies behind a file in its pack by one read, unless that has just been done. What does not match is left to who needs it.
-    private void bringBehind(Copy first, StagingFile staging, MemorySegment buffer) throws IOException {
+    private void bringBehind(TierCopy first, StagingFile staging, MemorySegment buffer) throws IOException {
         var pack = new Pack(first.offset() + first.size(), first.offset() + first.size() + PartSums.PART_BYTES);
         synchronized (plan) {
             var before = packs.get(first.object());
@@ -356,13 +356,13 @@ final class Stager {
             volume.note(file.getKey(), tier.staged(file.getKey(), System.currentTimeMillis() / 1000, true), 0);
             // Whole blocks: another file follows.
             var reply = staging.handOver(from + file.getValue(), wholeBlocks(copy.size()), file.getKey().getIno(), copy.version(), 0);
-            if (reply.getErrno() == 0) figures.stagedBytes.addAndGet(copy.size());
+            if (reply.getErrno() == 0) status.stagedBytes.addAndGet(copy.size());
             check(file.getKey().getIno(), reply);
         }
     }
 
     /// Its pack is being brought.
-    private boolean isHere(Copy copy, long ino, MemorySegment into) {
+    private boolean isHere(TierCopy copy, long ino, MemorySegment into) {
         synchronized (plan) {
             var pack = packs.get(copy.object());
             if (pack == null) return false;
@@ -374,7 +374,7 @@ final class Stager {
         return PartSums.of(into.asSlice(0, copy.size())).equals(copy.sum());
     }
 
-    private StoredCopy source(Copy copy) throws StoreException {
+    private StoredCopy source(TierCopy copy) throws StoreException {
         synchronized (plan) {
             var known = sources.get(copy);
             if (known != null) return known;
@@ -409,7 +409,7 @@ final class Stager {
     }
 
     /// @throws IOException when the part is to be tried again
-    private void failed(Part part, Copy copy, StoreException e) throws IOException {
+    private void failed(Part part, TierCopy copy, StoreException e) throws IOException {
         if (e.mayWorkLater()) throw e;
         var file = volume.look(part.of().ino());
         if (file == null || !copy.equals(tier.copy(file))) {
@@ -428,7 +428,7 @@ final class Stager {
             thaws.asked(copy.object(), System.nanoTime());
             postpone(part);
         } else {
-            figures.isDamaged(file.getIno(), part.nr(), e.getMessage());
+            status.isDamaged(file.getIno(), part.nr(), e.getMessage());
             boolean elsewhere = false;
             try {
                 // Noted first: of two agents with damaged copies at least one then sees that the other cannot help.

@@ -8,14 +8,14 @@ import java.util.ArrayDeque;
 import java.util.HexFormat;
 import java.util.function.BooleanSupplier;
 
-/// Reads a [Copy] from the bucket, part by part. It returns nothing that does not match its sum. Threads may share it.
+/// Reads a [TierCopy] from the bucket, part by part. It returns nothing that does not match its sum. Threads may share it.
 final class StoredCopy {
-    final Copy copy;
+    final TierCopy copy;
     final Layout layout;
     private final ObjectStore store;
     private final byte[] sums;
 
-    StoredCopy(ObjectStore store, Copy copy) throws StoreException {
+    StoredCopy(ObjectStore store, TierCopy copy) throws StoreException {
         this.store = store;
         this.copy = copy;
         try {
@@ -75,7 +75,7 @@ final class StoredCopy {
     }
 
     /// Asks the store to thaw every object of a copy.
-    static void thaw(ObjectStore store, Copy copy) throws StoreException {
+    static void thaw(ObjectStore store, TierCopy copy) throws StoreException {
         for (var key : copy.keys()) {
             store.thaw(key);
         }

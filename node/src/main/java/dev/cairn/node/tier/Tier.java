@@ -10,7 +10,7 @@ import java.util.Map;
 
 /// What a file has noted of its copy in one tier, as hidden attributes that are written together:
 ///
-///     cairn.hide.copy.TIER                             where the copy is: see [Copy]
+///     cairn.hide.copy.TIER                             where the copy is: see [TierCopy]
 ///     cairn.hide.srch.totl.OBJECT.INDEX.0.0 = SIZE     who has something in an object is found, and what the tier has is summed up
 ///     cairn.hide.indx.here.TIER.INDEX.SECONDS          while its blocks are here: in the order of when it was last used
 ///     cairn.hide.srch.lost.TIER = VERSION              it had no copy yet when its volume was lost: its offline blocks come from nowhere
@@ -27,10 +27,10 @@ public record Tier(String name, int index) {
     }
 
     /// Null when it has none, or one that nobody understands: then it is copied again.
-    Copy copy(StatMoreReply file) {
-        var text = notes(file).get(Copy.attribute(name));
+    TierCopy copy(StatMoreReply file) {
+        var text = notes(file).get(TierCopy.attribute(name));
         try {
-            return text == null ? null : Copy.parse(text);
+            return text == null ? null : TierCopy.parse(text);
         } catch (IllegalArgumentException e) {
             return null;
         }
@@ -88,7 +88,7 @@ public record Tier(String name, int index) {
 
     /// The names of all tiers that have a copy of the file.
     static List<String> holders(StatMoreReply file) {
-        var prefix = Copy.attribute("");
+        var prefix = TierCopy.attribute("");
         return notes(file).keySet().stream().filter(note -> note.startsWith(prefix)).map(note -> note.substring(prefix.length())).toList();
     }
 
@@ -100,7 +100,7 @@ public record Tier(String name, int index) {
     }
 
     private boolean isOurs(String note) {
-        return note.equals(Copy.attribute(name)) || note.equals(lost()) || note.equals(damaged()) || note.equals(KeptInodes.NOTE + name)
+        return note.equals(TierCopy.attribute(name)) || note.equals(lost()) || note.equals(damaged()) || note.equals(KeptInodes.NOTE + name)
                 || isPosition(note) || note.startsWith("cairn.hide.srch.totl.") && note.endsWith("." + index + ".0.0");
     }
 
@@ -109,20 +109,20 @@ public record Tier(String name, int index) {
     }
 
     /// Its contents are in the store, and here.
-    List<Note> copied(StatMoreReply file, Copy copy, long usedSeconds) {
-        return changes(file, Map.of(Copy.attribute(name), copy.toString(), reference(copy.object()), Long.toString(copy.size()), position(usedSeconds), ""));
+    List<Note> copied(StatMoreReply file, TierCopy copy, long usedSeconds) {
+        return changes(file, Map.of(TierCopy.attribute(name), copy.toString(), reference(copy.object()), Long.toString(copy.size()), position(usedSeconds), ""));
     }
 
     /// Its contents are in the store alone, as another volume had them there.
-    List<Note> restored(StatMoreReply file, Copy copy) {
-        return changes(file, Map.of(Copy.attribute(name), copy.toString(), reference(copy.object()), Long.toString(copy.size())));
+    List<Note> restored(StatMoreReply file, TierCopy copy) {
+        return changes(file, Map.of(TierCopy.attribute(name), copy.toString(), reference(copy.object()), Long.toString(copy.size())));
     }
 
     /// The copy of these contents is in another object now.
-    List<Note> moved(StatMoreReply file, Copy copy) {
+    List<Note> moved(StatMoreReply file, TierCopy copy) {
         var wanted = notes(file);
         wanted.keySet().removeIf(note -> !isPosition(note));
-        wanted.putAll(Map.of(Copy.attribute(name), copy.toString(), reference(copy.object()), Long.toString(copy.size())));
+        wanted.putAll(Map.of(TierCopy.attribute(name), copy.toString(), reference(copy.object()), Long.toString(copy.size())));
         return changes(file, wanted);
     }
 

@@ -169,7 +169,7 @@ public record TierDirectory(Path path) {
         var tier = tier();
         try (var volume = MountedVolume.of(path)) {
             new BucketUsers(store, volume.id()).forget(other, force);
-            new Leftovers(volume, this, tier, store, new Batches(volume, path)).look(Instant.MAX);
+            new BucketSweep(volume, this, tier, store, new Batches(volume, path)).look(Instant.MAX);
         }
     }
 

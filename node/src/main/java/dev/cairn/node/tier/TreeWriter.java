@@ -85,7 +85,7 @@ public final class TreeWriter implements AutoCloseable {
     /// A file that changed after its last copy comes back with the contents of that copy.
     private static CatalogueInode asCopied(CatalogueInode inode) {
         if (inode.getOlderCopy().isEmpty()) return inode;
-        var copy = Copy.parse(inode.getOlderCopy());
+        var copy = TierCopy.parse(inode.getOlderCopy());
         return inode.toBuilder().setCopy(inode.getOlderCopy()).setSize(copy.size()).setDataVersion(copy.version()).build();
     }
 
@@ -154,7 +154,7 @@ public final class TreeWriter implements AutoCloseable {
             ask(ino, AdminRequest.newBuilder().setRestore(contents.setDataVersion(inode.getDataVersion()).setSize(inode.getSize()).setOffline(inode.getSize() > 0)), name);
         if (inode.getSize() > 0) {
             var file = volume.look(ino);
-            volume.note(file, inode.getCopy().isEmpty() ? tier.restoredWithoutCopy(file) : tier.restored(file, Copy.parse(inode.getCopy())), 0);
+            volume.note(file, inode.getCopy().isEmpty() ? tier.restoredWithoutCopy(file) : tier.restored(file, TierCopy.parse(inode.getCopy())), 0);
         }
         check(TreeCalls.times(path, inode.getAtimeSec(), inode.getAtimeNsec(), inode.getMtimeSec(), inode.getMtimeNsec()), "set the times of", name);
         ask(ino, AdminRequest.newBuilder().setRestore(Restore.newBuilder().setProject(inode.getProject())

@@ -2,7 +2,7 @@ package dev.cairn.node.tier;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.node.tier.StagePlan.Contents;
+import dev.cairn.node.tier.StagePlan.FileVersion;
 import dev.cairn.node.tier.StagePlan.Part;
 import dev.cairn.proto.BlockRange;
 import dev.cairn.proto.ContentsWait;
@@ -19,7 +19,7 @@ class StagePlanTest {
     }
 
     private static Part part(long ino, int nr) {
-        return new Part(new Contents(ino, 1), nr);
+        return new Part(new FileVersion(ino, 1), nr);
     }
 
     @Test
@@ -121,7 +121,7 @@ class StagePlanTest {
         plan.add(wait(2, 0, 7, 0, 1));
         plan.add(wait(3, 0, 8, 0, 1));
         plan.next(true);
-        assertThat(plan.drop(new Contents(7, 1))).containsExactly(1L, 2L);
+        assertThat(plan.drop(new FileVersion(7, 1))).containsExactly(1L, 2L);
         plan.brought(part(7, 0));
         assertThat(plan.next(true)).isEqualTo(part(8, 0));
         assertThat(plan.next(true)).isNull();

@@ -11,7 +11,7 @@ import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
 
 class TierTest {
-    private static final Copy OLD = new Copy(1, 10, "packs/1.0", 5, "aa"), NEW = new Copy(2, 20, "packs/2.0", 0, "bb");
+    private static final TierCopy OLD = new TierCopy(1, 10, "packs/1.0", 5, "aa"), NEW = new TierCopy(2, 20, "packs/2.0", 0, "bb");
 
     private final Tier tier = new Tier("cold", 255);
     private final TreeMap<String, String> notes = new TreeMap<>();
@@ -53,7 +53,7 @@ class TierTest {
     @Test
     void a_copy_that_moves_leaves_the_file_where_it_stands_in_the_index() {
         write(tier.copied(file(), OLD, 1000));
-        var moved = new Copy(OLD.version(), OLD.size(), "packs/3.0", 7, OLD.sum());
+        var moved = new TierCopy(OLD.version(), OLD.size(), "packs/3.0", 7, OLD.sum());
         write(tier.moved(file(), moved));
         assertThat(tier.copy(file())).isEqualTo(moved);
         assertThat(notes).containsOnlyKeys("cairn.hide.copy.cold", "cairn.hide.indx.here.cold.255.1000", "cairn.hide.srch.totl.packs/3.0.255.0.0");

@@ -3,7 +3,7 @@ package dev.cairn.node.cli.archive;
 import com.google.protobuf.ByteString;
 import dev.cairn.linux.FileNames;
 import dev.cairn.node.cli.VolumeCommand;
-import dev.cairn.node.tier.Copy;
+import dev.cairn.node.tier.TierCopy;
 import dev.cairn.node.tier.KeptInodes;
 import dev.cairn.node.tier.Policy;
 import dev.cairn.node.tier.TierDirectory;
@@ -58,7 +58,7 @@ final class UndeleteCommand extends VolumeCommand.Printing {
     private void print(Path above, Path path, Row row) {
         if (DeletedTree.isDirectory(row)) return;
         long kept = row.getNotesList().stream().map(note -> note.getName().toStringUtf8())
-                .filter(name -> name.startsWith(Copy.attribute("")) || name.startsWith(KeptInodes.NOTE))
+                .filter(name -> name.startsWith(TierCopy.attribute("")) || name.startsWith(KeptInodes.NOTE))
                 .mapToLong(name -> kept(above, name.substring(name.lastIndexOf('.') + 1))).max().orElse(0);
         long until = kept == 0 || kept == Policy.FOREVER.toSeconds() ? 0 : row.getDeletedSec() + kept;
         var file = DeletedFile.newBuilder().setPath(path.toString()).setIno(row.getIno()).setSize(row.getSize()).setDeletedSec(row.getDeletedSec()).setUntilSec(until);

@@ -9,7 +9,7 @@ import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Progress;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.tier.BulkThaw;
-import dev.cairn.node.tier.Copy;
+import dev.cairn.node.tier.TierCopy;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.BringContents;
@@ -121,7 +121,7 @@ final class WantedFiles {
             try (var thaws = new BulkThaw()) {
                 var all = new Walk(starts);
                 for (Wanted file; (file = all.next()) != null; ) {
-                    var look = StatMore.newBuilder().setNotes(ByteString.copyFromUtf8(Copy.attribute("")));
+                    var look = StatMore.newBuilder().setNotes(ByteString.copyFromUtf8(TierCopy.attribute("")));
                     thaws.request(file.start, ask(file, AdminRequest.newBuilder().setStatMore(look)).getStatMore());
                 }
                 thawing = thaws.finish();

@@ -27,7 +27,7 @@ public final class BucketProbe {
 
     public record Findings(List<String> works, List<String> warnings) {}
 
-    private interface Step {
+    private interface Trial {
         void run() throws IOException;
     }
 
@@ -73,18 +73,18 @@ public final class BucketProbe {
         return new Findings(works, warnings);
     }
 
-    private void require(String what, Step step) throws IOException {
+    private void require(String what, Trial trial) throws IOException {
         try {
-            step.run();
+            trial.run();
             works.add(what);
         } catch (StoreException e) {
             throw new StoreException(e.kind(), "cannot " + what + ": " + e.getMessage(), e);
         }
     }
 
-    private void attempt(String what, String consequence, Step step) throws IOException {
+    private void attempt(String what, String consequence, Trial trial) throws IOException {
         try {
-            require(what, step);
+            require(what, trial);
         } catch (StoreException e) {
             warnings.add(e.getMessage() + ". " + consequence);
         }

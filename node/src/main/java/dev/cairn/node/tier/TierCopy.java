@@ -14,8 +14,8 @@ import java.util.List;
 /// @param sum     see [PartSums]
 /// @param storedBytes the size without the holes
 /// @param mapSum  the SHA-256 of its [Layout]; empty without holes
-public record Copy(long version, long size, String object, long offset, String sum, long storedBytes, String mapSum) {
-    public Copy(long version, long size, String object, long offset, String sum) {
+public record TierCopy(long version, long size, String object, long offset, String sum, long storedBytes, String mapSum) {
+    public TierCopy(long version, long size, String object, long offset, String sum) {
         this(version, size, object, offset, sum, size, "");
     }
 
@@ -46,10 +46,10 @@ public record Copy(long version, long size, String object, long offset, String s
     }
 
     /// Throws IllegalArgumentException. Root can write such a line, and so can who has changed the bucket that a volume is restored from.
-    public static Copy parse(String text) {
+    public static TierCopy parse(String text) {
         var words = text.split(" ", -1);
         if (words.length != 5 && words.length != 7) throw new IllegalArgumentException("'" + text + "' does not say where a copy is");
-        var copy = new Copy(Long.parseLong(words[0]), Long.parseLong(words[1]), words[2], Long.parseLong(words[3]), words[4],
+        var copy = new TierCopy(Long.parseLong(words[0]), Long.parseLong(words[1]), words[2], Long.parseLong(words[3]), words[4],
                 Long.parseLong(words[words.length == 5 ? 1 : 5]), words.length == 5 ? "" : words[6]);
         if (copy.size <= 0 || copy.size > PartSums.FILE_BYTES_MAX || copy.offset < 0 || !Upload.isKey(copy.object)) throw new IllegalArgumentException("'" + text + "' is not a valid location of a copy");
         return copy;

@@ -18,7 +18,7 @@ import java.util.Map;
 ///
 /// Nothing goes while the bucket has other users ([BucketUsers]). Objects that are older than this tier go only after an operator has said
 /// that a volume is gone.
-record Leftovers(MountedVolume volume, TierDirectory dir, Tier tier, ObjectStore store, Batches batches) {
+record BucketSweep(MountedVolume volume, TierDirectory dir, Tier tier, ObjectStore store, Batches batches) {
     private static final Duration EVERY = Duration.ofDays(7), AGE_MIN = Duration.ofDays(1);
     private static final int OBJECTS_PER_BATCH = 1000;
 

@@ -11,7 +11,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// What an agent has done, and what is wrong with it just now.
-final class Figures {
+final class AgentStatus {
     private static final Logger LOG = LoggerFactory.getLogger("tier");
 
     /// Each is wrong until it has worked again.
