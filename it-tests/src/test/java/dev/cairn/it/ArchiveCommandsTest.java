@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.fuse.calls.AdminIoctl;
 import dev.cairn.linux.FileNames;
-import dev.cairn.node.Json;
+import dev.cairn.node.text.Json;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.ListWaits;
 import dev.cairn.proto.TierReport;

@@ -4,6 +4,7 @@ import com.google.protobuf.MessageOrBuilder;
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
 import dev.cairn.node.scrub.Scrubber;
+import dev.cairn.node.text.Json;
 import dev.cairn.proto.OrderReply;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotChange;

@@ -4,6 +4,7 @@ import dev.cairn.fuse.mount.MountFlag;
 import dev.cairn.node.NodeConfig.Devices;
 import dev.cairn.node.NodeConfig.Mount;
 import dev.cairn.node.NodeConfig.Served;
+import dev.cairn.node.text.Bytes;
 import java.util.Locale;
 import java.util.function.Function;
 

@@ -1,5 +1,6 @@
 package dev.cairn.node;
 
+import dev.cairn.node.text.Json;
 import dev.cairn.proto.RunningNode;
 import java.io.IOException;
 import java.io.UncheckedIOException;

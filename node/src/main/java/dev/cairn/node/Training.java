@@ -5,6 +5,7 @@ import dev.cairn.filesystem.Preallocation;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.text.Bytes;
 import dev.cairn.quorum.journal.FileTree;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation;

@@ -5,7 +5,7 @@ import dev.cairn.block.Formats;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
-import dev.cairn.node.Pages;
+import dev.cairn.node.client.Pages;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.GetSnapshots;

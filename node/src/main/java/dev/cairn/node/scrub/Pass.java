@@ -7,7 +7,7 @@ import dev.cairn.filesystem.Digests;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Scrubbing;
 import dev.cairn.filesystem.values.Sizes;
-import dev.cairn.node.FileDigest;
+import dev.cairn.node.client.FileDigest;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.ScrubProgress;
 import dev.cairn.proto.SnapshotInfo;

@@ -1,6 +1,6 @@
 package dev.cairn.node.scrub;
 
-import dev.cairn.node.Json;
+import dev.cairn.node.text.Json;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.ScrubProgress;
 import dev.cairn.proto.ScrubReport;

@@ -1,7 +1,7 @@
 package dev.cairn.node.tier;
 
 import dev.cairn.fuse.calls.FullVolume;
-import dev.cairn.node.Reason;
+import dev.cairn.node.text.Reason;
 import dev.cairn.node.tier.AgentStatus.Task;
 import dev.cairn.node.tier.store.ObjectStore;
 import dev.cairn.proto.AgentReport;

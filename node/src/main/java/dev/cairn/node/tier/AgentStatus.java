@@ -1,6 +1,6 @@
 package dev.cairn.node.tier;
 
-import dev.cairn.node.Reason;
+import dev.cairn.node.text.Reason;
 import java.io.IOException;
 import java.util.LinkedHashSet;
 import java.util.Map;

@@ -1,8 +1,8 @@
 package dev.cairn.node.tier;
 
 import dev.cairn.linux.Libc;
-import dev.cairn.node.Json;
-import dev.cairn.node.Reason;
+import dev.cairn.node.text.Json;
+import dev.cairn.node.text.Reason;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.BatchLine;
 import dev.cairn.proto.ListChanges;

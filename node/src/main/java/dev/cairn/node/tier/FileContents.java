@@ -1,7 +1,7 @@
 package dev.cairn.node.tier;
 
 import dev.cairn.linux.Libc;
-import dev.cairn.node.FileDigest;
+import dev.cairn.node.client.FileDigest;
 import dev.cairn.node.tier.store.ObjectStore;
 import dev.cairn.node.tier.store.StoreException;
 import dev.cairn.proto.AdminRequest;

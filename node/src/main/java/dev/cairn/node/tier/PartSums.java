@@ -1,6 +1,6 @@
 package dev.cairn.node.tier;
 
-import dev.cairn.node.FileDigest;
+import dev.cairn.node.client.FileDigest;
 import dev.cairn.node.tier.store.ObjectStore;
 import java.io.ByteArrayOutputStream;
 import java.lang.foreign.MemorySegment;

@@ -5,7 +5,7 @@ import static com.typesafe.config.ConfigUtil.quoteString;
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigException;
 import com.typesafe.config.ConfigFactory;
-import dev.cairn.node.ConfigText;
+import dev.cairn.node.text.ConfigText;
 import dev.cairn.node.tier.store.Bucket;
 import java.nio.file.FileSystems;
 import java.nio.file.Path;

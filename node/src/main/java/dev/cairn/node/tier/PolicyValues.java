@@ -3,7 +3,7 @@ package dev.cairn.node.tier;
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigException;
 import com.typesafe.config.ConfigFactory;
-import dev.cairn.node.Bytes;
+import dev.cairn.node.text.Bytes;
 import dev.cairn.node.tier.Policy.PathPattern;
 import java.time.Duration;
 import java.util.ArrayList;

@@ -1,7 +1,7 @@
 package dev.cairn.node.tier;
 
-import dev.cairn.node.ConfigText;
-import dev.cairn.node.Reason;
+import dev.cairn.node.text.ConfigText;
+import dev.cairn.node.text.Reason;
 import dev.cairn.node.tier.store.Bucket;
 import dev.cairn.node.tier.store.ObjectStore;
 import dev.cairn.proto.BatchLine;

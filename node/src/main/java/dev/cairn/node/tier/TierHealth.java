@@ -1,7 +1,7 @@
 package dev.cairn.node.tier;
 
 import com.google.protobuf.ByteString;
-import dev.cairn.node.Reason;
+import dev.cairn.node.text.Reason;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.InoPath;
 import dev.cairn.proto.ListChangesReply.Row;

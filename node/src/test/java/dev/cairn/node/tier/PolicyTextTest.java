@@ -4,8 +4,8 @@ import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import dev.cairn.node.ConfigText;
 import dev.cairn.node.NodeConfig;
+import dev.cairn.node.text.ConfigText;
 import java.io.IOException;
 import java.nio.charset.Charset;
 import java.nio.file.Files;

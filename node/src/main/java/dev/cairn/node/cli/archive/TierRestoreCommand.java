@@ -1,7 +1,7 @@
 package dev.cairn.node.cli.archive;
 
-import dev.cairn.node.Bytes;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.text.Bytes;
 import dev.cairn.node.tier.BucketUsers;
 import dev.cairn.node.tier.TreeWriter;
 import dev.cairn.node.tier.store.Catalogue;

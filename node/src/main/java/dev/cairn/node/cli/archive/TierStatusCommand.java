@@ -1,8 +1,8 @@
 package dev.cairn.node.cli.archive;
 
 import dev.cairn.linux.FileNames;
-import dev.cairn.node.Bytes;
 import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.node.text.Bytes;
 import dev.cairn.node.tier.TierDirectory;
 import dev.cairn.node.tier.TierHealth;
 import dev.cairn.proto.ListWaits;

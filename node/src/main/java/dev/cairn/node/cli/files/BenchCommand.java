@@ -1,6 +1,5 @@
 package dev.cairn.node.cli.files;
 
-import dev.cairn.node.DirectoryBench;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.proto.BenchReport;
 import java.io.IOException;

@@ -1,9 +1,9 @@
 package dev.cairn.node.cli.files;
 
 import com.google.gson.JsonArray;
-import dev.cairn.node.Bytes;
-import dev.cairn.node.Json;
 import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.node.text.Bytes;
+import dev.cairn.node.text.Json;
 import dev.cairn.proto.Space;
 import java.util.List;
 import picocli.CommandLine.Command;

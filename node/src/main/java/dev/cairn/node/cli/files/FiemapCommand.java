@@ -1,7 +1,7 @@
 package dev.cairn.node.cli.files;
 
-import dev.cairn.node.Json;
 import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.node.text.Json;
 import dev.cairn.proto.MapExtents;
 import dev.cairn.proto.MapExtentsReply;
 import java.nio.file.Path;

@@ -1,8 +1,8 @@
 package dev.cairn.node.cli.files;
 
 import com.google.gson.JsonObject;
-import dev.cairn.node.Json;
 import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.text.Json;
 import java.util.Set;
 import picocli.CommandLine.Option;
 

@@ -1,10 +1,10 @@
 package dev.cairn.node.cli.files;
 
 import dev.cairn.allocator.SpacePools;
-import dev.cairn.node.Bytes;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.node.text.Bytes;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotSchedule;

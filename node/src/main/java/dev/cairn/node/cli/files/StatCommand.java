@@ -1,8 +1,8 @@
 package dev.cairn.node.cli.files;
 
 import com.google.gson.JsonObject;
-import dev.cairn.node.Json;
 import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.node.text.Json;
 import dev.cairn.proto.StatMoreReply;
 import java.nio.file.Path;
 import picocli.CommandLine.Command;

@@ -1,7 +1,7 @@
 package dev.cairn.node.cli.files;
 
-import dev.cairn.node.Bytes;
 import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.node.text.Bytes;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.transaction.Total;

@@ -1,8 +1,8 @@
 package dev.cairn.node.cli.files;
 
-import dev.cairn.node.Json;
-import dev.cairn.node.Numbers;
 import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.node.text.Json;
+import dev.cairn.node.text.Numbers;
 import dev.cairn.proto.InodeIndex;
 import dev.cairn.proto.WalkInodes;
 import dev.cairn.proto.WalkInodesReply;

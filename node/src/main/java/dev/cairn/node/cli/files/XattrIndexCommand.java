@@ -1,8 +1,8 @@
 package dev.cairn.node.cli.files;
 
-import dev.cairn.node.Numbers;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.node.text.Numbers;
 import dev.cairn.proto.WalkXattrIndex;
 import dev.cairn.proto.XattrPosition;
 import java.util.Arrays;

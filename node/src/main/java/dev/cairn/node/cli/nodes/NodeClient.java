@@ -2,12 +2,12 @@ package dev.cairn.node.cli.nodes;
 
 import com.google.protobuf.Message;
 import dev.cairn.linux.MountTable;
-import dev.cairn.node.Json;
 import dev.cairn.node.NodeStatus;
 import dev.cairn.node.RunningNodes;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Environment;
+import dev.cairn.node.text.Json;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.OrderReply;

@@ -1,9 +1,9 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.DeviceLabel;
-import dev.cairn.node.Bytes;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.text.Bytes;
 import dev.cairn.proto.Resized;
 import java.io.IOException;
 import java.net.SocketTimeoutException;

@@ -1,11 +1,11 @@
 package dev.cairn.node.cli.nodes;
 
-import dev.cairn.node.Bytes;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.scrub.Scrubber;
+import dev.cairn.node.text.Bytes;
 import dev.cairn.proto.ScrubReport;
 import java.io.IOException;
 import java.time.Duration;

@@ -1,11 +1,11 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.Formats;
-import dev.cairn.node.Bytes;
 import dev.cairn.node.Condition;
 import dev.cairn.node.RunningNodes;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.text.Bytes;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.Space;

@@ -1,7 +1,7 @@
 package dev.cairn.node.tier.store;
 
 import com.google.protobuf.ByteString;
-import dev.cairn.node.Json;
+import dev.cairn.node.text.Json;
 import dev.cairn.node.tier.store.ObjectStore.Contents;
 import dev.cairn.node.tier.store.ObjectStore.StoredObject;
 import dev.cairn.proto.CatalogueHead;

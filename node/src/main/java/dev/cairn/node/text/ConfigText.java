@@ -1,4 +1,4 @@
-package dev.cairn.node;
+package dev.cairn.node.text;
 
 import static java.nio.charset.StandardCharsets.UTF_16;
 import static java.nio.charset.StandardCharsets.UTF_16BE;

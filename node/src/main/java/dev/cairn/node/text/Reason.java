@@ -1,4 +1,4 @@
-package dev.cairn.node;
+package dev.cairn.node.text;
 
 import java.io.IOException;
 import java.nio.file.AccessDeniedException;

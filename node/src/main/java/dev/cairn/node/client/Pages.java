@@ -1,4 +1,4 @@
-package dev.cairn.node;
+package dev.cairn.node.client;
 
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;

@@ -1,4 +1,4 @@
-package dev.cairn.node;
+package dev.cairn.node.text;
 
 import java.util.Locale;
 import java.util.regex.Pattern;

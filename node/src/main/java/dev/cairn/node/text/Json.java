@@ -1,4 +1,4 @@
-package dev.cairn.node;
+package dev.cairn.node.text;
 
 import com.google.gson.Gson;
 import com.google.gson.GsonBuilder;

@@ -1,4 +1,4 @@
-package dev.cairn.node;
+package dev.cairn.node.cli.files;
 
 import com.sun.nio.file.ExtendedOpenOption;
 import dev.cairn.quorum.journal.FileTree;
@@ -15,15 +15,15 @@ import java.util.Random;
 
 /// How fast a directory's file system is at what people do with files, by one client that does one thing after the other. Works in a
 /// directory of its own, which [#close] deletes.
-public final class DirectoryBench implements AutoCloseable {
+final class DirectoryBench implements AutoCloseable {
     /// In the order in which they are run: each finds what those before it have left.
-    public enum Phase {
+    enum Phase {
         CREATE("create", "files/s"), STAT("stat", "files/s"), LIST("list", "files/s"), RENAME("rename", "files/s"),
         SMALL_WRITE("write 4 KiB", "files/s"), SMALL_READ("read 4 KiB", "files/s"), DELETE("delete", "files/s"),
         FSYNC("write and fsync", "files/s"), LARGE_WRITE("write large", "MiB/s"), LARGE_READ("read large", "MiB/s"),
         RANDOM_READ("random reads", "reads/s"), RANDOM_WRITE("random writes", "writes/s");
 
-        public final String text, unit;
+        final String text, unit;
 
         Phase(String text, String unit) {
             this.text = text;
@@ -42,7 +42,7 @@ public final class DirectoryBench implements AutoCloseable {
     private final ByteBuffer block = ByteBuffer.allocateDirect(2 * BLOCK).alignedSlice(BLOCK).limit(BLOCK);
     private final ByteBuffer chunk = ByteBuffer.allocateDirect(CHUNK);
 
-    public DirectoryBench(Path parent, int files, int largeMib) throws IOException {
+    DirectoryBench(Path parent, int files, int largeMib) throws IOException {
         dir = Files.createTempDirectory(parent, ".cairn-bench-");
         this.files = files;
         this.largeMib = largeMib;
@@ -59,7 +59,7 @@ public final class DirectoryBench implements AutoCloseable {
     }
 
     /// @return a rate in the phase's unit
-    public double run(Phase phase) throws IOException {
+    double run(Phase phase) throws IOException {
         return switch (phase) {
             case CREATE -> rate(files, nr -> FileChannel.open(file(nr), StandardOpenOption.CREATE_NEW, StandardOpenOption.WRITE).close());
             case STAT -> rate(files, nr -> Files.readAttributes(file(nr), BasicFileAttributes.class, LinkOption.NOFOLLOW_LINKS));

@@ -1,4 +1,4 @@
-package dev.cairn.node;
+package dev.cairn.node.text;
 
 import com.google.gson.JsonArray;
 import com.google.gson.JsonElement;

@@ -1,4 +1,4 @@
-package dev.cairn.node;
+package dev.cairn.node.text;
 
 /// Numbers on the command line: decimal, or hexadecimal after `0x`.
 public final class Numbers {

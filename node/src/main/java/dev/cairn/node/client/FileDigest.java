@@ -1,4 +1,4 @@
-package dev.cairn.node;
+package dev.cairn.node.client;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.values.Sizes;
