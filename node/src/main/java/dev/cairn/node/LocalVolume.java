@@ -202,7 +202,7 @@ final class LocalVolume {
         return Optional.ofNullable(mount.get());
     }
 
-    /// Returns when the mount serves.
+    /// Returns when the mount serves, and its status says so.
     void mount(NodeConfig.Mount wanted) throws IOException {
         var other = mount.get();
         if (other != null) throw new IOException("the volume is mounted at " + other.dir() + " already");
@@ -210,6 +210,7 @@ final class LocalVolume {
         mount.set(made);
         // It may have ended before it was noted down.
         if (made.hasEnded()) ended(made);
+        made.awaitServingStatus();
     }
 
     /// @param who for the log and for errors

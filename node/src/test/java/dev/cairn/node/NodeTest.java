@@ -64,12 +64,13 @@ class NodeTest {
         node = Node.start(new NodeConfig(state.dir(), OptionalInt.of(0), new NodeConfig.Devices(state.metaImage(), state.dataImage()),
                 List.of(new NodeConfig.Mount(mount, false, false)), NodeConfig.Http.DEFAULT, stopWhenUnmounted, 0, NodeConfig.LogLevel.WARN,
                 Optional.empty()), state, _ -> {});
-        awaitReady();
+        assertReady();
     }
 
-    /// A mount reports its state a few times a second.
-    private void awaitReady() {
-        await().untilAsserted(() -> assertThat(get("/ready").statusCode()).isEqualTo(200));
+    /// At once: a service manager hears that the node is ready as soon as it has started.
+    private void assertReady() throws Exception {
+        assertThat(get("/health").statusCode()).isEqualTo(200);
+        assertThat(get("/ready").statusCode()).isEqualTo(200);
     }
 
     @AfterEach
@@ -158,7 +159,7 @@ class NodeTest {
         }
         assertThat(node.end()).isNotDone();
         assertThat(order("/mount?dir=" + mount).statusCode()).isEqualTo(200);
-        awaitReady();
+        assertReady();
         assertThat(get("/health").statusCode()).isEqualTo(200);
         assertThat(order("/mount?dir=" + mount).statusCode()).isEqualTo(409);
     }
@@ -208,7 +209,7 @@ class NodeTest {
         assertThat(order("/unmount?dir=" + mount).statusCode()).isEqualTo(409);
         assertThat(order("/mount?dir=relative").statusCode()).isEqualTo(409);
         assertThat(order("/mount?dir=" + other).statusCode()).isEqualTo(200);
-        awaitReady();
+        assertReady();
         assertThat(other.resolve("file")).hasContent("contents");
     }
 
