@@ -9,6 +9,7 @@ import dev.cairn.block.QuorumSlot;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.Environment;
+import dev.cairn.proto.NodeReport;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.net.InetAddress;
@@ -19,12 +20,10 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
-import java.util.OptionalLong;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -65,12 +64,13 @@ class NodeTest {
         node = Node.start(new NodeConfig(state.dir(), OptionalInt.of(0), new NodeConfig.Devices(state.metaImage(), state.dataImage()),
                 List.of(new NodeConfig.Mount(mount, false, false)), NodeConfig.Http.DEFAULT, stopWhenUnmounted, 0, NodeConfig.LogLevel.WARN,
                 Optional.empty()), state, _ -> {});
-        awaitReady();
+        assertReady();
     }
 
-    /// A mount reports its state a few times a second.
-    private void awaitReady() {
-        await().untilAsserted(() -> assertThat(get("/ready").statusCode()).isEqualTo(200));
+    /// At once: a service manager hears that the node is ready as soon as it has started.
+    private void assertReady() throws Exception {
+        assertThat(get("/health").statusCode()).isEqualTo(200);
+        assertThat(get("/ready").statusCode()).isEqualTo(200);
     }
 
     @AfterEach
@@ -136,7 +136,7 @@ class NodeTest {
 
     @Test
     void without_a_term_it_is_healthy_but_not_ready() {
-        var status = new NodeStatus(1, "", dir, "", OptionalInt.empty(), OptionalLong.empty(), "", "", Duration.ZERO, List.of(), Optional.empty(), List.of());
+        var status = NodeStatus.of(NodeReport.newBuilder(), List.of());
         assertThat(status.healthy()).isTrue();
         assertThat(status.ready()).isFalse();
     }
@@ -159,7 +159,7 @@ class NodeTest {
         }
         assertThat(node.end()).isNotDone();
         assertThat(order("/mount?dir=" + mount).statusCode()).isEqualTo(200);
-        awaitReady();
+        assertReady();
         assertThat(get("/health").statusCode()).isEqualTo(200);
         assertThat(order("/mount?dir=" + mount).statusCode()).isEqualTo(409);
     }
@@ -209,7 +209,7 @@ class NodeTest {
         assertThat(order("/unmount?dir=" + mount).statusCode()).isEqualTo(409);
         assertThat(order("/mount?dir=relative").statusCode()).isEqualTo(409);
         assertThat(order("/mount?dir=" + other).statusCode()).isEqualTo(200);
-        awaitReady();
+        assertReady();
         assertThat(other.resolve("file")).hasContent("contents");
     }
 

@@ -1,7 +1,7 @@
 package dev.cairn.node.scrub;
 
 import dev.cairn.filesystem.Attributes;
-import dev.cairn.node.Json;
+import dev.cairn.node.text.Json;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.ScrubProgress;
 import dev.cairn.proto.ScrubReport;

@@ -1,7 +1,7 @@
 package dev.cairn.node.tier;
 
 import dev.cairn.linux.Libc;
-import dev.cairn.node.Reason;
+import dev.cairn.node.text.Reason;
 import dev.cairn.node.tier.store.ObjectStore;
 import dev.cairn.node.tier.store.StoreException;
 import dev.cairn.proto.AdminRequest;
@@ -10,7 +10,6 @@ import dev.cairn.proto.StatMoreReply;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -34,19 +33,19 @@ final class Releaser {
     private final ObjectStore store;
     private final Batches batches;
     private final Path lock;
-    private final Figures figures;
+    private final AgentStatus status;
     private long lookedNanos;
     /// What could not be released.
     private final Set<Long> stay = new HashSet<>();
 
-    Releaser(MountedVolume volume, Path dir, Tier tier, ObjectStore store, Batches batches, Figures figures) throws IOException {
+    Releaser(MountedVolume volume, Path dir, Tier tier, ObjectStore store, Batches batches, AgentStatus status) throws IOException {
         this.volume = volume;
         this.tier = tier;
         this.store = store;
         this.batches = batches;
-        this.figures = figures;
+        this.status = status;
         lock = dir.resolve("releasing");
-        Files.write(lock, new byte[0], StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+        new StateFile(lock).create();
     }
 
     /// One agent does it at a time, so that no more is released than has to be.
@@ -77,7 +76,8 @@ final class Releaser {
         var released = new long[1];
         var more = new boolean[1];
         long began = System.nanoTime();
-        volume.here(tier, (ino, used) -> {
+        volume.here(tier, row -> {
+            long ino = row.getIno(), used = row.getMinor();
             if (released[0] >= wanted && used > usedBefore) return false;
             try {
                 released[0] += release(ino, used, sizes);
@@ -129,8 +129,8 @@ final class Releaser {
         if (reply.getErrno() != 0) throw new IOException("cannot release inode " + file.getIno() + ": " + reply.getWhy());
         volume.note(file, tier.released(file), 0);
         long bytes = file.getOnlineBlocks() * 4096;
-        figures.releasedFiles.incrementAndGet();
-        figures.releasedBytes.addAndGet(bytes);
+        status.releasedFiles.incrementAndGet();
+        status.releasedBytes.addAndGet(bytes);
         return bytes;
     }
 }

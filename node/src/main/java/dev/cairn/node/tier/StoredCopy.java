@@ -8,14 +8,14 @@ import java.util.ArrayDeque;
 import java.util.HexFormat;
 import java.util.function.BooleanSupplier;
 
-/// Reads a [Copy] from the bucket, part by part. It returns nothing that does not match its sum. Threads may share it.
+/// Reads a [TierCopy] from the bucket, part by part. It returns nothing that does not match its sum. Threads may share it.
 final class StoredCopy {
-    final Copy copy;
+    final TierCopy copy;
     final Layout layout;
     private final ObjectStore store;
     private final byte[] sums;
 
-    StoredCopy(ObjectStore store, Copy copy) throws StoreException {
+    StoredCopy(ObjectStore store, TierCopy copy) throws StoreException {
         this.store = store;
         this.copy = copy;
         try {
@@ -74,12 +74,10 @@ final class StoredCopy {
                 "%s in %s has other contents than were stored: %s".formatted(key, store, why), null);
     }
 
-    /// Asks the store to thaw every object of a copy, and returns whether all of them can be read.
-    static boolean thaw(ObjectStore store, Copy copy) throws StoreException {
-        boolean ready = true;
+    /// Asks the store to thaw every object of a copy.
+    static void thaw(ObjectStore store, TierCopy copy) throws StoreException {
         for (var key : copy.keys()) {
-            ready &= store.thaw(key) == ObjectStore.Thaw.READY;
+            store.thaw(key);
         }
-        return ready;
     }
 }

@@ -7,11 +7,10 @@ import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.stream.Stream;
 
 /// What a file has noted of its copy in one tier, as hidden attributes that are written together:
 ///
-///     cairn.hide.copy.TIER                             where the copy is: see [Copy]
+///     cairn.hide.copy.TIER                             where the copy is: see [TierCopy]
 ///     cairn.hide.srch.totl.OBJECT.INDEX.0.0 = SIZE     who has something in an object is found, and what the tier has is summed up
 ///     cairn.hide.indx.here.TIER.INDEX.SECONDS          while its blocks are here: in the order of when it was last used
 ///     cairn.hide.srch.lost.TIER = VERSION              it had no copy yet when its volume was lost: its offline blocks come from nowhere
@@ -28,15 +27,13 @@ public record Tier(String name, int index) {
     }
 
     /// Null when it has none, or one that nobody understands: then it is copied again.
-    Copy copy(StatMoreReply file) {
-        for (var note : file.getNotesList())
-            if (note.getName().toStringUtf8().equals(Copy.attribute(name)))
-                try {
-                    return Copy.parse(note.getValue().toStringUtf8());
-                } catch (IllegalArgumentException e) {
-                    return null;
-                }
-        return null;
+    TierCopy copy(StatMoreReply file) {
+        var text = notes(file).get(TierCopy.attribute(name));
+        try {
+            return text == null ? null : TierCopy.parse(text);
+        } catch (IllegalArgumentException e) {
+            return null;
+        }
     }
 
     /// By this attribute is found who has something in an object.
@@ -55,7 +52,7 @@ public record Tier(String name, int index) {
 
     /// @param version of the contents that somebody needs
     boolean hasLost(StatMoreReply file, long version) {
-        return file.getNotesList().stream().anyMatch(note -> note.getName().toStringUtf8().equals(lost()) && note.getValue().toStringUtf8().equals(Long.toString(version)));
+        return Long.toString(version).equals(notes(file).get(lost()));
     }
 
     /// This attribute finds the files whose copies could not be read.
@@ -80,27 +77,30 @@ public record Tier(String name, int index) {
 
     /// Whether the [Releaser] finds the file.
     boolean hasPosition(StatMoreReply file) {
-        return names(file).anyMatch(this::isPosition);
+        return notes(file).keySet().stream().anyMatch(this::isPosition);
     }
 
     /// Whether the file refers to its copy under this tier's index.
     boolean isReferredToBy(StatMoreReply file) {
         var copy = copy(file);
-        return copy != null && names(file).anyMatch(reference(copy.object())::equals);
+        return copy != null && notes(file).containsKey(reference(copy.object()));
     }
 
     /// The names of all tiers that have a copy of the file.
     static List<String> holders(StatMoreReply file) {
-        var prefix = Copy.attribute("");
-        return names(file).filter(note -> note.startsWith(prefix)).map(note -> note.substring(prefix.length())).toList();
+        var prefix = TierCopy.attribute("");
+        return notes(file).keySet().stream().filter(note -> note.startsWith(prefix)).map(note -> note.substring(prefix.length())).toList();
     }
 
-    private static Stream<String> names(StatMoreReply file) {
-        return file.getNotesList().stream().map(note -> note.getName().toStringUtf8());
+    /// By name, those of all tiers.
+    static Map<String, String> notes(StatMoreReply file) {
+        var notes = new LinkedHashMap<String, String>();
+        for (var note : file.getNotesList()) notes.put(note.getName().toStringUtf8(), note.getValue().toStringUtf8());
+        return notes;
     }
 
     private boolean isOurs(String note) {
-        return note.equals(Copy.attribute(name)) || note.equals(lost()) || note.equals(damaged()) || note.equals(KeptInodes.NOTE + name)
+        return note.equals(TierCopy.attribute(name)) || note.equals(lost()) || note.equals(damaged()) || note.equals(KeptInodes.NOTE + name)
                 || isPosition(note) || note.startsWith("cairn.hide.srch.totl.") && note.endsWith("." + index + ".0.0");
     }
 
@@ -109,23 +109,20 @@ public record Tier(String name, int index) {
     }
 
     /// Its contents are in the store, and here.
-    List<Note> copied(StatMoreReply file, Copy copy, long usedSeconds) {
-        return changes(file, Map.of(Copy.attribute(name), copy.toString(), reference(copy.object()), Long.toString(copy.size()), position(usedSeconds), ""));
+    List<Note> copied(StatMoreReply file, TierCopy copy, long usedSeconds) {
+        return changes(file, Map.of(TierCopy.attribute(name), copy.toString(), reference(copy.object()), Long.toString(copy.size()), position(usedSeconds), ""));
     }
 
     /// Its contents are in the store alone, as another volume had them there.
-    List<Note> restored(StatMoreReply file, Copy copy) {
-        return changes(file, Map.of(Copy.attribute(name), copy.toString(), reference(copy.object()), Long.toString(copy.size())));
+    List<Note> restored(StatMoreReply file, TierCopy copy) {
+        return changes(file, Map.of(TierCopy.attribute(name), copy.toString(), reference(copy.object()), Long.toString(copy.size())));
     }
 
     /// The copy of these contents is in another object now.
-    List<Note> moved(StatMoreReply file, Copy copy) {
-        var wanted = new LinkedHashMap<String, String>();
-        for (var note : file.getNotesList()) {
-            var noted = note.getName().toStringUtf8();
-            if (isPosition(noted)) wanted.put(noted, note.getValue().toStringUtf8());
-        }
-        wanted.putAll(Map.of(Copy.attribute(name), copy.toString(), reference(copy.object()), Long.toString(copy.size())));
+    List<Note> moved(StatMoreReply file, TierCopy copy) {
+        var wanted = notes(file);
+        wanted.keySet().removeIf(note -> !isPosition(note));
+        wanted.putAll(Map.of(TierCopy.attribute(name), copy.toString(), reference(copy.object()), Long.toString(copy.size())));
         return changes(file, wanted);
     }
 
@@ -147,15 +144,12 @@ public record Tier(String name, int index) {
 
     /// Some of it is here.
     List<Note> online(StatMoreReply file, long usedSeconds) {
-        var wanted = keep(file);
-        wanted.put(position(usedSeconds), "");
-        return changes(file, wanted);
+        return staged(file, usedSeconds, false);
     }
 
     private Map<String, String> keep(StatMoreReply file) {
-        var kept = new LinkedHashMap<String, String>();
-        for (var note : file.getNotesList())
-            if (!isPosition(note.getName().toStringUtf8())) kept.put(note.getName().toStringUtf8(), note.getValue().toStringUtf8());
+        var kept = notes(file);
+        kept.keySet().removeIf(this::isPosition);
         return kept;
     }
 

@@ -3,13 +3,13 @@ package dev.cairn.node.cli.archive;
 import com.google.protobuf.ByteString;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
-import dev.cairn.node.Bytes;
-import dev.cairn.node.Reason;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Progress;
 import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.node.text.Bytes;
+import dev.cairn.node.text.Reason;
 import dev.cairn.node.tier.BulkThaw;
-import dev.cairn.node.tier.Copy;
+import dev.cairn.node.tier.TierCopy;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.BringContents;
@@ -35,7 +35,7 @@ final class WantedFiles {
     /// An agent that sees so many can put together what lies together.
     private static final int AT_ONCE = 64;
     private static final Duration STALLED_AFTER = Duration.ofSeconds(10);
-    private static final int NICE_LOWEST = 19, BLOCK = 4096;
+    private static final int NICE_LOWEST = 19;
     private static final FindTest OFFLINE = FindTest.newBuilder().setAll(FindTest.Tests.newBuilder()
             .addTests(FindTest.newBuilder().setTypes("f")).addTests(FindTest.newBuilder().setOffline(true))).build();
 
@@ -121,7 +121,7 @@ final class WantedFiles {
             try (var thaws = new BulkThaw()) {
                 var all = new Walk(starts);
                 for (Wanted file; (file = all.next()) != null; ) {
-                    var look = StatMore.newBuilder().setNotes(ByteString.copyFromUtf8(Copy.attribute("")));
+                    var look = StatMore.newBuilder().setNotes(ByteString.copyFromUtf8(TierCopy.attribute("")));
                     thaws.request(file.start, ask(file, AdminRequest.newBuilder().setStatMore(look)).getStatMore());
                 }
                 thawing = thaws.finish();
@@ -171,7 +171,7 @@ final class WantedFiles {
     /// How much of it is here already.
     private long here(Wanted file) {
         try {
-            return Math.max(0, file.row.getSize() - ask(file, AdminRequest.newBuilder().setStatMore(StatMore.getDefaultInstance())).getStatMore().getOfflineBlocks() * BLOCK);
+            return Math.max(0, file.row.getSize() - ask(file, AdminRequest.newBuilder().setStatMore(StatMore.getDefaultInstance())).getStatMore().getOfflineBlocks() * VolumeCommand.BLOCK);
         } catch (IOException e) {
             return 0;
         }

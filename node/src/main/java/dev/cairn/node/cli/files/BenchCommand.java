@@ -1,6 +1,5 @@
 package dev.cairn.node.cli.files;
 
-import dev.cairn.node.DirectoryBench;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.proto.BenchReport;
 import java.io.IOException;
@@ -34,7 +33,7 @@ final class BenchCommand extends Cairn.Subcommand {
     boolean json;
 
     @Override
-    public Integer call() throws IOException {
+    public void run() throws IOException {
         if (files < 1 || largeMib < 1 || rounds < 1) throw usage("--files, --large and --rounds are at least 1");
         var rates = new ArrayList<Map<DirectoryBench.Phase, List<Double>>>();
         for (var _ : dirs) rates.add(new EnumMap<>(DirectoryBench.Phase.class));
@@ -57,7 +56,6 @@ final class BenchCommand extends Cairn.Subcommand {
         }
         if (json) json(report);
         else table(report);
-        return Cairn.OK;
     }
 
     private static double median(List<Double> rates) {

@@ -2,18 +2,16 @@ package dev.cairn.node.cli.nodes;
 
 import com.google.protobuf.Message;
 import dev.cairn.linux.MountTable;
-import dev.cairn.node.Json;
+import dev.cairn.node.NodeStatus;
 import dev.cairn.node.RunningNodes;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Environment;
+import dev.cairn.node.text.Json;
 import dev.cairn.proto.CheckReport;
-import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.OrderReply;
-import dev.cairn.proto.Resized;
 import dev.cairn.proto.ScrubReport;
-import dev.cairn.proto.SlotsChanged;
 import java.io.IOException;
 import java.net.ConnectException;
 import java.net.HttpURLConnection;
@@ -23,22 +21,14 @@ import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import java.util.OptionalLong;
 import java.util.function.Predicate;
 
 /// Talks to a running node through its admin HTTP. (HttpURLConnection because it starts in a tenth of the time of the
 /// newer client, and a command lives no longer than that.)
-final class NodeClient {
+record NodeClient(StateDirectory.Running node) {
     private static final Duration ANSWER_WITHIN = Duration.ofSeconds(5), STARTING = Duration.ofSeconds(1);
-
-    private final StateDirectory.Running node;
-
-    NodeClient(StateDirectory.Running node) {
-        this.node = node;
-    }
 
     /// The node of this user that serves the mount at `dir`.
     static Optional<StateDirectory> serving(Environment environment, Path dir) throws IOException {
@@ -80,8 +70,8 @@ final class NodeClient {
         }
     }
 
-    NodeReport status() throws IOException {
-        return call("GET", "/status", ANSWER_WITHIN).read(NodeReport.newBuilder()).build();
+    NodeStatus status() throws IOException {
+        return new NodeStatus(call("GET", "/status", ANSWER_WITHIN).read(NodeReport.newBuilder()).build());
     }
 
     /// Whether it can be used. Waits a while for one that is starting.
@@ -91,7 +81,7 @@ final class NodeClient {
 
     /// Directories of its mounts, serving or about to.
     List<Path> servedMounts() throws IOException {
-        return status().getMountsList().stream().map(mount -> Path.of(mount.getDir())).toList();
+        return status().report().getMountsList().stream().map(mount -> Path.of(mount.getDir())).toList();
     }
 
     void mount(Path dir, Duration within) throws IOException {
@@ -105,28 +95,6 @@ final class NodeClient {
 
     private static Optional<String> lost(OrderReply.Builder reply) {
         return Optional.of(reply.getLost()).filter(lost -> !lost.isEmpty());
-    }
-
-    /// The node's answer: block counts now and before.
-    Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes, Duration within) throws IOException {
-        var query = new ArrayList<String>();
-        if (metadataBytes.isPresent()) query.add("meta=" + metadataBytes.getAsLong());
-        if (dataBytes.isPresent()) query.add("data=" + dataBytes.getAsLong());
-        return order("/resize" + (query.isEmpty() ? "" : "?" + String.join("&", query)), within, Resized.newBuilder()).build();
-    }
-
-    /// The machine of this mount is off.
-    void fence(long rid, Duration within) throws IOException {
-        order("/fence?rid=%016x".formatted(rid), within, OrderReply.newBuilder());
-    }
-
-    FormatRaised upgrade(Duration within) throws IOException {
-        return order("/upgrade", within, FormatRaised.newBuilder()).build();
-    }
-
-    /// See [dev.cairn.quorum.SlotChange#parse].
-    SlotsChanged changeSlots(String action, String slot, Duration within) throws IOException {
-        return order("/slots?do=%s&slot=%s".formatted(action, slot), within, SlotsChanged.newBuilder()).build();
     }
 
     /// As [#unmount] of all there is.
@@ -146,8 +114,11 @@ final class NodeClient {
         return order("/check?recount=" + recount, within, CheckReport.newBuilder()).build();
     }
 
+    /// Returns when the node has done it. `AdminHttp` lists the paths.
+    ///
+    /// @param into an empty builder of the answer
     /// @throws CommandFailure with the node's own words when it refuses
-    private <B extends Message.Builder> B order(String path, Duration within, B into) throws IOException {
+    <B extends Message.Builder> B order(String path, Duration within, B into) throws IOException {
         var answer = call("POST", path, within);
         if (answer.code != 200) throw new CommandFailure(answer.read(OrderReply.newBuilder()).getRefused());
         return answer.read(into);

@@ -1,15 +1,15 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.DeviceLabel;
-import dev.cairn.node.Bytes;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.text.Bytes;
 import dev.cairn.proto.Resized;
 import java.io.IOException;
 import java.net.SocketTimeoutException;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.OptionalLong;
+import java.util.StringJoiner;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -34,22 +34,23 @@ final class ResizeCommand extends Cairn.Subcommand {
     Path dirArgument;
 
     @Override
-    public Integer call() throws IOException {
-        OptionalLong meta = optionalSize("-m", metaSize), data = optionalSize("-d", dataSize);
+    public void run() throws IOException {
+        var sizes = new StringJoiner("&", "?", "").setEmptyValue("");
+        if (metaSize != null) sizes.add("meta=" + size("-m", metaSize));
+        if (dataSize != null) sizes.add("data=" + size("-d", dataSize));
         var dir = environment().absolute(dirArgument);
         Resized resized;
         try {
-            resized = NodeClient.mountedAt(environment(), dir).resize(meta, data, WITHIN);
+            resized = NodeClient.mountedAt(environment(), dir).order("/resize" + sizes, WITHIN, Resized.newBuilder()).build();
         } catch (SocketTimeoutException e) {
             throw new CommandFailure("the node has not answered; 'cairn df " + dir + "' shows whether the volume has grown", e);
         }
         if (json) {
             json(resized);
-            return Cairn.OK;
+            return;
         }
         say("metadata", "64KB", DeviceLabel.METADATA_BLOCK_BYTES, resized.getMetadataBlocksBefore(), resized.getMetadataBlocks());
         say("data", "4KB", DeviceLabel.DATA_BLOCK_BYTES, resized.getDataBlocksBefore(), resized.getDataBlocks());
-        return Cairn.OK;
     }
 
     private void say(String device, String size, int blockBytes, long before, long now) {

@@ -1,6 +1,6 @@
 package dev.cairn.node.tier;
 
-import dev.cairn.node.Reason;
+import dev.cairn.node.text.Reason;
 import java.io.IOException;
 import java.util.LinkedHashSet;
 import java.util.Map;
@@ -11,7 +11,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// What an agent has done, and what is wrong with it just now.
-final class Figures {
+final class AgentStatus {
     private static final Logger LOG = LoggerFactory.getLogger("tier");
 
     /// Each is wrong until it has worked again.
