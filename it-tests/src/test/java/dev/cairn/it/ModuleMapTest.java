@@ -122,4 +122,21 @@ class ModuleMapTest {
         ArchRuleDefinition.noClasses().that().resideOutsideOfPackage("dev.cairn.filesystem..").should().dependOnClassesThat()
                 .haveNameMatching("dev\\.cairn\\.filesystem\\.(Inodes|Extents|Checksums|Entry|Tags|Usage)(\\$.*)?").check(classes);
     }
+
+    @Test
+    void packages_of_the_node_know_only_those_below_them() {
+        Architectures.layeredArchitecture().consideringOnlyDependenciesInLayers()
+                .layer("text").definedBy("dev.cairn.node.text")
+                .layer("client").definedBy("dev.cairn.node.client")
+                .layer("store").definedBy("dev.cairn.node.tier.store")
+                .layer("tier").definedBy("dev.cairn.node.tier")
+                .layer("scrub").definedBy("dev.cairn.node.scrub")
+                .layer("node").definedBy("dev.cairn.node", "dev.cairn.node.cli..")
+                .whereLayer("text").mayNotAccessAnyLayer()
+                .whereLayer("client").mayNotAccessAnyLayer()
+                .whereLayer("store").mayOnlyAccessLayers("text", "client")
+                .whereLayer("tier").mayOnlyAccessLayers("text", "client", "store")
+                .whereLayer("scrub").mayOnlyAccessLayers("text", "client", "store", "tier")
+                .check(classes);
+    }
 }

@@ -19,7 +19,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -28,7 +27,7 @@ import org.slf4j.LoggerFactory;
 /// apart in the other, so that no request of the kernel ever finds its coordinator gone.
 final class LocalMount {
     private static final Logger LOG = LoggerFactory.getLogger(LocalMount.class);
-    private static final Duration ENDED_WITHIN = Duration.ofSeconds(90), STATUS_WITHIN = Duration.ofSeconds(2);
+    private static final Duration ENDED_WITHIN = Duration.ofSeconds(90);
 
     private final NodeConfig.Mount mount;
     private final VolumeClient client;
@@ -90,13 +89,6 @@ final class LocalMount {
 
     MountStatus status() {
         return client.mount().status();
-    }
-
-    /// A mount publishes its status only a few times a second, so a new one looks as if it had no server yet.
-    /// Gives up silently: then the status is true.
-    void awaitServingStatus() {
-        long end = System.nanoTime() + STATUS_WITHIN.toNanos();
-        while (!status().serving() && !hasEnded() && System.nanoTime() - end < 0) LockSupport.parkNanos(5_000_000);
     }
 
     /// Whether [#unmount] ended it, whose caller knows.

@@ -209,7 +209,6 @@ final class LocalVolume {
         mount.set(made);
         // It may have ended before it was noted down.
         if (made.hasEnded()) ended(made);
-        made.awaitServingStatus();
     }
 
     /// @param who for the log and for errors

@@ -45,7 +45,7 @@ final class Coordinator {
     private final ActorRef<ServerProtocol.ToMount> replies;
     private Mount mount;
     private ActorRef<ServerProtocol.FromMount> server;
-    private boolean stopped;
+    private boolean serving, stopped;
 
     /// @param settings of a mount with this rid: one that was given up goes on with another
     /// @param soon     for waits far below the tick of Pekko's timers; nothing in it blocks
@@ -82,7 +82,12 @@ final class Coordinator {
             }));
             case Submitted(MountEvent.Tick tick) -> {
                 mount.take(tick);
-                status.accept(mount.core.status(System.nanoTime()));
+                publishStatus();
+            }
+            case Submitted(MountEvent.Heard heard) -> {
+                mount.take(heard);
+                // Without waiting for a tick: a node that says it is ready must not report that it has no server.
+                if (!serving) publishStatus();
             }
             case Submitted(var event) -> mount.take(event);
             case ServerListed listed -> listed.listing.getServiceInstances(ServerProtocol.serviceKey(options.fsid())).stream()
@@ -93,6 +98,12 @@ final class Coordinator {
         }
         // Not `this`: Pekko would wrap it up anew, for each message, in what supervises it.
         return stopped ? Behaviors.stopped() : Behaviors.same();
+    }
+
+    private void publishStatus() {
+        var now = mount.core.status(System.nanoTime());
+        serving = now.serving();
+        status.accept(now);
     }
 
     /// One core, under a rid of its own.
