@@ -12,7 +12,7 @@ import dev.cairn.fuse.cache.StalePages;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.KernelCache;
 import dev.cairn.fuse.transport.ReplyLine;
-import dev.cairn.fuse.transport.Server;
+import dev.cairn.fuse.transport.RequestHandler;
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.fuse.wire.CachePolicy;
 import dev.cairn.fuse.wire.FuseProtocol;
@@ -40,7 +40,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// Serves the requests of one mount: what all of them share, and their end.
-public final class Calls implements Server {
+public final class Calls implements RequestHandler {
     private static final Logger log = LoggerFactory.getLogger(Calls.class);
     private static final int INTERRUPTED_MAX = 1000;
 

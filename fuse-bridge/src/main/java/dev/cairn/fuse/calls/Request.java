@@ -18,7 +18,7 @@ import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.fuse.cache.Growth;
 import dev.cairn.fuse.cache.PageReads;
 import dev.cairn.fuse.transport.ReplyLine;
-import dev.cairn.fuse.transport.Server;
+import dev.cairn.fuse.transport.RequestHandler;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.linux.Libc;
@@ -40,7 +40,7 @@ import org.slf4j.LoggerFactory;
 ///     reader:   read -> serve -+-> reply -> next read into the same buffer
 ///                              '-> WouldBlock -> next read into another buffer
 ///     waiter:                      serve again -> reply
-public final class Request implements Server.Exchange, KillPriv {
+public final class Request implements RequestHandler.Exchange, KillPriv {
     private static final Logger log = LoggerFactory.getLogger(Request.class);
 
     public final Calls calls;

@@ -164,7 +164,7 @@ public final class FuseSession {
                 submitter, AdminCall.ofOneMount(), mount::options, new KernelCache(mount.fd(), negotiated.minor()), cpuLatency, registry);
         if (settings.locks() != null) settings.locks().listener.serves(calls.coherence);
         readers = new DeviceReaders(mount.point().toString(), mount.fd(), calls, rings != null, this::lost);
-        // Each reader is the server of one client at a time. Beside rings, one is enough for what does not go over them.
+        // Each reader serves one client at a time. Beside rings, one is enough for what does not go over them.
         readersLeft = new AtomicInteger(rings == null ? Math.max(2, Runtime.getRuntime().availableProcessors()) : 1);
     }
 

@@ -23,20 +23,20 @@ public final class DeviceReaders implements ReplyLine {
 
     private final String mount;
     private final int fd;
-    private final Server server;
+    private final RequestHandler handler;
     private final boolean besideRings;
     private final IntConsumer onEnd;
     /// Guarded by itself; touched only when a request leaves its reader.
-    private final ArrayDeque<Server.Exchange> idle = new ArrayDeque<>();
+    private final ArrayDeque<RequestHandler.Exchange> idle = new ArrayDeque<>();
 
     /// @param mount       for the log
     /// @param fd          the connection; closed by its owner, after [#close]
     /// @param besideRings what has no caller waiting may wait a little
     /// @param onEnd       told the errno that ended the connection, 0 or positive, by each reader when it stops
-    public DeviceReaders(String mount, int fd, Server server, boolean besideRings, IntConsumer onEnd) {
+    public DeviceReaders(String mount, int fd, RequestHandler handler, boolean besideRings, IntConsumer onEnd) {
         this.mount = mount;
         this.fd = fd;
-        this.server = server;
+        this.handler = handler;
         this.besideRings = besideRings;
         this.onEnd = onEnd;
     }
@@ -84,16 +84,16 @@ public final class DeviceReaders implements ReplyLine {
         }
     }
 
-    private Server.Exchange take() {
+    private RequestHandler.Exchange take() {
         synchronized (idle) {
             var request = idle.pollLast();       // the one whose memory was touched last
             if (request != null) return request;
         }
-        return server.request(this);
+        return handler.request(this);
     }
 
     @Override
-    public void ended(Server.Exchange request) {
+    public void ended(RequestHandler.Exchange request) {
         synchronized (idle) {
             if (idle.size() < IDLE_MAX) {
                 idle.addLast(request);

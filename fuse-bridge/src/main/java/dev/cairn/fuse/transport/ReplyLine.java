@@ -19,7 +19,7 @@ public interface ReplyLine {
     default void failEarly(long unique, Errno errno) {}
 
     /// The request has ended on a thread that is not its reader's.
-    void ended(Server.Exchange request);
+    void ended(RequestHandler.Exchange request);
 
     /// Whether this errno says that nobody waits for the reply any more: interrupted, or the connection has ended.
     static boolean isGone(long errno) {

@@ -14,7 +14,7 @@ import java.lang.foreign.MemorySegment;
 ///     registered -> with the kernel -> taken (a request has come) -> answered -> with the kernel …
 ///                        +-> dead: the connection has ended
 final class RingEntry implements ReplyLine {
-    private final Server.Exchange request;
+    private final RequestHandler.Exchange request;
     private final RingThread thread;
     final int queue;
     /// Among the thread's entries: what completions name it by.
@@ -29,11 +29,11 @@ final class RingEntry implements ReplyLine {
     /// Of [RingThread]'s list of entries that were answered on other threads.
     RingEntry nextAnswered;
 
-    RingEntry(Server server, Arena arena, RingThread thread, int queue, int index) {
+    RingEntry(RequestHandler handler, Arena arena, RingThread thread, int queue, int index) {
         this.thread = thread;
         this.queue = queue;
         this.index = index;
-        request = server.request(this);
+        request = handler.request(this);
         header = arena.allocate(RING_HEADER_BYTES, 64);
         vectors = arena.allocate(32, 8);
         vectors.set(U64, 0, header.address());
@@ -85,7 +85,7 @@ final class RingEntry implements ReplyLine {
     }
 
     @Override
-    public void ended(Server.Exchange request) {
+    public void ended(RequestHandler.Exchange request) {
         if (!answered) fail();
         thread.answered(this);
     }

@@ -134,7 +134,7 @@ final class RingThread implements Runnable {
         ring.hold(serves.fd(), wakeUp);
         for (int queue : queues)
             for (int i = 0; i < depth; i++) {
-                var entry = new RingEntry(serves.server(), arena, this, queue, entries.size());
+                var entry = new RingEntry(serves.handler(), arena, this, queue, entries.size());
                 entries.add(entry);
                 long at = command(RING_REGISTER, entries.size() - 1);
                 ring.submissions().set(U64, at + SQE_ADDRESS, entry.vectors.address());

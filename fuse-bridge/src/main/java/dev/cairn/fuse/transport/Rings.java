@@ -27,7 +27,7 @@ public final class Rings {
     private static final Path CPUS = Path.of("/sys/devices/system/cpu");
 
     /// As of [#serve].
-    record Connection(String mount, int fd, Server server, Runnable onFailure) {}
+    record Connection(String mount, int fd, RequestHandler handler, Runnable onFailure) {}
 
     private final List<RingThread> threads;
     private final RingPins pins;
@@ -89,8 +89,8 @@ public final class Rings {
     /// @param fd        the connection
     /// @param onFailure told when a ring does not go on: requests of its CPU would wait for ever
     /// @throws IOException when the kernel refuses
-    public void serve(String mount, int fd, Server server, Runnable onFailure) throws IOException {
-        var connection = new Connection(mount, fd, server, onFailure);
+    public void serve(String mount, int fd, RequestHandler handler, Runnable onFailure) throws IOException {
+        var connection = new Connection(mount, fd, handler, onFailure);
         threads.forEach(t -> t.connection.complete(connection));
         all(threads, t -> t.registered);
     }

@@ -1,4 +1,4 @@
-/// The ways between the kernel and a [Server]: how requests get into a buffer, and replies and notices out of one.
+/// The ways between the kernel and a [RequestHandler]: how requests get into a buffer, and replies and notices out of one.
 ///
 /// Start at [DeviceReaders], the threads that read /dev/fuse. Where the machine has fuse-over-io_uring switched on ([Transport]), the
 /// kernel has a queue for each CPU: [Rings] starts a [RingThread] for each, which owns an [IoUring] and the [RingEntry]s of its

@@ -7,7 +7,7 @@ import static org.junit.jupiter.api.Assumptions.assumeFalse;
 
 import dev.cairn.fuse.transport.ReplyLine;
 import dev.cairn.fuse.transport.RingSwitch;
-import dev.cairn.fuse.transport.Server;
+import dev.cairn.fuse.transport.RequestHandler;
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.InitNegotiation;
@@ -107,7 +107,7 @@ final class RingMountTest extends FuseMountTest {
             }
 
             @Override
-            public void ended(Server.Exchange it) {
+            public void ended(RequestHandler.Exchange it) {
                 ended.release();
             }
         });

@@ -4,7 +4,7 @@ import dev.cairn.fuse.wire.RequestBuffer;
 
 /// Serves what the kernel asks; the transports bring it there and take the replies back.
 @FunctionalInterface
-public interface Server {
+public interface RequestHandler {
     /// A place for one request at a time, used again and again for those that come by this line.
     Exchange request(ReplyLine line);
 
