@@ -1,5 +1,6 @@
 package dev.cairn.linux;
 
+import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.FunctionDescriptor;
 import java.lang.foreign.Linker;
@@ -41,13 +42,39 @@ final class Binding {
         return MEMORY.get();
     }
 
-    static int errno(MemorySegment memory) {
-        return (int) ERRNO.get(memory, 0L);
+    /// What a call returned, or the negated errno.
+    static long answer(long returned, MemorySegment errno) {
+        return returned >= 0 ? returned : -(int) ERRNO.get(errno, 0L);
     }
 
-    /// What a call returned, or the negated errno.
-    static int answer(int returned, MemorySegment errno) {
-        return returned >= 0 ? returned : -errno(errno);
+    /// One call of a handle. The arena is for its arguments.
+    interface Call {
+        long on(MemorySegment errno, Arena arena) throws Throwable;
+    }
+
+    /// Makes a call and returns its [#answer]. This allocates, so the calls that move or flush data invoke their handles themselves.
+    static int run(String name, Call call) {
+        var errno = errnoMemory();
+        try (var arena = Arena.ofConfined()) {
+            return (int) answer(call.on(errno, arena), errno);
+        } catch (Throwable t) {
+            throw broken(name, t);
+        }
+    }
+
+    /// As [#run], and again while a signal interrupts the call.
+    static int runRepeating(String name, Call call) {
+        while (true) {
+            int answer = run(name, call);
+            if (answer != -Libc.EINTR) return answer;
+        }
+    }
+
+    /// As [#run], for callers that cannot go on after a failure.
+    static int runOrThrow(String name, Call call) throws IOException {
+        int answer = run(name, call);
+        if (answer < 0) throw new IOException(name + ": " + Libc.reason(-answer));
+        return answer;
     }
 
     /// invokeExact declares Throwable; the calls themselves throw nothing but errors of the JVM.

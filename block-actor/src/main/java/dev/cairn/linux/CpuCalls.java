@@ -1,9 +1,7 @@
 package dev.cairn.linux;
 
-import static dev.cairn.linux.Binding.answer;
-import static dev.cairn.linux.Binding.broken;
 import static dev.cairn.linux.Binding.call;
-import static dev.cairn.linux.Binding.errnoMemory;
+import static dev.cairn.linux.Binding.run;
 import static java.lang.foreign.ValueLayout.ADDRESS;
 import static java.lang.foreign.ValueLayout.JAVA_BYTE;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
@@ -40,31 +38,17 @@ public final class CpuCalls {
     /// @param thread 0: the calling one
     /// @return 0 or minus errno
     public static int setAffinity(int thread, MemorySegment mask) {
-        var errno = errnoMemory();
-        try {
-            return answer((int) SCHED_SETAFFINITY.invokeExact(errno, thread, mask.byteSize(), mask), errno);
-        } catch (Throwable t) {
-            throw broken("sched_setaffinity", t);
-        }
+        return run("sched_setaffinity", (errno, _) -> (int) SCHED_SETAFFINITY.invokeExact(errno, thread, mask.byteSize(), mask));
     }
 
     /// Where a thread may run.
     ///
     /// @return 0 or minus errno
     public static int affinity(int thread, MemorySegment mask) {
-        var errno = errnoMemory();
-        try {
-            return answer((int) SCHED_GETAFFINITY.invokeExact(errno, thread, mask.byteSize(), mask), errno);
-        } catch (Throwable t) {
-            throw broken("sched_getaffinity", t);
-        }
+        return run("sched_getaffinity", (errno, _) -> (int) SCHED_GETAFFINITY.invokeExact(errno, thread, mask.byteSize(), mask));
     }
 
     public static int threadId() {
-        try {
-            return (int) (long) GETTID.invokeExact(errnoMemory(), SYS_GETTID);
-        } catch (Throwable t) {
-            throw broken("gettid", t);
-        }
+        return run("gettid", (errno, _) -> (long) GETTID.invokeExact(errno, SYS_GETTID));
     }
 }

@@ -1,8 +1,7 @@
 package dev.cairn.linux;
 
 import static dev.cairn.linux.Binding.answer;
-import static dev.cairn.linux.Binding.broken;
-import static dev.cairn.linux.Binding.errnoMemory;
+import static dev.cairn.linux.Binding.run;
 import static dev.cairn.linux.Binding.variadic;
 import static java.lang.foreign.ValueLayout.ADDRESS;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
@@ -25,14 +24,11 @@ public final class DiskCalls {
 
     /// Takes an open file description lock, which lasts until `fd` is closed. EAGAIN says that another one is in the way.
     public static int tryLock(int fd, boolean exclusive) {
-        var errno = errnoMemory();
-        try (var arena = Arena.ofConfined()) {
+        return run("fcntl", (errno, arena) -> {
             var lock = arena.allocate(FLOCK_BYTES, Long.BYTES);
             lock.set(JAVA_SHORT, 0, exclusive ? F_WRLCK : F_RDLCK);
-            return answer((int) FCNTL.invokeExact(errno, fd, F_OFD_SETLK, lock), errno);
-        } catch (Throwable t) {
-            throw broken("fcntl", t);
-        }
+            return (int) FCNTL.invokeExact(errno, fd, F_OFD_SETLK, lock);
+        });
     }
 
     /// The smallest unit of direct I/O.

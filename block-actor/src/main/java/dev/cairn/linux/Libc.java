@@ -9,6 +9,8 @@ import static dev.cairn.linux.Binding.answer;
 import static dev.cairn.linux.Binding.broken;
 import static dev.cairn.linux.Binding.call;
 import static dev.cairn.linux.Binding.errnoMemory;
+import static dev.cairn.linux.Binding.run;
+import static dev.cairn.linux.Binding.runRepeating;
 import static dev.cairn.linux.Binding.variadic;
 import static java.lang.foreign.ValueLayout.ADDRESS;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
@@ -52,43 +54,26 @@ public final class Libc {
     private static final MethodHandle STATX =
             call("statx", JAVA_INT, JAVA_INT, ADDRESS, JAVA_INT, JAVA_INT, ADDRESS);
 
-    /// Memory that one thread reuses for all its calls; freed with the thread.
-    private static final class Scratch {
-        final MemorySegment errno;
-        final MemorySegment iovec;
-        final MemorySegment range;
+    /// Memory that one thread reuses for [#preadNoWait]; freed with the thread.
+    private record Scratch(MemorySegment errno, MemorySegment iovec) {}
 
-        Scratch() {
-            var arena = Arena.ofAuto();
-            errno = errnoMemory();
-            iovec = arena.allocate(16, 8);
-            range = arena.allocate(16, 8);
-        }
-    }
-
-    private static final ThreadLocal<Scratch> SCRATCH = ThreadLocal.withInitial(Scratch::new);
+    private static final ThreadLocal<Scratch> SCRATCH =
+            ThreadLocal.withInitial(() -> new Scratch(errnoMemory(), Arena.ofAuto().allocate(16, 8)));
 
     private Libc() {}
 
     /// @param path of any length, as [FileNames] writes it
     public static int open(String path, int flags) {
-        var scratch = SCRATCH.get();
-        try (var arena = Arena.ofConfined(); var near = new ShortPath(path)) {
-            var name = near.cString(arena);
-            while (true) {
-                int fd = (int) OPEN.invokeExact(scratch.errno, name, flags, 0);     // a new file is nobody else's
-                if (fd >= 0) return fd;
-                if (errno(scratch) != EINTR) return -errno(scratch);
-            }
-        } catch (Throwable t) {
-            throw broken("open", t);
+        try (var near = new ShortPath(path)) {
+            // Mode 0: a new file is nobody else's.
+            return runRepeating("open", (errno, arena) -> (int) OPEN.invokeExact(errno, near.cString(arena), flags, 0));
         }
     }
 
     /// Bound when first asked for: a node that has no use for it starts without the milliseconds.
     private static final class ByHandle {
         /// struct file_handle of a FUSE file system: length and type, and then the node's number, its upper half first, and its generation.
-        static final int BYTES = 20, HANDLE_BYTES = 12, TYPE = 0x81;
+        static final int HANDLE_BYTES = 12, TYPE = 0x81;
         static final MethodHandle OPEN = call("open_by_handle_at", JAVA_INT, JAVA_INT, ADDRESS, JAVA_INT);
     }
 
@@ -96,37 +81,23 @@ public final class Libc {
     ///
     /// @param mount a descriptor of anything on the mount
     public static int openInode(int mount, long ino, int flags) {
-        var errno = errnoMemory();
-        try (var arena = Arena.ofConfined()) {
-            var handle = arena.allocate(ByHandle.BYTES, 8);
-            handle.set(JAVA_INT, 0, ByHandle.HANDLE_BYTES);
-            handle.set(JAVA_INT, 4, ByHandle.TYPE);
-            handle.set(JAVA_INT, 8, (int) (ino >>> 32));
-            handle.set(JAVA_INT, 12, (int) ino);
-            return answer((int) ByHandle.OPEN.invokeExact(errno, mount, handle, flags), errno);
-        } catch (Throwable t) {
-            throw broken("open_by_handle_at", t);
-        }
+        return run("open_by_handle_at", (errno, arena) -> {
+            var handle = arena.allocateFrom(JAVA_INT, ByHandle.HANDLE_BYTES, ByHandle.TYPE, (int) (ino >>> 32), (int) ino, 0);
+            return (int) ByHandle.OPEN.invokeExact(errno, mount, handle, flags);
+        });
     }
 
     /// Not repeated on EINTR: Linux has given the descriptor back by then, and another thread may have got it.
     public static int close(int fd) {
-        var scratch = SCRATCH.get();
-        try {
-            int answer = (int) CLOSE.invokeExact(scratch.errno, fd);
-            return answer >= 0 ? 0 : -errno(scratch);
-        } catch (Throwable t) {
-            throw broken("close", t);
-        }
+        return run("close", (errno, _) -> (int) CLOSE.invokeExact(errno, fd));
     }
 
     public static long pread(int fd, MemorySegment into, long bytes, long offset) {
-        var scratch = SCRATCH.get();
+        var errno = errnoMemory();
         try {
             while (true) {
-                long count = (long) PREAD.invokeExact(scratch.errno, fd, into, bytes, offset);
-                if (count >= 0) return count;
-                if (errno(scratch) != EINTR) return -errno(scratch);
+                long count = answer((long) PREAD.invokeExact(errno, fd, into, bytes, offset), errno);
+                if (count != -EINTR) return count;
             }
         } catch (Throwable t) {
             throw broken("pread", t);
@@ -134,12 +105,11 @@ public final class Libc {
     }
 
     public static long pwrite(int fd, MemorySegment from, long bytes, long offset) {
-        var scratch = SCRATCH.get();
+        var errno = errnoMemory();
         try {
             while (true) {
-                long count = (long) PWRITE.invokeExact(scratch.errno, fd, from, bytes, offset);
-                if (count >= 0) return count;
-                if (errno(scratch) != EINTR) return -errno(scratch);
+                long count = answer((long) PWRITE.invokeExact(errno, fd, from, bytes, offset), errno);
+                if (count != -EINTR) return count;
             }
         } catch (Throwable t) {
             throw broken("pwrite", t);
@@ -149,37 +119,29 @@ public final class Libc {
     /// pread that answers -EAGAIN, or less than asked, instead of waiting for the disk.
     public static long preadNoWait(int fd, MemorySegment into, long bytes, long offset) {
         var scratch = SCRATCH.get();
+        var errno = scratch.errno;
         scratch.iovec.set(ValueLayout.JAVA_LONG, 0, into.address());
         scratch.iovec.set(ValueLayout.JAVA_LONG, 8, bytes);
         try {
             while (true) {
-                long count = (long) PREADV2.invokeExact(scratch.errno, fd, scratch.iovec, 1, offset, RWF_NOWAIT);
-                if (count >= 0) return count;
-                if (errno(scratch) != EINTR) return -errno(scratch);
+                long count = answer((long) PREADV2.invokeExact(errno, fd, scratch.iovec, 1, offset, RWF_NOWAIT), errno);
+                if (count != -EINTR) return count;
             }
         } catch (Throwable t) {
             throw broken("preadv2", t);
         }
     }
 
-    /// Bound when first asked for, as [MemoryFiles].
+    /// Bound when first asked for, as [ByHandle].
     private static final class Page {
-        static final int BYTES = bytes();
-
-        private static int bytes() {
-            try {
-                return (int) call("getpagesize", JAVA_INT).invokeExact(errnoMemory());
-            } catch (Throwable t) {
-                throw broken("getpagesize", t);
-            }
-        }
+        static final int BYTES = run("getpagesize", (errno, _) -> (int) call("getpagesize", JAVA_INT).invokeExact(errno));
     }
 
     public static int pageBytes() {
         return Page.BYTES;
     }
 
-    /// Bound when first asked for, as [MemoryFiles].
+    /// Bound when first asked for, as [ByHandle].
     private static final class Streams {
         static final MethodHandle READ = call("read", JAVA_LONG, JAVA_INT, ADDRESS, JAVA_LONG);
         static final MethodHandle WRITE = call("write", JAVA_LONG, JAVA_INT, ADDRESS, JAVA_LONG);
@@ -190,9 +152,8 @@ public final class Libc {
         var errno = errnoMemory();
         try {
             while (true) {
-                long count = (long) Streams.READ.invokeExact(errno, fd, into, bytes);
-                if (count >= 0) return count;
-                if (Binding.errno(errno) != EINTR) return -Binding.errno(errno);
+                long count = answer((long) Streams.READ.invokeExact(errno, fd, into, bytes), errno);
+                if (count != -EINTR) return count;
             }
         } catch (Throwable t) {
             throw broken("read", t);
@@ -203,9 +164,8 @@ public final class Libc {
         var errno = errnoMemory();
         try {
             while (true) {
-                long count = (long) Streams.WRITE.invokeExact(errno, fd, from, bytes);
-                if (count >= 0) return count;
-                if (Binding.errno(errno) != EINTR) return -Binding.errno(errno);
+                long count = answer((long) Streams.WRITE.invokeExact(errno, fd, from, bytes), errno);
+                if (count != -EINTR) return count;
             }
         } catch (Throwable t) {
             throw broken("write", t);
@@ -217,16 +177,15 @@ public final class Libc {
         var errno = errnoMemory();
         try {
             while (true) {
-                long written = (long) Streams.WRITEV.invokeExact(errno, fd, vectors, count);
-                if (written >= 0) return written;
-                if (Binding.errno(errno) != EINTR) return -Binding.errno(errno);
+                long written = answer((long) Streams.WRITEV.invokeExact(errno, fd, vectors, count), errno);
+                if (written != -EINTR) return written;
             }
         } catch (Throwable t) {
             throw broken("writev", t);
         }
     }
 
-    /// Bound when first asked for, as [MemoryFiles].
+    /// Bound when first asked for, as [ByHandle].
     private static final class Mapping {
         static final int PROT_READ_WRITE = 3, MAP_PRIVATE_ANONYMOUS = 0x22, MAP_SHARED_POPULATE = 0x8001;
         static final MethodHandle MMAP = call("mmap", ADDRESS, ADDRESS, JAVA_LONG, JAVA_INT, JAVA_INT, JAVA_INT, JAVA_LONG);
@@ -255,14 +214,10 @@ public final class Libc {
     }
 
     private static void unmap(MemorySegment mapped) {
-        try {
-            var _ = (int) Mapping.MUNMAP.invokeExact(errnoMemory(), mapped, mapped.byteSize());
-        } catch (Throwable t) {
-            throw broken("munmap", t);
-        }
+        run("munmap", (errno, _) -> (int) Mapping.MUNMAP.invokeExact(errno, mapped, mapped.byteSize()));
     }
 
-    /// Bound when first asked for, as [MemoryFiles].
+    /// Bound when first asked for, as [ByHandle].
     private static final class Process {
         static final MethodHandle GETEUID = call("geteuid", JAVA_INT), GETEGID = call("getegid", JAVA_INT);
     }
@@ -284,12 +239,11 @@ public final class Libc {
     }
 
     public static int fdatasync(int fd) {
-        var scratch = SCRATCH.get();
+        var errno = errnoMemory();
         try {
             while (true) {
-                int answer = (int) FDATASYNC.invokeExact(scratch.errno, fd);
-                if (answer >= 0) return 0;
-                if (errno(scratch) != EINTR) return -errno(scratch);
+                int answer = (int) answer((int) FDATASYNC.invokeExact(errno, fd), errno);
+                if (answer != -EINTR) return answer;
             }
         } catch (Throwable t) {
             throw broken("fdatasync", t);
@@ -298,12 +252,11 @@ public final class Libc {
 
     /// Begins to write what is dirty in the whole file, without waiting for it.
     public static int startWriteBack(int fd) {
-        var scratch = SCRATCH.get();
+        var errno = errnoMemory();
         try {
             while (true) {
-                int answer = (int) SYNC_FILE_RANGE.invokeExact(scratch.errno, fd, 0L, 0L, SYNC_FILE_RANGE_WRITE);
-                if (answer >= 0) return 0;
-                if (errno(scratch) != EINTR) return -errno(scratch);
+                int answer = (int) answer((int) SYNC_FILE_RANGE.invokeExact(errno, fd, 0L, 0L, SYNC_FILE_RANGE_WRITE), errno);
+                if (answer != -EINTR) return answer;
             }
         } catch (Throwable t) {
             throw broken("sync_file_range", t);
@@ -311,70 +264,36 @@ public final class Libc {
     }
 
     public static int punchHole(int fd, long offset, long bytes) {
-        var scratch = SCRATCH.get();
-        try {
-            while (true) {
-                int answer = (int) FALLOCATE.invokeExact(scratch.errno, fd,
-                        FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, bytes);
-                if (answer >= 0) return 0;
-                if (errno(scratch) != EINTR) return -errno(scratch);
-            }
-        } catch (Throwable t) {
-            throw broken("fallocate", t);
-        }
+        return runRepeating("fallocate", (errno, _) ->
+                (int) FALLOCATE.invokeExact(errno, fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, bytes));
     }
 
     public static int flock(int fd, int how) {
-        var scratch = SCRATCH.get();
-        try {
-            while (true) {
-                int answer = (int) FLOCK.invokeExact(scratch.errno, fd, how);
-                if (answer >= 0) return 0;
-                if (errno(scratch) != EINTR) return -errno(scratch);
-            }
-        } catch (Throwable t) {
-            throw broken("flock", t);
-        }
+        return runRepeating("flock", (errno, _) -> (int) FLOCK.invokeExact(errno, fd, how));
     }
 
     /// The priority of the calling thread, as nice(1) has it. What has failed is left as it was.
     public static void setNice(int nice) {
-        try {
-            int _ = (int) SETPRIORITY.invokeExact(SCRATCH.get().errno, 0, 0, nice);
-        } catch (Throwable t) {
-            throw broken("setpriority", t);
-        }
+        run("setpriority", (errno, _) -> (int) SETPRIORITY.invokeExact(errno, 0, 0, nice));
     }
 
     /// The size of a block device in bytes.
     public static long blockDeviceBytes(int fd) {
-        var scratch = SCRATCH.get();
-        int answer = ioctl(scratch, fd, BLKGETSIZE64);
-        return answer < 0 ? answer : scratch.range.get(ValueLayout.JAVA_LONG, 0);
+        try (var arena = Arena.ofConfined()) {
+            var bytes = arena.allocate(JAVA_LONG);
+            int answer = ioctl(fd, BLKGETSIZE64, bytes);
+            return answer < 0 ? answer : bytes.get(JAVA_LONG, 0);
+        }
     }
 
     public static int discard(int fd, long offset, long bytes) {
-        var scratch = SCRATCH.get();
-        scratch.range.set(ValueLayout.JAVA_LONG, 0, offset);
-        scratch.range.set(ValueLayout.JAVA_LONG, 8, bytes);
-        return ioctl(scratch, fd, BLKDISCARD);
-    }
-
-    private static int ioctl(Scratch scratch, int fd, long request) {
-        return ioctl(fd, request, scratch.range);
+        try (var arena = Arena.ofConfined()) {
+            return ioctl(fd, BLKDISCARD, arena.allocateFrom(JAVA_LONG, offset, bytes));
+        }
     }
 
     public static int ioctl(int fd, long request, MemorySegment argument) {
-        var errno = errnoMemory();
-        try {
-            while (true) {
-                int answer = (int) IOCTL.invokeExact(errno, fd, request, argument);
-                if (answer >= 0) return answer;
-                if (Binding.errno(errno) != EINTR) return -Binding.errno(errno);
-            }
-        } catch (Throwable t) {
-            throw broken("ioctl", t);
-        }
+        return runRepeating("ioctl", (errno, _) -> (int) IOCTL.invokeExact(errno, fd, request, argument));
     }
 
     /// What stat(2) says. A device number is `major << 32 | minor`.
@@ -418,20 +337,14 @@ public final class Libc {
 
     // statx and not stat: its structure is the same on every architecture.
     static StatAnswer statx(int fd, MemorySegment path, int flags) {
-        var scratch = SCRATCH.get();
         try (var arena = Arena.ofConfined()) {
             var out = arena.allocate(256, 8);
-            while (true) {
-                int answer = (int) STATX.invokeExact(scratch.errno, fd, path, flags, STATX_BASIC_STATS, out);
-                if (answer >= 0) break;
-                if (errno(scratch) != EINTR) return new StatAnswer(errno(scratch), null);
-            }
+            int answer = runRepeating("statx", (errno, _) -> (int) STATX.invokeExact(errno, fd, path, flags, STATX_BASIC_STATS, out));
+            if (answer < 0) return new StatAnswer(-answer, null);
             return new StatAnswer(0, new Stat(
                     Short.toUnsignedInt(out.get(ValueLayout.JAVA_SHORT, 28)),
                     deviceNumber(out, 136), out.get(ValueLayout.JAVA_LONG, 32),
                     out.get(ValueLayout.JAVA_LONG, 40), deviceNumber(out, 128)));
-        } catch (Throwable t) {
-            throw broken("statx", t);
         }
     }
 
@@ -441,10 +354,6 @@ public final class Libc {
 
     public static long deviceNumber(int major, int minor) {
         return (long) major << 32 | Integer.toUnsignedLong(minor);
-    }
-
-    private static int errno(Scratch scratch) {
-        return Binding.errno(scratch.errno);
     }
 
     /// An errno in words, for messages.

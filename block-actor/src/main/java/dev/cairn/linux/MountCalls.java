@@ -1,14 +1,13 @@
 package dev.cairn.linux;
 
-import static dev.cairn.linux.Binding.answer;
 import static dev.cairn.linux.Binding.broken;
 import static dev.cairn.linux.Binding.call;
-import static dev.cairn.linux.Binding.errno;
 import static dev.cairn.linux.Binding.errnoMemory;
-import static dev.cairn.linux.Libc.EINTR;
+import static dev.cairn.linux.Binding.run;
+import static dev.cairn.linux.Binding.runOrThrow;
+import static dev.cairn.linux.Binding.runRepeating;
 import static dev.cairn.linux.Libc.O_CLOEXEC;
 import static dev.cairn.linux.Libc.read;
-import static dev.cairn.linux.Libc.reason;
 import static java.lang.foreign.ValueLayout.ADDRESS;
 import static java.lang.foreign.ValueLayout.JAVA_BYTE;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
@@ -24,6 +23,7 @@ public final class MountCalls {
     public static final long MS_RDONLY = 1, MS_NOSUID = 2, MS_NODEV = 4, MS_NOEXEC = 8, MS_SYNCHRONOUS = 16, MS_DIRSYNC = 128,
             MS_NOSYMFOLLOW = 256, MS_NOATIME = 1024, MS_NODIRATIME = 2048;
     public static final int MNT_FORCE = 1, MNT_DETACH = 2;
+    private static final int MSG_CMSG_CLOEXEC = 0x40000000;
 
     private static final MethodHandle MOUNT =
             call("mount", JAVA_INT, ADDRESS, ADDRESS, ADDRESS, JAVA_LONG, ADDRESS);
@@ -43,32 +43,17 @@ public final class MountCalls {
     private MountCalls() {}
 
     public static int mount(String source, String target, String type, long flags, String options) {
-        try (var arena = Arena.ofConfined()) {
-            var errno = errnoMemory();
-            return answer((int) MOUNT.invokeExact(errno, arena.allocateFrom(source), arena.allocateFrom(target),
-                    arena.allocateFrom(type), flags, arena.allocateFrom(options)), errno);
-        } catch (Throwable t) {
-            throw broken("mount", t);
-        }
+        return run("mount", (errno, arena) -> (int) MOUNT.invokeExact(errno, arena.allocateFrom(source), arena.allocateFrom(target),
+                arena.allocateFrom(type), flags, arena.allocateFrom(options)));
     }
 
     public static int umount2(String target, int flags) {
-        try (var arena = Arena.ofConfined()) {
-            var errno = errnoMemory();
-            return answer((int) UMOUNT2.invokeExact(errno, arena.allocateFrom(target), flags), errno);
-        } catch (Throwable t) {
-            throw broken("umount2", t);
-        }
+        return run("umount2", (errno, arena) -> (int) UMOUNT2.invokeExact(errno, arena.allocateFrom(target), flags));
     }
 
     /// 0 or minus errno; what statfs(2) says is not looked at.
     public static int statfs(String path) {
-        try (var arena = Arena.ofConfined()) {
-            var errno = errnoMemory();
-            return answer((int) STATFS.invokeExact(errno, arena.allocateFrom(path), arena.allocate(256, 8)), errno);
-        } catch (Throwable t) {
-            throw broken("statfs", t);
-        }
+        return run("statfs", (errno, arena) -> (int) STATFS.invokeExact(errno, arena.allocateFrom(path), arena.allocate(256, 8)));
     }
 
     // ---- for fusermount3: a child process that inherits one end of a socket, and the file descriptor it sends
@@ -78,30 +63,18 @@ public final class MountCalls {
     /// Two connected sockets; both are inherited by children.
     public static int[] socketPair(int type) throws IOException {
         try (var arena = Arena.ofConfined()) {
-            var errno = errnoMemory();
             var pair = arena.allocate(JAVA_INT, 2);
-            int r = answer((int) SOCKETPAIR.invokeExact(errno, 1 /* AF_UNIX */, type, 0, pair), errno);
-            if (r < 0) throw new IOException("socketpair: " + reason(-r));
-            return new int[] {pair.getAtIndex(JAVA_INT, 0), pair.getAtIndex(JAVA_INT, 1)};
-        } catch (IOException e) {
-            throw e;
-        } catch (Throwable t) {
-            throw broken("socketpair", t);
+            runOrThrow("socketpair", (errno, _) -> (int) SOCKETPAIR.invokeExact(errno, 1 /* AF_UNIX */, type, 0, pair));
+            return pair.toArray(JAVA_INT);
         }
     }
 
     /// A pipe that closes on exec, read end first: its write end reaches a child only as the stderr that [#spawn] makes of it.
     public static int[] pipe() throws IOException {
         try (var arena = Arena.ofConfined()) {
-            var errno = errnoMemory();
             var pair = arena.allocate(JAVA_INT, 2);
-            int r = answer((int) PIPE2.invokeExact(errno, pair, O_CLOEXEC), errno);
-            if (r < 0) throw new IOException("pipe2: " + reason(-r));
-            return new int[] {pair.getAtIndex(JAVA_INT, 0), pair.getAtIndex(JAVA_INT, 1)};
-        } catch (IOException e) {
-            throw e;
-        } catch (Throwable t) {
-            throw broken("pipe2", t);
+            runOrThrow("pipe2", (errno, _) -> (int) PIPE2.invokeExact(errno, pair, O_CLOEXEC));
+            return pair.toArray(JAVA_INT);
         }
     }
 
@@ -128,17 +101,11 @@ public final class MountCalls {
     /// Waits for a child; its exit status, 128 + signal when one killed it, or minus errno.
     public static int waitFor(int pid) {
         try (var arena = Arena.ofConfined()) {
-            var errno = errnoMemory();
             var status = arena.allocate(JAVA_INT);
-            int r;
-            do {
-                r = answer((int) WAITPID.invokeExact(errno, pid, status, 0), errno);
-            } while (r == -EINTR);
+            int r = runRepeating("waitpid", (errno, _) -> (int) WAITPID.invokeExact(errno, pid, status, 0));
             if (r < 0) return r;
             int s = status.get(JAVA_INT, 0);
             return (s & 0x7f) == 0 ? s >> 8 & 0xff : 128 + (s & 0x7f);
-        } catch (Throwable t) {
-            throw broken("waitpid", t);
         }
     }
 
@@ -147,7 +114,6 @@ public final class MountCalls {
     /// @return the descriptor, closed on exec; minus errno; or 0 when the other end closed or sent no descriptor
     public static int receiveDescriptor(int socket) {
         try (var arena = Arena.ofConfined()) {
-            var errno = errnoMemory();
             var data = arena.allocate(8, 8);
             var vector = arena.allocate(16, 8);
             vector.set(ADDRESS, 0, data);
@@ -160,17 +126,11 @@ public final class MountCalls {
             message.set(JAVA_LONG, 24, 1);
             message.set(ADDRESS, 32, control);
             message.set(JAVA_LONG, 40, control.byteSize());
-            long n;
-            do {
-                n = (long) RECVMSG.invokeExact(errno, socket, message, 0x40000000 /* MSG_CMSG_CLOEXEC */);
-                if (n < 0) n = -errno(errno);
-            } while (n == -EINTR);
-            if (n < 0) return (int) n;
+            int n = runRepeating("recvmsg", (errno, _) -> (long) RECVMSG.invokeExact(errno, socket, message, MSG_CMSG_CLOEXEC));
+            if (n < 0) return n;
             boolean carriesOne = n > 0 && message.get(JAVA_LONG, 40) >= 20 && control.get(JAVA_LONG, 0) >= 20
                     && control.get(JAVA_INT, 8) == 1 /* SOL_SOCKET */ && control.get(JAVA_INT, 12) == 1 /* SCM_RIGHTS */;
             return carriesOne ? control.get(JAVA_INT, 16) : 0;
-        } catch (Throwable t) {
-            throw broken("recvmsg", t);
         }
     }
 

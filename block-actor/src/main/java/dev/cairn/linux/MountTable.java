@@ -9,6 +9,8 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -16,6 +18,7 @@ import java.util.stream.Stream;
 /// dead one.
 public record MountTable(List<Entry> entries) {
     private static final Path MOUNTINFO = Path.of("/proc/self/mountinfo");
+    private static final Pattern ESCAPE = Pattern.compile("\\\\([0-3][0-7]{2})");
 
     /// @param id      another one for each mount
     /// @param device  of the file system, as `major:minor`
@@ -63,26 +66,8 @@ public record MountTable(List<Entry> entries) {
 
     /// A column of this or another table in /proc, read as ISO-8859-1.
     public static String unescaped(String text) {
-        var bytes = text.getBytes(StandardCharsets.ISO_8859_1);
-        var plain = new byte[bytes.length];
-        int length = 0;
-        for (int i = 0; i < bytes.length; i++) {
-            if (bytes[i] == '\\' && i + 3 < bytes.length && octal(bytes, i + 1) >= 0) {
-                plain[length++] = (byte) octal(bytes, i + 1);
-                i += 3;
-            } else {
-                plain[length++] = bytes[i];
-            }
-        }
-        return new String(plain, 0, length, StandardCharsets.UTF_8);
-    }
-
-    private static int octal(byte[] bytes, int at) {
-        int value = 0;
-        for (int i = at; i < at + 3; i++) {
-            if (bytes[i] < '0' || bytes[i] > '7') return -1;
-            value = value * 8 + bytes[i] - '0';
-        }
-        return value <= 0xff ? value : -1;
+        var plain = ESCAPE.matcher(text)
+                .replaceAll(octal -> Matcher.quoteReplacement(Character.toString(Integer.parseInt(octal.group(1), 8))));
+        return new String(plain.getBytes(StandardCharsets.ISO_8859_1), StandardCharsets.UTF_8);
     }
 }

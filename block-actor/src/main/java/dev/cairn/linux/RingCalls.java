@@ -3,11 +3,11 @@ package dev.cairn.linux;
 import static dev.cairn.linux.Binding.answer;
 import static dev.cairn.linux.Binding.broken;
 import static dev.cairn.linux.Binding.call;
-import static dev.cairn.linux.Binding.errno;
 import static dev.cairn.linux.Binding.errnoMemory;
+import static dev.cairn.linux.Binding.run;
+import static dev.cairn.linux.Binding.runOrThrow;
 import static dev.cairn.linux.Binding.variadic;
 import static dev.cairn.linux.Libc.O_CLOEXEC;
-import static dev.cairn.linux.Libc.reason;
 import static java.lang.foreign.ValueLayout.ADDRESS;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
 import static java.lang.foreign.ValueLayout.JAVA_LONG;
@@ -33,9 +33,8 @@ public final class RingCalls {
     public static int ioUringEnter(int ring, int submit, int complete, int flags) {
         var errno = errnoMemory();
         try {
-            long n = (long) IO_URING_ENTER.invokeExact(errno, (long) SYS_IO_URING_ENTER, ring, submit, complete, flags,
-                    MemorySegment.NULL, 0L);
-            return n >= 0 ? (int) n : -errno(errno);
+            return (int) answer((long) IO_URING_ENTER.invokeExact(errno, (long) SYS_IO_URING_ENTER, ring, submit, complete, flags,
+                    MemorySegment.NULL, 0L), errno);
         } catch (Throwable t) {
             throw broken("io_uring_enter", t);
         }
@@ -43,39 +42,19 @@ public final class RingCalls {
 
     /// @return the ring's descriptor, closed on exec, or minus errno
     public static int ioUringSetup(int entries, MemorySegment params) {
-        var errno = errnoMemory();
-        try {
-            long fd = (long) IO_URING_SETUP.invokeExact(errno, (long) SYS_IO_URING_SETUP, entries, params);
-            return answer((int) fd, errno);
-        } catch (Throwable t) {
-            throw broken("io_uring_setup", t);
-        }
+        return run("io_uring_setup", (errno, _) -> (long) IO_URING_SETUP.invokeExact(errno, (long) SYS_IO_URING_SETUP, entries, params));
     }
 
     /// @param count of what there is at `argument`
     /// @return 0 or positive as the operation says, or minus errno
     public static int ioUringRegister(int ring, int operation, MemorySegment argument, int count) {
-        var errno = errnoMemory();
-        try {
-            long n = (long) IO_URING_REGISTER.invokeExact(errno, (long) SYS_IO_URING_REGISTER, ring, operation, argument, count);
-            return n >= 0 ? (int) n : -errno(errno);
-        } catch (Throwable t) {
-            throw broken("io_uring_register", t);
-        }
+        return run("io_uring_register", (errno, _) ->
+                (long) IO_URING_REGISTER.invokeExact(errno, (long) SYS_IO_URING_REGISTER, ring, operation, argument, count));
     }
 
     /// A counter to be waited for, closed on exec.
     public static int eventfd() throws IOException {
-        var errno = errnoMemory();
-        try {
-            int fd = answer((int) EVENTFD.invokeExact(errno, 0, O_CLOEXEC), errno);
-            if (fd < 0) throw new IOException("eventfd: " + reason(-fd));
-            return fd;
-        } catch (IOException e) {
-            throw e;
-        } catch (Throwable t) {
-            throw broken("eventfd", t);
-        }
+        return runOrThrow("eventfd", (errno, _) -> (int) EVENTFD.invokeExact(errno, 0, O_CLOEXEC));
     }
 
     /// Adds one to what [#eventfd] gave.

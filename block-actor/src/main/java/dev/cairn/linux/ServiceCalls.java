@@ -1,9 +1,7 @@
 package dev.cairn.linux;
 
-import static dev.cairn.linux.Binding.answer;
-import static dev.cairn.linux.Binding.broken;
 import static dev.cairn.linux.Binding.call;
-import static dev.cairn.linux.Binding.errnoMemory;
+import static dev.cairn.linux.Binding.run;
 import static dev.cairn.linux.Binding.variadic;
 import static java.lang.foreign.ValueLayout.ADDRESS;
 import static java.lang.foreign.ValueLayout.JAVA_BYTE;
@@ -11,7 +9,6 @@ import static java.lang.foreign.ValueLayout.JAVA_INT;
 import static java.lang.foreign.ValueLayout.JAVA_LONG;
 import static java.lang.foreign.ValueLayout.JAVA_SHORT;
 
-import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.nio.charset.StandardCharsets;
 
@@ -29,41 +26,33 @@ public final class ServiceCalls {
     /// Marks this thread, and the threads that it starts, as part of a file system's write path: when memory is short, the
     /// kernel does not make them wait for pages that only they can write. Needs Linux 5.6 and CAP_SYS_RESOURCE.
     public static int becomeIoFlusher() {
-        var errno = errnoMemory();
         var prctl = variadic("prctl", 1, JAVA_INT, JAVA_INT, JAVA_LONG, JAVA_LONG, JAVA_LONG, JAVA_LONG);
-        try {
-            return answer((int) prctl.invokeExact(errno, PR_SET_IO_FLUSHER, 1L, 0L, 0L, 0L), errno);
-        } catch (Throwable t) {
-            throw broken("prctl", t);
-        }
+        return run("prctl", (errno, _) -> (int) prctl.invokeExact(errno, PR_SET_IO_FLUSHER, 1L, 0L, 0L, 0L));
     }
 
     /// Sends one datagram to a Unix socket, which java.nio cannot do. Never waits: EAGAIN says that the receiver's queue is full.
     ///
     /// @param socketName a path, or `@` and a name in the abstract namespace
     public static int sendDatagram(String socketName, String text) {
-        var errno = errnoMemory();
         var socket = call("socket", JAVA_INT, JAVA_INT, JAVA_INT, JAVA_INT);
         var sendto = call("sendto", JAVA_LONG, JAVA_INT, ADDRESS, JAVA_LONG, JAVA_INT, ADDRESS, JAVA_INT);
         byte[] name = socketName.replaceFirst("^@", "\0").getBytes(StandardCharsets.UTF_8);
-        try (var arena = Arena.ofConfined()) {
-            int addressBytes = SUN_PATH_AT + name.length;
-            var address = arena.allocate(addressBytes, Short.BYTES);
-            address.set(JAVA_SHORT, 0, AF_UNIX);
-            MemorySegment.copy(name, 0, address, JAVA_BYTE, SUN_PATH_AT, name.length);
-            var message = arena.allocateFrom(JAVA_BYTE, text.getBytes(StandardCharsets.UTF_8));
-            int fd = answer((int) socket.invokeExact(errno, (int) AF_UNIX, SOCK_DGRAM | Libc.O_CLOEXEC, 0), errno);
-            if (fd < 0) {
-                return fd;
-            }
-            try {
-                long sent = (long) sendto.invokeExact(errno, fd, message, message.byteSize(), MSG_DONTWAIT, address, addressBytes);
-                return sent < 0 ? -Binding.errno(errno) : 0;
-            } finally {
-                Libc.close(fd);
-            }
-        } catch (Throwable t) {
-            throw broken("sendto", t);
+        int fd = run("socket", (errno, _) -> (int) socket.invokeExact(errno, (int) AF_UNIX, SOCK_DGRAM | Libc.O_CLOEXEC, 0));
+        if (fd < 0) {
+            return fd;
+        }
+        try {
+            int sent = run("sendto", (errno, arena) -> {
+                int addressBytes = SUN_PATH_AT + name.length;
+                var address = arena.allocate(addressBytes, Short.BYTES);
+                address.set(JAVA_SHORT, 0, AF_UNIX);
+                MemorySegment.copy(name, 0, address, JAVA_BYTE, SUN_PATH_AT, name.length);
+                var message = arena.allocateFrom(JAVA_BYTE, text.getBytes(StandardCharsets.UTF_8));
+                return (long) sendto.invokeExact(errno, fd, message, message.byteSize(), MSG_DONTWAIT, address, addressBytes);
+            });
+            return Math.min(sent, 0);
+        } finally {
+            Libc.close(fd);
         }
     }
 }

@@ -1,10 +1,7 @@
 package dev.cairn.linux;
 
-import static dev.cairn.linux.Binding.answer;
-import static dev.cairn.linux.Binding.broken;
 import static dev.cairn.linux.Binding.call;
-import static dev.cairn.linux.Binding.errno;
-import static dev.cairn.linux.Binding.errnoMemory;
+import static dev.cairn.linux.Binding.run;
 import static java.lang.foreign.ValueLayout.ADDRESS;
 import static java.lang.foreign.ValueLayout.JAVA_BYTE;
 import static java.lang.foreign.ValueLayout.JAVA_INT;
@@ -59,19 +56,6 @@ public final class TreeCalls {
         var string = arena.allocate(bytes.length + 1L);
         MemorySegment.copy(bytes, 0, string, JAVA_BYTE, 0, bytes.length);
         return string;
-    }
-
-    private interface Call {
-        int on(MemorySegment errno, Arena arena) throws Throwable;
-    }
-
-    private static int run(String name, Call call) {
-        var errno = errnoMemory();
-        try (var arena = Arena.ofConfined()) {
-            return answer(call.on(errno, arena), errno);
-        } catch (Throwable t) {
-            throw broken(name, t);
-        }
     }
 
     /// A directory, file, fifo, socket or device; the process's umask takes bits away.
@@ -142,20 +126,13 @@ public final class TreeCalls {
     }
 
     private static byte[] fill(String name, Filling call) throws IOException {
-        var errno = errnoMemory();
-        try (var arena = Arena.ofConfined()) {
-            var into = arena.allocate(XATTR_BYTES_MAX);
-            long bytes;
-            try {
-                bytes = call.on(errno, arena, into);
-            } catch (Throwable t) {
-                throw broken(name, t);
-            }
+        try (var memory = Arena.ofConfined()) {
+            var into = memory.allocate(XATTR_BYTES_MAX);
+            int bytes = run(name, (errno, arena) -> call.on(errno, arena, into));
             if (bytes >= 0) return into.asSlice(0, bytes).toArray(JAVA_BYTE);
             // Symbolic links and devices may have none, says the kernel.
-            int error = errno(errno);
-            if (error == ENODATA || error == Libc.EOPNOTSUPP) return null;
-            throw new IOException(name + ": " + Libc.reason(error));
+            if (bytes == -ENODATA || bytes == -Libc.EOPNOTSUPP) return null;
+            throw new IOException(name + ": " + Libc.reason(-bytes));
         }
     }
 }
