@@ -6,7 +6,7 @@ import java.lang.foreign.MemorySegment;
 /// Direct I/O wants whole blocks of the disk, in memory that is aligned as well. What is not so goes through a buffer; a write of a
 /// part of a block reads the block first. Nobody else writes to that block meanwhile: whoever writes has it for himself.
 final class DirectTransfer {
-    /// Disks with larger logical blocks are refused: [DeviceFile#checkShareable].
+    /// Disks with larger logical blocks are refused: [LocalDevice#checkShareable].
     static final int ALIGNMENT = 4096;
     private static final int BUFFER_BYTES = 1 << 20;
     private static final ThreadLocal<MemorySegment> BUFFER = ThreadLocal.withInitial(() -> Arena.ofAuto().allocate(BUFFER_BYTES, ALIGNMENT));

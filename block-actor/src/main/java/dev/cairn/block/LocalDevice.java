@@ -1,10 +1,20 @@
 package dev.cairn.block;
 
+import dev.cairn.linux.DiskCalls;
+import dev.cairn.linux.Libc;
 import java.lang.foreign.MemorySegment;
 import java.nio.file.Path;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.IntUnaryOperator;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
-/// A file or block device of this machine. It is locked while open: mkfs, or a node that wants it for itself, finds it in use.
+/// A file or block device of this machine: bytes at offsets, errors in words. It is locked while open: mkfs, or a node that wants it
+/// for itself, finds it in use.
 public final class LocalDevice implements BlockDevice {
+    private static final Logger LOG = LoggerFactory.getLogger(LocalDevice.class);
+
     /// How a device is opened.
     public enum Mode {
         /// For one process alone.
@@ -16,31 +26,93 @@ public final class LocalDevice implements BlockDevice {
         READ_ONLY
     }
 
-    private final DeviceFile file;
+    private final String name;
+    private final int fd;
+    private final Libc.Stat stat;
+    private final long bytes;
+    /// Other nodes have it open, too.
+    private final boolean shared;
     private final int blockBytes;
     private volatile long blocks;
 
-    LocalDevice(DeviceFile file, int blockBytes, long blocks) {
-        if (blockBytes < 512 || Integer.bitCount(blockBytes) != 1)
-            throw new IllegalArgumentException("block of " + blockBytes + " bytes");
-        if (blocks < 0 || blocks > Long.MAX_VALUE / blockBytes)
-            throw new IllegalArgumentException("device of " + blocks + " blocks");
-        this.file = file;
+    // Calls inside, plus CLOSED once close() was called. Whoever brings it to CLOSED exactly closes the descriptor:
+    // closed under a running call, its number could be given to another file, and the call's bytes with it.
+    private static final int CLOSED = Integer.MIN_VALUE;
+    private final AtomicInteger users = new AtomicInteger();
+    private final AtomicBoolean released = new AtomicBoolean();
+
+    // Linux reports a failed writeback once and then calls the lost pages clean; a second fdatasync would succeed with
+    // the writes gone. So one failed flush fails all later ones, until the device is opened again and what is on it is
+    // read afresh.
+    private volatile String flushFailed;
+    private volatile boolean discardUnsupported;
+
+    private LocalDevice(String name, int fd, Mode mode, int blockBytes) throws DeviceException {
+        var opened = Libc.stat(fd);
+        if (opened.errno() != 0) throw new DeviceException(name + ": " + Libc.reason(opened.errno()));
+        this.name = name;
+        this.fd = fd;
         this.blockBytes = blockBytes;
-        this.blocks = blocks;
+        stat = opened.stat();
+        shared = mode == Mode.SHARED;
+        DeviceLock.take(name, fd, stat, mode == Mode.READ_WRITE);
+        if (mode == Mode.READ_WRITE) hearOfEarlierWrites();
+        bytes = size();
+        blocks = bytes / blockBytes;
+        if (shared) checkShareable();
     }
 
-    /// Opens a device in its whole length, without looking at labels; a volume's pair is opened by [VolumeDevices].
+    /// Opens and locks a device in its whole length, without looking at labels; a volume's pair is opened by [VolumeDevices].
     ///
     /// @throws DeviceInUseException when another process holds it
     public static LocalDevice open(Path path, Mode mode, int blockBytes) throws DeviceException {
-        var file = DeviceFile.open(path, mode);
-        return new LocalDevice(file, blockBytes, file.bytes() / blockBytes);
+        if (blockBytes < 512 || Integer.bitCount(blockBytes) != 1)
+            throw new IllegalArgumentException("block of " + blockBytes + " bytes");
+        var name = path.toString();
+        var before = Libc.stat(name);
+        if (before.errno() != 0) throw new DeviceException(name + ": " + Libc.reason(before.errno()));
+        if (before.stat().isDirectory())
+            throw new DeviceException(name + ": is a directory; a device is a file or a block device");
+        if (!before.stat().isFile() && !before.stat().isBlockDevice())
+            throw new DeviceException(name + ": is neither a file nor a block device");
+        boolean writable = mode != Mode.READ_ONLY, shared = mode == Mode.SHARED;
+        int flags = (writable ? Libc.O_RDWR : Libc.O_RDONLY) | (shared ? Libc.O_DIRECT : 0) | Libc.O_CLOEXEC;
+        // O_EXCL without O_CREAT has the kernel refuse a block device that is mounted, swapped to, or in a RAID or LVM.
+        if (before.stat().isBlockDevice() && writable) flags |= Libc.O_EXCL;
+        int fd = Libc.open(name, flags);
+        // Only one of a machine's nodes can hold that claim on a shared device. It keeps mkfs.ext4 and the like away for all of them.
+        if (fd == -Libc.EBUSY && shared) fd = Libc.open(name, flags & ~Libc.O_EXCL);
+        if (fd == -Libc.EBUSY) throw new DeviceInUseException(name
+                + ": is in use: mounted, used for swapping, part of a RAID or volume group, or open in a Cairn node");
+        if (fd < 0) throw new DeviceException(name + ": cannot be opened for "
+                + (writable ? "writing: " : "reading: ") + Libc.reason(-fd));
+        try {
+            return new LocalDevice(name, fd, mode, blockBytes);
+        } catch (DeviceException | RuntimeException | Error e) {
+            Libc.close(fd);
+            throw e;
+        }
+    }
+
+    // Linux tells a failed writeback that nobody has heard of yet to whoever opened the file since. Taken for a failure of
+    // this opening's own writes it would end a node that has just been restarted because of it. Nothing that was promised
+    // is lost with those writes: a promise is made after a flush that went well, or can be kept without the device.
+    private void hearOfEarlierWrites() {
+        int answer = Libc.fdatasync(fd);
+        if (answer != 0) LOG.warn("{}: writes before it was opened were lost, none of them acknowledged: {}", name, Libc.reason(-answer));
+    }
+
+    /// Two machines that write neighbouring 4 KiB blocks of one larger sector would overwrite each other.
+    void checkShareable() throws DeviceException {
+        int sectorBytes = stat.isBlockDevice() ? DiskCalls.logicalBlockBytes(fd) : 0;
+        if (sectorBytes < 0) throw new DeviceException(name + ": logical block size unknown: " + Libc.reason(-sectorBytes));
+        if (sectorBytes > DirectTransfer.ALIGNMENT) throw new DeviceException(name + ": has logical blocks of " + sectorBytes
+                + " bytes; a shared volume needs a device with at most " + DirectTransfer.ALIGNMENT);
     }
 
     @Override
     public String name() {
-        return file.name();
+        return name;
     }
 
     @Override
@@ -53,9 +125,24 @@ public final class LocalDevice implements BlockDevice {
         return blocks;
     }
 
-    /// How many blocks it could have now, whatever the volume uses of it.
+    /// As it was when opened.
+    long bytes() {
+        return bytes;
+    }
+
+    /// How many blocks it could have now, whatever the volume uses of it: files and volumes grow while they are open.
     public long capacityBlocks() throws DeviceException {
-        return file.bytesNow() / blockBytes;
+        enter();
+        try {
+            return size() / blockBytes;
+        } finally {
+            leave();
+        }
+    }
+
+    /// The volume uses only so many, as its label says. Called before anybody else has the device.
+    void limit(long usedBlocks) {
+        blocks = usedBlocks;
     }
 
     /// The volume uses so many from now on. Never fewer: somebody may be writing there.
@@ -64,51 +151,168 @@ public final class LocalDevice implements BlockDevice {
         blocks = newBlocks;
     }
 
-    @Override
-    public void read(long byteOffset, MemorySegment into) throws DeviceException {
-        check("read", byteOffset, into);
-        file.read(byteOffset, into, blockBytes);
+    private long size() throws DeviceException {
+        var now = Libc.stat(fd);
+        long bytes = now.errno() != 0 ? -now.errno() : now.stat().isBlockDevice() ? Libc.blockDeviceBytes(fd) : now.stat().bytes();
+        if (bytes < 0) throw new DeviceException(name + ": size unknown: " + Libc.reason((int) -bytes));
+        return bytes;
+    }
+
+    Libc.Stat stat() {
+        return stat;
     }
 
     @Override
-    public boolean readWithoutWaiting(long byteOffset, MemorySegment into) throws DeviceException {
-        check("read", byteOffset, into);
-        return file.readWithoutWaiting(byteOffset, into, blockBytes);
+    public void read(long offset, MemorySegment into) throws DeviceException {
+        check("read", offset, into);
+        if (!shared || DirectTransfer.isAligned(offset, into)) transferIn(offset, into);
+        else DirectTransfer.read(offset, into, this::transferIn);
+    }
+
+    /// As [#read], also outside the blocks in use: mkfs looks at the device's last bytes. Aligned, if the device is shared.
+    void transferIn(long offset, MemorySegment into) throws DeviceException {
+        long wanted = into.byteSize();
+        enter();
+        try {
+            for (long done = 0; done < wanted; ) {
+                long count = Libc.pread(fd, done == 0 ? into : into.asSlice(done), wanted - done, offset + done);
+                if (count < 0) throw failed("read", offset + done, wanted - done, (int) -count);
+                if (count == 0) throw new DeviceException("%s: read of block %d (%d bytes at %d): device ends at %d"
+                        .formatted(name, offset / blockBytes, wanted, offset, offset + done));
+                done += count;
+            }
+        } finally {
+            leave();
+        }
     }
 
     @Override
-    public void readUncached(long byteOffset, MemorySegment into) throws DeviceException {
-        check("read", byteOffset, into);
-        if (!file.readDirectly(byteOffset, into, blockBytes)) read(byteOffset, into);
+    public void readUncached(long offset, MemorySegment into) throws DeviceException {
+        check("read", offset, into);
+        if (!readDirectly(offset, into)) read(offset, into);
+    }
+
+    /// Reads a buffered device past the page cache. False when it has no direct I/O of this size, or is not buffered.
+    private boolean readDirectly(long offset, MemorySegment into) throws DeviceException {
+        if (shared) return false;
+        enter();
+        try {
+            int direct = Libc.open("/proc/self/fd/" + fd, Libc.O_RDONLY | Libc.O_DIRECT | Libc.O_CLOEXEC);
+            if (direct < 0) return false;
+            long count = Libc.pread(direct, into, into.byteSize(), offset);
+            Libc.close(direct);
+            if (count < 0 && count != -Libc.EINVAL) throw failed("read", offset, into.byteSize(), (int) -count);
+            return count == into.byteSize();
+        } finally {
+            leave();
+        }
     }
 
     @Override
-    public void write(long byteOffset, MemorySegment from) throws DeviceException {
-        check("write", byteOffset, from);
-        file.write(byteOffset, from, blockBytes);
+    public boolean readWithoutWaiting(long offset, MemorySegment into) throws DeviceException {
+        check("read", offset, into);
+        if (shared) return false;
+        enter();
+        try {
+            long count = Libc.preadNoWait(fd, into, into.byteSize(), offset);
+            if (count == into.byteSize()) return true;
+            // A short answer is the part in the cache, or the end of a file: the waiting read tells them apart.
+            if (count >= 0 || count == -Libc.EAGAIN || count == -Libc.EOPNOTSUPP || count == -Libc.ENOSYS
+                    || count == -Libc.EINVAL) return false;
+            throw failed("read", offset, into.byteSize(), (int) -count);
+        } finally {
+            leave();
+        }
+    }
+
+    @Override
+    public void write(long offset, MemorySegment from) throws DeviceException {
+        check("write", offset, from);
+        if (!shared || DirectTransfer.isAligned(offset, from)) transferOut(offset, from);
+        else DirectTransfer.write(offset, from, this::transferIn, this::transferOut);
+    }
+
+    /// The counterpart of [#transferIn].
+    void transferOut(long offset, MemorySegment from) throws DeviceException {
+        long wanted = from.byteSize();
+        enter();
+        try {
+            for (long done = 0; done < wanted; ) {
+                long count = Libc.pwrite(fd, done == 0 ? from : from.asSlice(done), wanted - done, offset + done);
+                // A block device that has shrunk answers ENOSPC, as a full thin pool does.
+                boolean pastEnd = count == 0 || count == -Libc.ENOSPC && stat.isBlockDevice() && size() <= offset + done;
+                if (pastEnd) throw new DeviceException("%s: write of block %d (%d bytes at %d): device ends at %d"
+                        .formatted(name, offset / blockBytes, wanted, offset, size()));
+                if (count < 0) throw failed("write", offset + done, wanted - done, (int) -count);
+                done += count;
+            }
+        } finally {
+            leave();
+        }
     }
 
     /// {@inheritDoc} After one failure every later flush fails too: what was lost cannot be told any more.
     @Override
     public void flush() throws DeviceException {
-        file.flush();
+        flush(Libc::fdatasync);
     }
 
+    /// @param fdatasync takes the descriptor, and answers 0 or minus errno
+    void flush(IntUnaryOperator fdatasync) throws DeviceException {
+        enter();
+        try {
+            var earlier = flushFailed;
+            if (earlier != null) throw new DeviceException(name + ": an earlier flush failed (" + earlier
+                    + "), so writes before it may be lost; nothing is promised until the device is opened again");
+            int answer = fdatasync.applyAsInt(fd);
+            if (answer == 0) return;
+            // Not remembered: a shared device has no pages here that the kernel could drop.
+            if (isShutOut(-answer)) throw new ShutOutException(name + ": flush: " + Libc.reason(-answer));
+            flushFailed = Libc.reason(-answer);
+            throw new DeviceException(name + ": flush: " + Libc.reason(-answer));
+        } finally {
+            leave();
+        }
+    }
+
+    // An error of the writing itself is told by the next fdatasync as well.
     @Override
     public void startWriteBack() throws DeviceException {
-        file.startWriteBack();
+        if (shared) return;
+        enter();
+        try {
+            int answer = Libc.startWriteBack(fd);
+            if (answer != 0) throw new DeviceException(name + ": write-back: " + Libc.reason(-answer));
+        } finally {
+            leave();
+        }
     }
 
     @Override
     public void discard(Extent extent) throws DeviceException {
-        check("discard", extent.start() * blockBytes, extent.count() * blockBytes);
-        file.discard(extent.start() * blockBytes, extent.count() * blockBytes, blockBytes);
+        long offset = extent.start() * blockBytes, length = extent.count() * blockBytes;
+        check("discard", offset, length);
+        if (discardUnsupported) return;
+        enter();
+        try {
+            int answer = stat.isBlockDevice() ? Libc.discard(fd, offset, length) : Libc.punchHole(fd, offset, length);
+            if (answer == 0) return;
+            if (answer == -Libc.EOPNOTSUPP || answer == -Libc.ENOSYS || answer == -Libc.ENOTTY) {
+                discardUnsupported = true;
+                LOG.info("{}: has no discard; freed blocks keep their space on the device until they are used again",
+                        name);
+                return;
+            }
+            throw failed("discard", offset, length, -answer);
+        } finally {
+            leave();
+        }
     }
 
     /// {@inheritDoc} A disk has its own way with large ones, and a command for each costs it more than their sizes.
     @Override
     public long discardBytesAtOnce() {
-        return file.isBlockDevice() ? Long.MAX_VALUE : BlockDevice.super.discardBytesAtOnce();
+        return stat.isBlockDevice() ? Long.MAX_VALUE : BlockDevice.super.discardBytesAtOnce();
     }
 
     private void check(String what, long byteOffset, MemorySegment buffer) throws DeviceException {
@@ -117,23 +321,53 @@ public final class LocalDevice implements BlockDevice {
         check(what, byteOffset, buffer.byteSize());
     }
 
-    private void check(String what, long byteOffset, long bytes) throws DeviceException {
-        if (byteOffset >= 0 && byteOffset <= blocks * blockBytes - bytes) return;
+    private void check(String what, long byteOffset, long length) throws DeviceException {
+        if (byteOffset >= 0 && byteOffset <= blocks * blockBytes - length) return;
         // Another node may have enlarged the volume.
-        if (file.isShared()) blocks = capacityBlocks();
-        if (byteOffset < 0 || byteOffset > blocks * blockBytes - bytes)
-            throw beyond(what, Math.floorDiv(byteOffset, (long) blockBytes), bytes);
+        if (shared) blocks = capacityBlocks();
+        if (byteOffset < 0 || byteOffset > blocks * blockBytes - length)
+            throw new DeviceException("%s: %s of block %d (%d bytes): the volume uses only the first %d blocks"
+                    .formatted(name, what, Math.floorDiv(byteOffset, (long) blockBytes), length, blocks));
     }
 
-    private DeviceException beyond(String what, long block, long bytes) {
-        return new DeviceException("%s: %s of block %d (%d bytes): the volume uses only the first %d blocks"
-                .formatted(name(), what, block, bytes, blocks));
+    private DeviceException failed(String what, long offset, long length, int errno) {
+        var message = "%s: %s of block %d (%d bytes at %d): %s".formatted(name, what, offset / blockBytes, length, offset, Libc.reason(errno));
+        return isShutOut(errno) ? new ShutOutException(message) : new DeviceException(message);
+    }
+
+    // A read-only device and a persistent reservation.
+    private boolean isShutOut(int errno) {
+        return shared && (errno == Libc.EPERM || errno == Libc.EBADE);
+    }
+
+    private void enter() throws DeviceException {
+        if (users.getAndIncrement() < 0) {
+            leave();
+            throw new DeviceException(name + ": is closed");
+        }
+    }
+
+    private void leave() {
+        if (users.decrementAndGet() == CLOSED) release();
     }
 
     /// Gives the lock back as well. A call that is still running ends first; a later one fails.
     @Override
     public void close() {
-        file.close();
+        while (true) {
+            int now = users.get();
+            if (now < 0) return;
+            if (!users.compareAndSet(now, now | CLOSED)) continue;
+            if (now == 0) release();
+            return;
+        }
+    }
+
+    // A call that comes too late enters and leaves once more and finds CLOSED again: the descriptor goes only once.
+    private void release() {
+        if (released.getAndSet(true)) return;
+        int answer = Libc.close(fd);
+        if (answer < 0) LOG.warn("{}: close: {}", name, Libc.reason(-answer));
     }
 
     @Override

@@ -62,15 +62,15 @@ final class Signatures {
     }
 
     /// What the device carries that is not Cairn's, in words.
-    static Optional<String> find(DeviceFile file) throws DeviceException {
+    static Optional<String> find(LocalDevice file) throws DeviceException {
         try (var arena = Arena.ofConfined()) {
             var head = arena.allocate(HEAD_BYTES, 4096);
             head.fill((byte) 0);
-            file.read(0, head.asSlice(0, Math.min(HEAD_BYTES, file.bytes())), DeviceLabel.DATA_BLOCK_BYTES);
+            file.transferIn(0, head.asSlice(0, Math.min(HEAD_BYTES, file.bytes())));
             var found = find(head);
             if (found.isPresent() || file.bytes() < 2 * 512) return found;
             var last = arena.allocate(512);
-            file.read(file.bytes() - 512, last, 512);
+            file.transferIn(file.bytes() - 512, last);
             return matches(last, 0, "EFI PART".getBytes(StandardCharsets.ISO_8859_1))
                     ? Optional.of("a GPT partition table (its backup at the end)") : Optional.empty();
         }
@@ -109,12 +109,12 @@ final class Signatures {
     }
 
     /// Removes what [#find] finds, so that no other program takes the device for what it was.
-    static void erase(DeviceFile file) throws DeviceException {
+    static void erase(LocalDevice file) throws DeviceException {
         try (var arena = Arena.ofConfined()) {
             var zeros = arena.allocate(HEAD_BYTES, 4096);
-            file.write(0, zeros.asSlice(0, Math.min(HEAD_BYTES, file.bytes())), DeviceLabel.DATA_BLOCK_BYTES);
+            file.transferOut(0, zeros.asSlice(0, Math.min(HEAD_BYTES, file.bytes())));
             if (file.bytes() >= 2L * HEAD_BYTES)
-                file.write(file.bytes() - 4096, zeros.asSlice(0, 4096), DeviceLabel.DATA_BLOCK_BYTES);
+                file.transferOut(file.bytes() - 4096, zeros.asSlice(0, 4096));
         }
     }
 }

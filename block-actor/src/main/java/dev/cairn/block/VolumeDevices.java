@@ -34,37 +34,31 @@ public final class VolumeDevices implements AutoCloseable {
 
     public static VolumeDevices open(Path metaPath, Path dataPath, LocalDevice.Mode mode) throws DeviceException {
         refuseSame(metaPath, dataPath);
-        var metaFile = DeviceFile.open(metaPath, mode);
-        DeviceFile dataFile = null;
+        var meta = LocalDevice.open(metaPath, mode, Role.METADATA.blockBytes());
+        LocalDevice data = null;
         try {
-            dataFile = DeviceFile.open(dataPath, mode);
+            data = LocalDevice.open(dataPath, mode, Role.DATA.blockBytes());
             // Once they are open nobody can have exchanged the paths between the look and the use.
-            if (metaFile.stat().sameAs(dataFile.stat())) throw same(metaPath, dataPath);
-            return opened(metaFile, dataFile, mode);
+            if (meta.stat().sameAs(data.stat())) throw same(metaPath, dataPath);
+            return opened(meta, data, mode);
         } catch (DeviceException | RuntimeException | Error e) {
-            metaFile.close();
-            if (dataFile != null) dataFile.close();
+            meta.close();
+            if (data != null) data.close();
             throw e;
         }
     }
 
-    private static VolumeDevices opened(DeviceFile metaFile, DeviceFile dataFile, LocalDevice.Mode mode)
-            throws DeviceException {
-        var meta = whole(metaFile, Role.METADATA);
-        var data = whole(dataFile, Role.DATA);
+    private static VolumeDevices opened(LocalDevice meta, LocalDevice data, LocalDevice.Mode mode) throws DeviceException {
         var label = pair(meta, data);
-        checkSize(metaFile, label.metadata());
-        checkSize(dataFile, label.data());
+        checkSize(meta, label.metadata());
+        checkSize(data, label.data());
         if (mode != LocalDevice.Mode.READ_ONLY) {
             LabelArea.repair(meta, label.withRole(Role.METADATA));
             LabelArea.repair(data, label.withRole(Role.DATA));
         }
-        return new VolumeDevices(new LocalDevice(metaFile, meta.blockBytes(), label.metadata().blocks()),
-                new LocalDevice(dataFile, data.blockBytes(), label.data().blocks()), label);
-    }
-
-    private static LocalDevice whole(DeviceFile file, Role role) {
-        return new LocalDevice(file, role.blockBytes(), file.bytes() / role.blockBytes());
+        meta.limit(label.metadata().blocks());
+        data.limit(label.data().blocks());
+        return new VolumeDevices(meta, data, label);
     }
 
     /// Reads both labels and checks them against each other.
@@ -106,7 +100,7 @@ public final class VolumeDevices implements AutoCloseable {
                     onData.part(role).uuid(), onData.part(role).blocks()));
     }
 
-    private static void checkSize(DeviceFile file, DeviceLabel.Part part) throws LabelException {
+    private static void checkSize(LocalDevice file, DeviceLabel.Part part) throws LabelException {
         if (file.bytes() < part.bytes())
             throw new LabelException(Problem.TRUNCATED, ("%s: device ends at %d, its label says it has %d blocks of %d "
                     + "bytes (%d); it was cut short, bring it back to its full size").formatted(file.name(),

@@ -57,7 +57,7 @@ public final class VolumeFormat {
         }
     }
 
-    private static DeviceFile open(Path path, Role role) throws VolumeFormatException, DeviceException {
+    private static LocalDevice open(Path path, Role role) throws VolumeFormatException, DeviceException {
         var stat = Libc.stat(path.toString());
         if (stat.errno() == Libc.ENOENT)
             throw new VolumeFormatException(("%s: no such %s device; give an existing block device or file (a file is "
@@ -66,10 +66,10 @@ public final class VolumeFormat {
             var use = KernelUse.of(stat.stat());
             if (use.isPresent()) throw new VolumeFormatException(path + ": " + use.get());
         }
-        return DeviceFile.open(path, LocalDevice.Mode.READ_WRITE);
+        return LocalDevice.open(path, LocalDevice.Mode.READ_WRITE, DeviceLabel.DATA_BLOCK_BYTES);
     }
 
-    private static long blocks(DeviceFile file, Role role, OptionalLong wanted, long minimum, long minimumAbsolute,
+    private static long blocks(LocalDevice file, Role role, OptionalLong wanted, long minimum, long minimumAbsolute,
             boolean allowSmall) throws VolumeFormatException {
         var option = role == Role.METADATA ? "-m" : "-d";
         if (wanted.isPresent() && wanted.getAsLong() < 1)
@@ -97,27 +97,23 @@ public final class VolumeFormat {
     }
 
     /// @return whether something foreign is there that has to be erased
-    private static boolean checkContent(DeviceFile file, boolean force) throws VolumeFormatException, DeviceException {
+    private static boolean checkContent(LocalDevice file, boolean force) throws VolumeFormatException, DeviceException {
         var foreign = Signatures.find(file);
         if (force) return foreign.isPresent();
         if (foreign.isPresent())
             throw new VolumeFormatException("%s: carries %s already; give another device, or -f to overwrite it"
                     .formatted(file.name(), foreign.get()));
-        if (LabelArea.present(whole(file)))
+        if (LabelArea.present(file))
             throw new VolumeFormatException(
                     "%s: carries a Cairn label already; give another device, or -f to destroy the volume it belongs to"
                             .formatted(file.name()));
         return false;
     }
 
-    private static LocalDevice whole(DeviceFile file) {
-        return new LocalDevice(file, DeviceLabel.DATA_BLOCK_BYTES, file.bytes() / DeviceLabel.DATA_BLOCK_BYTES);
-    }
-
     // The old labels go first, and durably: a power cut in the middle leaves devices that nobody takes for a volume,
     // neither for the old one nor for half of the new one. The data label comes before the metadata label, which is
     // the one a node looks at first.
-    private static Formatted write(DeviceFile meta, long metaBlocks, boolean eraseMeta, DeviceFile data,
+    private static Formatted write(LocalDevice meta, long metaBlocks, boolean eraseMeta, LocalDevice data,
             long dataBlocks, boolean eraseData, SlotTable slots, FormatRequest request) throws DeviceException {
         if (eraseMeta) Signatures.erase(meta);
         if (eraseData) Signatures.erase(data);
@@ -126,16 +122,16 @@ public final class VolumeFormat {
         var label = new DeviceLabel(Role.METADATA, randomFsid(), 1, Part.of(Role.METADATA, metaBlocks),
                 Part.of(Role.DATA, dataBlocks), Instant.now(), slots, false, request.dataAllocZoneBlocks(),
                 DeviceLabel.newSecret(), request.exclusive(), request.compliance(), request.format());
-        LabelArea.write(whole(data), label.withRole(Role.DATA));
-        LabelArea.write(whole(meta), label);
+        LabelArea.write(data, label.withRole(Role.DATA));
+        LabelArea.write(meta, label);
         return new Formatted(label.fsid(), metaBlocks, dataBlocks, slots.all());
     }
 
-    private static void wipeLabels(DeviceFile file) throws DeviceException {
+    private static void wipeLabels(LocalDevice file) throws DeviceException {
         try (var arena = Arena.ofConfined()) {
             var zeros = arena.allocate(LabelArea.PLACE_BYTES, 4096);
             for (int place = 0; place < LabelArea.PLACES; place++)
-                file.write(LabelArea.placeAt(place), zeros, DeviceLabel.DATA_BLOCK_BYTES);
+                file.write(LabelArea.placeAt(place), zeros);
             file.flush();
         }
     }

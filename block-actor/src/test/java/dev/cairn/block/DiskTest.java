@@ -58,14 +58,14 @@ class DiskTest {
     @Test
     void an_open_disk_keeps_cairn_out_and_lets_udev_in() throws Exception {
         attach(512);
-        try (var _ = DeviceFile.open(disk, READ_WRITE)) {
+        try (var _ = LocalDevice.open(disk, READ_WRITE, 4096)) {
             Libc.close(flocked());
             for (var mode : LocalDevice.Mode.values()) {
-                assertThatThrownBy(() -> DeviceFile.open(disk, mode)).isInstanceOf(DeviceInUseException.class);
+                assertThatThrownBy(() -> LocalDevice.open(disk, mode, 4096)).isInstanceOf(DeviceInUseException.class);
             }
         }
-        try (var _ = DeviceFile.open(disk, READ_ONLY)) {
-            assertThatThrownBy(() -> DeviceFile.open(disk, READ_WRITE)).isInstanceOf(DeviceInUseException.class);
+        try (var _ = LocalDevice.open(disk, READ_ONLY, 4096)) {
+            assertThatThrownBy(() -> LocalDevice.open(disk, READ_WRITE, 4096)).isInstanceOf(DeviceInUseException.class);
         }
     }
 
@@ -73,7 +73,7 @@ class DiskTest {
     void opening_waits_while_udev_probes() throws Exception {
         attach(512);
         int udev = flocked();
-        var opening = new FutureTask<>(() -> DeviceFile.open(disk, READ_WRITE));
+        var opening = new FutureTask<>(() -> LocalDevice.open(disk, READ_WRITE, 4096));
         try {
             var thread = Thread.ofPlatform().daemon().start(opening);
             await().until(() -> opening.isDone() || thread.getState() == Thread.State.TIMED_WAITING);
@@ -87,13 +87,13 @@ class DiskTest {
     @Test
     void a_shared_disk_is_busy_for_mkfs_and_open_to_a_second_node() throws Exception {
         attach(4096);
-        try (var first = DeviceFile.open(disk, SHARED); var second = DeviceFile.open(disk, SHARED)) {
+        try (var first = LocalDevice.open(disk, SHARED, 4096); var second = LocalDevice.open(disk, SHARED, 4096)) {
             assertThat(Libc.open(disk.toString(), Libc.O_RDONLY | Libc.O_EXCL | Libc.O_CLOEXEC)).isEqualTo(-Libc.EBUSY);
             var written = Arena.ofAuto().allocate(4096).fill((byte) 7);
             var read = Arena.ofAuto().allocate(4096);
-            second.discard(1 << 20, 4096, 4096);
-            second.write(0, written, 4096);
-            first.read(0, read, 4096);
+            second.discard(new Extent(256, 1));
+            second.write(0, written);
+            first.read(0, read);
             assertThat(read.mismatch(written)).isEqualTo(-1);
         }
     }
@@ -101,16 +101,17 @@ class DiskTest {
     @Test
     void a_disk_with_large_sectors_cannot_be_shared() throws Exception {
         attach(16384);
-        assertThatThrownBy(() -> DeviceFile.open(disk, SHARED)).hasMessageContaining("logical blocks of 16384 bytes");
+        assertThatThrownBy(() -> LocalDevice.open(disk, SHARED, 4096)).hasMessageContaining("logical blocks of 16384 bytes");
     }
 
     @Test
     void a_disk_that_has_shrunk_is_not_called_full() throws Exception {
         attach(512);
-        try (var device = DeviceFile.open(disk, READ_WRITE); var image = new RandomAccessFile(dir.resolve("image").toFile(), "rw")) {
+        try (var device = LocalDevice.open(disk, READ_WRITE, 4096);
+                var image = new RandomAccessFile(dir.resolve("image").toFile(), "rw")) {
             image.setLength(1 << 20);
             assertThat(losetup("--set-capacity " + disk)).isTrue();
-            assertThatThrownBy(() -> device.write(2 << 20, Arena.ofAuto().allocate(4096), 4096))
+            assertThatThrownBy(() -> device.write(2 << 20, Arena.ofAuto().allocate(4096)))
                     .hasMessageEndingWith("device ends at 1048576");
         }
     }

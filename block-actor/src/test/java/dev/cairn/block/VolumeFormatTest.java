@@ -165,7 +165,7 @@ class VolumeFormatTest {
         TestFiles.put(meta, at, HexFormat.of().parseHex(magic.replace(" ", "")));
         refused(meta.toString(), what, "-f");
         VolumeFormat.format(request(false, true, SLOT));
-        try (var file = DeviceFile.open(meta, LocalDevice.Mode.READ_WRITE)) {
+        try (var file = LocalDevice.open(meta, LocalDevice.Mode.READ_WRITE, 4096)) {
             assertThat(Signatures.find(file)).isEmpty();
         }
     }
