@@ -116,16 +116,16 @@ final class LabelArea {
 
     /// The newest sound label of the device.
     ///
-    /// @throws LabelException when there is none, saying why
+    /// @throws DeviceException when there is none, saying why
     static DeviceLabel read(BlockDevice device) throws DeviceException {
         if (device.blocks() * device.blockBytes() < BYTES)
-            throw new LabelException(LabelException.Problem.MISSING, ("%s: has %d bytes, too few for a Cairn label; "
+            throw new DeviceException(("%s: has %d bytes, too few for a Cairn label; "
                     + "not a Cairn device, or cut short").formatted(device.name(),
                     device.blocks() * device.blockBytes()));
         var places = places(device);
         for (int i = 0; i < PLACES; i++)
             if (places[i] instanceof Newer(int version))
-                throw new LabelException(LabelException.Problem.NEWER_VERSION, device.name() + ": " + Formats.tooNew(version));
+                throw new DeviceException(device.name() + ": " + Formats.tooNew(version));
         var best = newest(places);
         if (best < 0) throw none(device, places);
         for (int i = 0; i < PLACES; i++)
@@ -135,12 +135,12 @@ final class LabelArea {
         return ((Sound) places[best]).label;
     }
 
-    private static LabelException none(BlockDevice device, Decoded[] places) {
+    private static DeviceException none(BlockDevice device, Decoded[] places) {
         boolean nothing = true;
         for (var place : places) nothing &= place instanceof Nothing;
-        if (nothing) return new LabelException(LabelException.Problem.MISSING, device.name()
+        if (nothing) return new DeviceException(device.name()
                 + ": carries no Cairn label; make a volume with 'cairn mkfs', or check the path");
-        return new LabelException(LabelException.Problem.DAMAGED, ("%s: no copy of its Cairn label is sound: at %d %s; "
+        return new DeviceException(("%s: no copy of its Cairn label is sound: at %d %s; "
                 + "at %d %s; restore the first 256 KiB of the device from a backup").formatted(device.name(),
                 placeAt(0), words(places[0]), placeAt(1), words(places[1])));
     }

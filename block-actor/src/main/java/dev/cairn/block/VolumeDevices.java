@@ -2,7 +2,6 @@ package dev.cairn.block;
 
 import dev.cairn.block.DeviceLabel.Part;
 import dev.cairn.block.DeviceLabel.Role;
-import dev.cairn.block.LabelException.Problem;
 import dev.cairn.linux.Libc;
 import java.nio.file.Path;
 import java.util.List;
@@ -23,7 +22,7 @@ public final class VolumeDevices implements AutoCloseable {
     /// label with one torn copy is made whole again.
     ///
     /// @throws DeviceInUseException when a node, mkfs or a mount has one of them
-    /// @throws LabelException when a label is missing, damaged, newer, on the wrong device, or of another volume
+    /// @throws DeviceException when a label is missing, damaged, newer, on the wrong device, or of another volume
     public static VolumeDevices open(Path metaPath, Path dataPath) throws DeviceException {
         boolean shared;
         try (var looked = open(metaPath, dataPath, LocalDevice.Mode.READ_ONLY)) {
@@ -68,12 +67,12 @@ public final class VolumeDevices implements AutoCloseable {
         var onMeta = LabelArea.read(meta);
         var onData = LabelArea.read(data);
         if (onMeta.role() == Role.DATA && onData.role() == Role.METADATA)
-            throw new LabelException(Problem.ROLE_SWAPPED, ("%s is the data device and %s the metadata device: they "
+            throw new DeviceException(("%s is the data device and %s the metadata device: they "
                     + "are swapped, give them the other way round").formatted(meta.name(), data.name()));
         checkRole(meta, onMeta, Role.METADATA);
         checkRole(data, onData, Role.DATA);
         if (onMeta.fsid() != onData.fsid())
-            throw new LabelException(Problem.FOREIGN_PAIR, ("%s belongs to volume %s and %s to volume %s: give two "
+            throw new DeviceException(("%s belongs to volume %s and %s to volume %s: give two "
                     + "devices of one volume").formatted(meta.name(), onMeta.fsidText(), data.name(),
                     onData.fsidText()));
         checkCounterpart(meta, onMeta, data, onData, Role.METADATA);
@@ -81,41 +80,41 @@ public final class VolumeDevices implements AutoCloseable {
         return (onMeta.sequence() >= onData.sequence() ? onMeta : onData).withRole(Role.METADATA);
     }
 
-    private static void checkRole(BlockDevice device, DeviceLabel label, Role wanted) throws LabelException {
+    private static void checkRole(BlockDevice device, DeviceLabel label, Role wanted) throws DeviceException {
         if (label.role() != wanted)
-            throw new LabelException(Problem.ROLE_SWAPPED, "%s: is the %s device of volume %s, given as %s device"
+            throw new DeviceException("%s: is the %s device of volume %s, given as %s device"
                     .formatted(device.name(), label.role().word(), label.fsidText(), wanted.word()));
     }
 
     private static void checkCounterpart(BlockDevice meta, DeviceLabel onMeta, BlockDevice data, DeviceLabel onData,
-            Role role) throws LabelException {
+            Role role) throws DeviceException {
         DeviceLabel newer = onMeta.sequence() >= onData.sequence() ? onMeta : onData, older = newer == onMeta ? onData : onMeta;
         Part now = newer.part(role), then = older.part(role);
         // A crash while the volume grew: the newer label says how much it uses.
         boolean grown = newer.sequence() > older.sequence() && now.blocks() > then.blocks() && now.equals(then.withBlocks(now.blocks()));
         if (!now.equals(then) && !grown)
-            throw new LabelException(Problem.FOREIGN_PAIR, ("%s and %s are both of volume %s but not a pair: their "
+            throw new DeviceException(("%s and %s are both of volume %s but not a pair: their "
                     + "labels differ about the %s device (%s, %d blocks; %s, %d blocks)").formatted(meta.name(),
                     data.name(), onMeta.fsidText(), role.word(), onMeta.part(role).uuid(), onMeta.part(role).blocks(),
                     onData.part(role).uuid(), onData.part(role).blocks()));
     }
 
-    private static void checkSize(LocalDevice file, DeviceLabel.Part part) throws LabelException {
+    private static void checkSize(LocalDevice file, DeviceLabel.Part part) throws DeviceException {
         if (file.bytes() < part.bytes())
-            throw new LabelException(Problem.TRUNCATED, ("%s: device ends at %d, its label says it has %d blocks of %d "
+            throw new DeviceException(("%s: device ends at %d, its label says it has %d blocks of %d "
                     + "bytes (%d); it was cut short, bring it back to its full size").formatted(file.name(),
                     file.bytes(), part.blocks(), part.blockBytes(), part.bytes()));
     }
 
     /// Before anything is opened: opened twice, the second would only be found locked by ourselves.
-    static void refuseSame(Path metaPath, Path dataPath) throws LabelException {
+    static void refuseSame(Path metaPath, Path dataPath) throws DeviceException {
         var meta = Libc.stat(metaPath.toString());
         var data = Libc.stat(dataPath.toString());
         if (meta.errno() == 0 && data.errno() == 0 && meta.stat().sameAs(data.stat())) throw same(metaPath, dataPath);
     }
 
-    private static LabelException same(Path metaPath, Path dataPath) {
-        return new LabelException(Problem.SAME_DEVICE, metaPath.equals(dataPath)
+    private static DeviceException same(Path metaPath, Path dataPath) {
+        return new DeviceException(metaPath.equals(dataPath)
                 ? metaPath + ": given as metadata and as data device; a volume needs two devices"
                 : metaPath + " and " + dataPath + " are the same device; a volume needs two devices");
     }
@@ -171,7 +170,7 @@ public final class VolumeDevices implements AutoCloseable {
     /// both labels, durably. Does nothing when that is so already. After a failure the devices have grown, for reading
     /// and writing, and the labels perhaps not: to be called again at the next start.
     ///
-    /// @throws LabelException when a device has less than that, or the volume uses more; nothing has changed then
+    /// @throws DeviceException when a device has less than that, or the volume uses more; nothing has changed then
     public synchronized void grow(long metadataBlocks, long dataBlocks) throws DeviceException {
         checkGrowth(metadata, metadataBlocks);
         checkGrowth(data, dataBlocks);
@@ -184,10 +183,10 @@ public final class VolumeDevices implements AutoCloseable {
     private static void checkGrowth(LocalDevice device, long blocks) throws DeviceException {
         long capacity = device.capacityBlocks();
         if (blocks > capacity)
-            throw new LabelException(Problem.TRUNCATED, "%s: the volume uses %d blocks of %d bytes of it, but it has only %d; it was cut short, bring it back to its full size"
+            throw new DeviceException("%s: the volume uses %d blocks of %d bytes of it, but it has only %d; it was cut short, bring it back to its full size"
                     .formatted(device.name(), blocks, device.blockBytes(), capacity));
         if (blocks < device.blocks())
-            throw new LabelException(Problem.TRUNCATED, "%s: the volume uses %d blocks of it, and cannot do with %d"
+            throw new DeviceException("%s: the volume uses %d blocks of it, and cannot do with %d"
                     .formatted(device.name(), device.blocks(), blocks));
     }
 

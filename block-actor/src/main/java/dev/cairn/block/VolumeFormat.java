@@ -3,6 +3,7 @@ package dev.cairn.block;
 import dev.cairn.block.DeviceLabel.Part;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.linux.Libc;
+import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.nio.file.Path;
 import java.security.SecureRandom;
@@ -23,88 +24,84 @@ public final class VolumeFormat {
 
     private VolumeFormat() {}
 
-    /// @throws VolumeFormatException when refused, or when a device failed
-    public static Formatted format(FormatRequest request) throws VolumeFormatException {
+    /// @throws IOException when refused, or when a device failed. The message is one line and says what to do
+    public static Formatted format(FormatRequest request) throws IOException {
         var slots = slots(request);
-        try {
-            VolumeDevices.refuseSame(request.metaPath(), request.dataPath());
-            try (var meta = open(request.metaPath(), Role.METADATA); var data = open(request.dataPath(), Role.DATA)) {
-                if (slots.isShared()) {
-                    meta.checkShareable();
-                    data.checkShareable();
-                }
-                long metaBlocks = blocks(meta, Role.METADATA, request.metaBytes(), request.minimumMetaBytes(),
-                        META_BYTES_MIN, request.allowSmall());
-                long dataBlocks = blocks(data, Role.DATA, request.dataBytes(), request.minimumDataBytes(),
-                        DATA_BYTES_MIN, request.allowSmall());
-                checkZones(request.dataAllocZoneBlocks(), dataBlocks);
-                boolean eraseMeta = checkContent(meta, request.force());
-                boolean eraseData = checkContent(data, request.force());
-                return write(meta, metaBlocks, eraseMeta, data, dataBlocks, eraseData, slots, request);
+        VolumeDevices.refuseSame(request.metaPath(), request.dataPath());
+        try (var meta = open(request.metaPath(), Role.METADATA); var data = open(request.dataPath(), Role.DATA)) {
+            if (slots.isShared()) {
+                meta.checkShareable();
+                data.checkShareable();
             }
-        } catch (DeviceException e) {
-            throw new VolumeFormatException(e.getMessage(), e);
+            long metaBlocks = blocks(meta, Role.METADATA, request.metaBytes(), request.minimumMetaBytes(),
+                    META_BYTES_MIN, request.allowSmall());
+            long dataBlocks = blocks(data, Role.DATA, request.dataBytes(), request.minimumDataBytes(),
+                    DATA_BYTES_MIN, request.allowSmall());
+            checkZones(request.dataAllocZoneBlocks(), dataBlocks);
+            boolean eraseMeta = checkContent(meta, request.force());
+            boolean eraseData = checkContent(data, request.force());
+            return write(meta, metaBlocks, eraseMeta, data, dataBlocks, eraseData, slots, request);
         }
     }
 
-    private static SlotTable slots(FormatRequest request) throws VolumeFormatException {
+    private static SlotTable slots(FormatRequest request) throws IOException {
         if (request.slots().isEmpty())
-            throw new VolumeFormatException("no quorum slot given; give at least one, as -Q 0,127.0.0.1,12345");
+            throw new IOException("no quorum slot given; give at least one, as -Q 0,127.0.0.1,12345");
         try {
             return SlotTable.of(request.slots());
         } catch (IllegalArgumentException e) {
-            throw new VolumeFormatException(e.getMessage(), e);
+            throw new IOException(e.getMessage(), e);
         }
     }
 
-    private static LocalDevice open(Path path, Role role) throws VolumeFormatException, DeviceException {
+    private static LocalDevice open(Path path, Role role) throws IOException {
         var stat = Libc.stat(path.toString());
         if (stat.errno() == Libc.ENOENT)
-            throw new VolumeFormatException(("%s: no such %s device; give an existing block device or file (a file is "
+            throw new IOException(("%s: no such %s device; give an existing block device or file (a file is "
                     + "made with: truncate -s SIZE %s)").formatted(path, role.word(), path));
         if (stat.errno() == 0) {
             var use = KernelUse.of(stat.stat());
-            if (use.isPresent()) throw new VolumeFormatException(path + ": " + use.get());
+            if (use.isPresent()) throw new IOException(path + ": " + use.get());
         }
         return LocalDevice.open(path, LocalDevice.Mode.READ_WRITE, DeviceLabel.DATA_BLOCK_BYTES);
     }
 
     private static long blocks(LocalDevice file, Role role, OptionalLong wanted, long minimum, long minimumAbsolute,
-            boolean allowSmall) throws VolumeFormatException {
+            boolean allowSmall) throws IOException {
         var option = role == Role.METADATA ? "-m" : "-d";
         if (wanted.isPresent() && wanted.getAsLong() < 1)
-            throw new VolumeFormatException("%s %d: a size must be positive".formatted(option, wanted.getAsLong()));
+            throw new IOException("%s %d: a size must be positive".formatted(option, wanted.getAsLong()));
         long bytes = wanted.orElse(file.bytes());
         if (bytes > file.bytes())
-            throw new VolumeFormatException("%s: has %d bytes, fewer than %s asks for (%d); ask for less, or enlarge it"
+            throw new IOException("%s: has %d bytes, fewer than %s asks for (%d); ask for less, or enlarge it"
                     .formatted(file.name(), file.bytes(), option, bytes));
         long blocks = bytes / role.blockBytes(), used = blocks * role.blockBytes();
         if (used < minimumAbsolute)
-            throw new VolumeFormatException("%s: %d bytes are too small for a %s device; it needs at least %d"
+            throw new IOException("%s: %d bytes are too small for a %s device; it needs at least %d"
                     .formatted(file.name(), bytes, role.word(), minimumAbsolute));
         if (used < minimum && !allowSmall)
-            throw new VolumeFormatException(("%s: %d bytes are too small for a %s device to hold its reserve, at least "
+            throw new IOException(("%s: %d bytes are too small for a %s device to hold its reserve, at least "
                     + "%d are needed; give a larger one, or -A to go on").formatted(file.name(), bytes, role.word(),
                     minimum));
         return blocks;
     }
 
-    private static void checkZones(long zoneBlocks, long dataBlocks) throws VolumeFormatException {
+    private static void checkZones(long zoneBlocks, long dataBlocks) throws IOException {
         long least = Math.ceilDiv(dataBlocks, (long) ZONES_MAX);
         if (zoneBlocks != 0 && (zoneBlocks < least || zoneBlocks > dataBlocks))
-            throw new VolumeFormatException("-z %d: a zone of this data device has between %d and %d blocks; 0 means no zones"
+            throw new IOException("-z %d: a zone of this data device has between %d and %d blocks; 0 means no zones"
                     .formatted(zoneBlocks, least, dataBlocks));
     }
 
     /// @return whether something foreign is there that has to be erased
-    private static boolean checkContent(LocalDevice file, boolean force) throws VolumeFormatException, DeviceException {
+    private static boolean checkContent(LocalDevice file, boolean force) throws IOException {
         var foreign = Signatures.find(file);
         if (force) return foreign.isPresent();
         if (foreign.isPresent())
-            throw new VolumeFormatException("%s: carries %s already; give another device, or -f to overwrite it"
+            throw new IOException("%s: carries %s already; give another device, or -f to overwrite it"
                     .formatted(file.name(), foreign.get()));
         if (LabelArea.present(file))
-            throw new VolumeFormatException(
+            throw new IOException(
                     "%s: carries a Cairn label already; give another device, or -f to destroy the volume it belongs to"
                             .formatted(file.name()));
         return false;

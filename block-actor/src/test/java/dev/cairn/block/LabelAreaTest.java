@@ -2,7 +2,6 @@ package dev.cairn.block;
 
 import dev.cairn.block.DeviceLabel.Part;
 import dev.cairn.block.DeviceLabel.Role;
-import dev.cairn.block.LabelException.Problem;
 import dev.cairn.block.simulated.Recording;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.block.simulated.SimulatedDevice.Tearing;
@@ -129,7 +128,7 @@ class LabelAreaTest {
         device.corrupt(LabelArea.placeAt(0) + bit / 8, 1 << bit % 8);
         assertThat(LabelArea.read(device)).isEqualTo(label);
         device.corrupt(LabelArea.placeAt(1) + bit / 8, 1 << bit % 8);
-        assertThatThrownBy(() -> LabelArea.read(device)).isInstanceOf(LabelException.class)
+        assertThatThrownBy(() -> LabelArea.read(device)).isInstanceOf(DeviceException.class)
                 .hasMessageStartingWith("sim: ");
     }
 
@@ -140,34 +139,32 @@ class LabelAreaTest {
         device.failReads(new Extent(LabelArea.placeAt(0) / 4096, 1));
         assertThat(LabelArea.read(device).fsid()).isEqualTo(3);
         device.failReads(new Extent(LabelArea.placeAt(1) / 4096, 1));
-        assertProblem(device, Problem.DAMAGED, "EIO");
+        assertProblem(device, "no copy of its Cairn label is sound", "EIO");
     }
 
     @Test
     void no_label_garbage_and_newer_versions_are_told_apart() throws DeviceException {
         var device = device();
-        assertProblem(device, Problem.MISSING, "no Cairn label");
+        assertProblem(device, "no Cairn label");
         try (var arena = Arena.ofConfined()) {
             var garbage = arena.allocate(256 * 1024);
             var random = new SplittableRandom(1);
             for (int i = 0; i < garbage.byteSize(); i++)
                 garbage.set(java.lang.foreign.ValueLayout.JAVA_BYTE, i, (byte) random.nextInt());
             device.write(0, garbage);
-            assertProblem(device, Problem.MISSING, "no Cairn label");
+            assertProblem(device, "no Cairn label");
             LabelArea.write(device, label(Role.DATA, 3));
             var newer = arena.allocate(LabelArea.PLACE_BYTES);
             LabelArea.encode(label(Role.DATA, 3), 4, newer);
             device.write(LabelArea.placeAt(1), newer);
-            assertProblem(device, Problem.NEWER_VERSION, "has format 4");
-            assertProblem(device, Problem.NEWER_VERSION, "formats up to 3");
+            assertProblem(device, "has format 4");
+            assertProblem(device, "formats up to 3");
         }
-        assertProblem(SimulatedDevice.create("sim", 4096, 10), Problem.MISSING, "too few");
+        assertProblem(SimulatedDevice.create("sim", 4096, 10), "too few");
     }
 
-    private static void assertProblem(BlockDevice device, Problem problem, String words) {
-        assertThatThrownBy(() -> LabelArea.read(device)).isInstanceOfSatisfying(LabelException.class, e -> {
-            assertThat(e.problem()).isEqualTo(problem);
-            assertThat(e).hasMessageContaining("sim").hasMessageContaining(words);
-        });
+    private static void assertProblem(BlockDevice device, String... words) {
+        assertThatThrownBy(() -> LabelArea.read(device)).isInstanceOf(DeviceException.class)
+                .hasMessageContaining("sim").hasMessageContainingAll(words);
     }
 }

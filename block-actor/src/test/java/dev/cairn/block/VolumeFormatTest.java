@@ -45,7 +45,7 @@ class VolumeFormatTest {
     }
 
     private void refused(FormatRequest request, String... words) {
-        assertThatThrownBy(() -> VolumeFormat.format(request)).isInstanceOf(VolumeFormatException.class)
+        assertThatThrownBy(() -> VolumeFormat.format(request)).isInstanceOf(IOException.class)
                 .satisfies(e -> assertThat(e.getMessage()).contains(words).doesNotContain("\n"));
     }
 
@@ -204,28 +204,25 @@ class VolumeFormatTest {
 
     // ---- opening ----
 
-    private void unopenable(Path metaPath, Path dataPath, LabelException.Problem problem, String... words) {
-        assertThatThrownBy(() -> VolumeDevices.open(metaPath, dataPath))
-                .isInstanceOfSatisfying(LabelException.class, e -> {
-                    assertThat(e.problem()).isEqualTo(problem);
-                    assertThat(e.getMessage()).contains(words).doesNotContain("\n");
-                });
+    private void unopenable(Path metaPath, Path dataPath, String... words) {
+        assertThatThrownBy(() -> VolumeDevices.open(metaPath, dataPath)).isInstanceOfSatisfying(DeviceException.class,
+                e -> assertThat(e.getMessage()).contains(words).doesNotContain("\n"));
     }
 
     @Test
     void devices_the_wrong_way_round_or_of_other_volumes_are_refused() throws IOException {
         format();
-        unopenable(data, meta, LabelException.Problem.ROLE_SWAPPED, "swapped");
-        unopenable(meta, meta, LabelException.Problem.SAME_DEVICE, "two devices");
+        unopenable(data, meta, "they are swapped");
+        unopenable(meta, meta, "given as metadata and as data device", "two devices");
         var link = Files.createSymbolicLink(directory.resolve("link"), meta);
-        unopenable(meta, link, LabelException.Problem.SAME_DEVICE, "same device");
+        unopenable(meta, link, "are the same device");
         Path ownMeta = meta, ownData = data;
         meta = TestFiles.sparse(directory.resolve("meta2"), 64 * MIB);
         data = TestFiles.sparse(directory.resolve("data2"), 32 * MIB);
         format();
-        unopenable(ownMeta, data, LabelException.Problem.FOREIGN_PAIR, ownMeta.toString(), data.toString());
-        unopenable(ownMeta, meta, LabelException.Problem.ROLE_SWAPPED, meta.toString(), "given as data device");
-        unopenable(ownData, data, LabelException.Problem.ROLE_SWAPPED, ownData.toString());
+        unopenable(ownMeta, data, "give two devices of one volume", ownMeta.toString(), data.toString());
+        unopenable(ownMeta, meta, meta.toString(), "given as data device");
+        unopenable(ownData, data, ownData.toString(), "given as metadata device");
         VolumeDevices.open(ownMeta, ownData).close();
     }
 
@@ -233,15 +230,15 @@ class VolumeFormatTest {
     void missing_damaged_and_cut_devices_are_refused_and_nothing_stays_locked() throws IOException {
         format();
         TestFiles.sparse(data, 32 * MIB - 1);
-        unopenable(meta, data, LabelException.Problem.TRUNCATED, data.toString(), "cut short");
+        unopenable(meta, data, "device ends at", data.toString(), "cut short");
         TestFiles.sparse(data, 1000);
-        unopenable(meta, data, LabelException.Problem.MISSING, data.toString());
+        unopenable(meta, data, data.toString(), "too few for a Cairn label");
         TestFiles.sparse(data, 0);
         TestFiles.sparse(data, 32 * MIB);
-        unopenable(meta, data, LabelException.Problem.MISSING, data.toString(), "no Cairn label");
+        unopenable(meta, data, data.toString(), "no Cairn label");
         TestFiles.put(meta, LabelArea.placeAt(0) + 50, "damage".getBytes(StandardCharsets.UTF_8));
         TestFiles.put(meta, LabelArea.placeAt(1) + 50, "damage".getBytes(StandardCharsets.UTF_8));
-        unopenable(meta, data, LabelException.Problem.DAMAGED, meta.toString(), "checksum");
+        unopenable(meta, data, "no copy of its Cairn label is sound", meta.toString(), "checksum");
         Files.delete(data);
         assertThatThrownBy(() -> VolumeDevices.open(meta, data)).isInstanceOf(DeviceException.class)
                 .hasMessageContaining(data.toString()).hasMessageContaining("no such file");
@@ -296,11 +293,11 @@ class VolumeFormatTest {
         try (var volume = VolumeDevices.open(meta, data); var arena = java.lang.foreign.Arena.ofConfined()) {
             var buffer = arena.allocate(65536, 4096);
             assertThatThrownBy(() -> volume.metadata().write(1030 * 65536L, buffer)).isInstanceOf(DeviceException.class);
-            assertThatThrownBy(() -> volume.grow(1100, 8192)).isInstanceOf(LabelException.class).hasMessageContaining(meta.toString());
+            assertThatThrownBy(() -> volume.grow(1100, 8192)).isInstanceOf(DeviceException.class).hasMessageContaining(meta.toString());
             TestFiles.sparse(meta, 80 * MIB);
             assertThat(volume.metadata().capacityBlocks()).isEqualTo(1280);
-            assertThatThrownBy(() -> volume.grow(1000, 8192)).isInstanceOf(LabelException.class);
-            assertThatThrownBy(() -> volume.grow(1100, 9000)).isInstanceOf(LabelException.class).hasMessageContaining(data.toString());
+            assertThatThrownBy(() -> volume.grow(1000, 8192)).isInstanceOf(DeviceException.class);
+            assertThatThrownBy(() -> volume.grow(1100, 9000)).isInstanceOf(DeviceException.class).hasMessageContaining(data.toString());
             assertThat(volume.metadata().blocks()).isEqualTo(1024);
             volume.grow(1100, 8192);
             volume.grow(1100, 8192);

@@ -6,10 +6,10 @@ import dev.cairn.block.FormatRequest;
 import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeFormat;
-import dev.cairn.block.VolumeFormatException;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.proto.MadeVolume;
+import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
 import picocli.CommandLine.Command;
@@ -73,7 +73,7 @@ final class MkfsCommand extends Cairn.Subcommand {
         VolumeFormat.Formatted made;
         try {
             made = VolumeFormat.format(request);
-        } catch (VolumeFormatException e) {
+        } catch (IOException e) {
             throw new CommandFailure(e.getMessage(), e);
         }
         if (json) {

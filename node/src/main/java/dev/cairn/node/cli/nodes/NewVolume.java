@@ -4,7 +4,6 @@ import dev.cairn.block.FormatRequest;
 import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeFormat;
-import dev.cairn.block.VolumeFormatException;
 import dev.cairn.node.Bytes;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
@@ -66,7 +65,7 @@ final class NewVolume {
         try {
             VolumeFormat.format(new FormatRequest(meta, data, OptionalLong.empty(), OptionalLong.empty(),
                     List.of(new QuorumSlot(0, LOOPBACK, freePort())), 0, 0, 0, true, true, true, false, Formats.NEWEST));
-        } catch (VolumeFormatException e) {
+        } catch (IOException e) {
             Files.deleteIfExists(meta);
             Files.deleteIfExists(data);
             throw new CommandFailure(e.getMessage(), e);
