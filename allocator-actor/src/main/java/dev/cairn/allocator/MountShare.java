@@ -55,7 +55,6 @@ public final class MountShare {
     private boolean dataWanted;
     /// A busy mount keeps up to twice its target; an idle one returns everything above the target.
     private boolean idle;
-    private String why = "";
     private SpaceReport report = SpaceReport.getDefaultInstance();
     private long dataInCommits;
 
@@ -68,7 +67,6 @@ public final class MountShare {
         dataLow = grant.getDataLow();
         dataComes = grant.getDataComes();
         if (dataLow) roomAhead.giveAll(data::add);
-        why = grant.getWhy();
         if (grant.hasReport()) reported(grant.getReport());
     }
 
@@ -332,11 +330,6 @@ public final class MountShare {
     /// Set: an allocation that finds nothing in hand waits, although data is low. Somebody is freeing blocks.
     public boolean dataComes() {
         return dataComes;
-    }
-
-    /// The server's words for the flags, for logs and status.
-    public String why() {
-        return why;
     }
 
     /// The volume as of the last grant, with the data that this mount has used since moved from held to used.

@@ -28,10 +28,7 @@ public final class SpacePools {
     public static final int METADATA_BLOCK_BYTES = DeviceLabel.METADATA_BLOCK_BYTES;
     public static final int DATA_BLOCK_BYTES = DeviceLabel.DATA_BLOCK_BYTES;
 
-    private static final class Share {
-        final ExtentSet metadata = new ExtentSet();
-        final ExtentSet data = new ExtentSet();
-    }
+    private record Share(ExtentSet metadata, ExtentSet data) {}
 
     private ReservePolicy policy;
     private final long metadataFirst;
@@ -70,11 +67,9 @@ public final class SpacePools {
         dataUsed = dataBlocks - dataFirst - dataFree.blocks();
     }
 
+    /// The sets become the share.
     public void restoreShare(HolderId holder, ExtentSet metadata, ExtentSet data) {
-        var share = new Share();
-        metadata.forEach(share.metadata::add);
-        data.forEach(share.data::add);
-        if (shares.putIfAbsent(holder, share) != null) throw new IllegalStateException(holder + " has a share already");
+        if (shares.putIfAbsent(holder, new Share(metadata, data)) != null) throw new IllegalStateException(holder + " has a share already");
         metadataUsed -= metadata.blocks();
         dataUsed -= data.blocks();
     }
@@ -86,8 +81,7 @@ public final class SpacePools {
     // ---- holders
 
     public void join(HolderId holder) {
-        if (shares.putIfAbsent(holder, new Share()) != null)
-            throw new IllegalStateException(holder + " has a share already");
+        restoreShare(holder, new ExtentSet(), new ExtentSet());
     }
 
     public SortedSet<HolderId> holders() {
@@ -244,11 +238,6 @@ public final class SpacePools {
         metadataUsed -= addAll(metadataFreed, metadataSnapshots.free(extent));
     }
 
-    public void freeData(Extent extent) {
-        if (!dataIsUsed(extent)) throw new IllegalStateException("data blocks " + extent + " are freed but not in use");
-        dataUsed -= addAll(dataFree, dataSnapshots.free(extent));
-    }
-
     /// Blocks in use are so no longer, and belong to the holder's share: it discards them on the device before anybody
     /// writes to them again.
     public void freeDataInto(HolderId holder, Extent extent) {
@@ -340,22 +329,6 @@ public final class SpacePools {
     /// Positive when metadata would be low after a new snapshot, which shares every live block.
     public long metadataMissingForSnapshot(int mounts) {
         return metadataUsed - metadataSnapshots.kept().blocks() + policy.reserve(mounts) + 1 - metadataInPools();
-    }
-
-    public long metadataUsedBlocks() {
-        return metadataUsed;
-    }
-
-    public long dataUsedBlocks() {
-        return dataUsed;
-    }
-
-    public long metadataFirst() {
-        return metadataFirst;
-    }
-
-    public long dataFirst() {
-        return dataFirst;
     }
 
     /// What an operator sees: total = used + free + reserved + held, exactly; the labels are among the used.

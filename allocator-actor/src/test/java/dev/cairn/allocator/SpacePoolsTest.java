@@ -39,7 +39,7 @@ class SpacePoolsTest {
         for (var wrong : List.of(new Extent(0, 1), new Extent(12, 1), new Extent(100, 1), new Extent(1020, 10)))
             assertThatThrownBy(() -> pools.freeMetadata(wrong)).isInstanceOf(IllegalStateException.class).hasMessageContaining(wrong.toString());
         for (var wrong : List.of(new Extent(0, 1), new Extent(12, 1), new Extent(100, 1), new Extent(4090, 10)))
-            assertThatThrownBy(() -> pools.freeData(wrong)).isInstanceOf(IllegalStateException.class).hasMessageContaining(wrong.toString());
+            assertThatThrownBy(() -> pools.freeDataInto(A, wrong)).isInstanceOf(IllegalStateException.class).hasMessageContaining(wrong.toString());
         assertThatThrownBy(() -> pools.useMetadata(A, new Extent(19, 2))).isInstanceOf(IllegalStateException.class);
         assertThatThrownBy(() -> pools.useMetadata(B, new Extent(19, 1))).isInstanceOf(IllegalStateException.class);
     }
@@ -97,14 +97,17 @@ class SpacePoolsTest {
                     }
                 }
                 case 4 -> used.take(random.nextInt(150), 6).forEach(pools::freeMetadata);
-                case 5 -> usedData.take(random.nextInt(800), 6).forEach(pools::freeData);
+                case 5 -> usedData.take(random.nextInt(800), 6).forEach(extent -> {
+                    pools.freeDataInto(holder, extent);
+                    pools.returnData(holder, extent);
+                });
                 default -> {
                     if (random.nextInt(4) == 0) pools.giveBack(holder);
                 }
             }
             pools.verify(place -> used.forEach((start, count) -> place.accept("the model", new Extent(start, count))));
-            assertThat(pools.metadataUsedBlocks()).isEqualTo(used.blocks());
-            assertThat(pools.dataUsedBlocks()).isEqualTo(usedData.blocks());
+            assertThat(pools.report(2, 0).getMetadata().getUsed()).isEqualTo(2 + used.blocks());
+            assertThat(pools.report(2, 0).getData().getUsed()).isEqualTo(1 + usedData.blocks());
             for (var space : List.of(pools.report(2, 0).getMetadata(), pools.report(2, 0).getData()))
                 assertThat(space.getUsed() + space.getFree() + space.getReserved() + space.getHeld()).isEqualTo(space.getTotal());
         }

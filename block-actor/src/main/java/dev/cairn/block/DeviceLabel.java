@@ -73,11 +73,6 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
         created = created.truncatedTo(ChronoUnit.MILLIS);      // as it is stored, so a label read equals the one written
     }
 
-    /// The device that this label stands on.
-    public Part own() {
-        return part(role);
-    }
-
     public Part part(Role of) {
         return of == Role.METADATA ? metadata : data;
     }

@@ -18,14 +18,6 @@ public record Extent(long start, long count) {
         return start + count;
     }
 
-    public boolean contains(long block) {
-        return block >= start && block < end();
-    }
-
-    public boolean overlaps(Extent other) {
-        return start < other.end() && other.start < end();
-    }
-
     /// The same blocks in order, at most so many in each.
     public List<Extent> pieces(long most) {
         if (count <= most) return List.of(this);

@@ -33,17 +33,18 @@ final class KernelUse {
         return stat.isFile() ? loopDeviceOf(stat) : Optional.empty();
     }
 
-    static Optional<Path> mountedAt(MountTable mounts, Set<Long> devices) {
-        return mounts.entries().stream().filter(mount -> number(mount.device()).filter(devices::contains).isPresent()).map(MountTable.Entry::dir).findFirst();
+    /// @param devices as `major:minor`
+    static Optional<Path> mountedAt(MountTable mounts, Set<String> devices) {
+        return mounts.entries().stream().filter(mount -> devices.contains(mount.device())).map(MountTable.Entry::dir).findFirst();
     }
 
-    private static Set<Long> withPartitions(long device) {
-        var all = new HashSet<Long>();
-        all.add(device);
-        var directory = Path.of("/sys/dev/block/%d:%d".formatted(device >>> 32, device & 0xffff_ffffL));
+    private static Set<String> withPartitions(long device) {
+        var number = (device >>> 32) + ":" + (device & 0xffff_ffffL);
+        var all = new HashSet<>(Set.of(number));
+        var directory = Path.of("/sys/dev/block", number);
         if (!Files.isDirectory(directory)) return all;
         try (var entries = Files.newDirectoryStream(directory, entry -> Files.exists(entry.resolve("partition")))) {
-            for (var partition : entries) number(text(partition.resolve("dev")).strip()).ifPresent(all::add);
+            for (var partition : entries) all.add(text(partition.resolve("dev")).strip());
         } catch (IOException e) {
             LOG.debug("{}: partitions cannot be listed", directory, e);
         }
@@ -68,17 +69,6 @@ final class KernelUse {
     private static boolean isThat(String path, Libc.Stat stat) {
         var other = Libc.stat(path);
         return other.errno() == 0 && other.stat().sameAs(stat);
-    }
-
-    private static Optional<Long> number(String majorMinor) {
-        int colon = majorMinor.indexOf(':');
-        if (colon < 1) return Optional.empty();
-        try {
-            return Optional.of(Libc.deviceNumber(Integer.parseInt(majorMinor.substring(0, colon)),
-                    Integer.parseInt(majorMinor.substring(colon + 1))));
-        } catch (NumberFormatException e) {
-            return Optional.empty();
-        }
     }
 
     // A machine without /proc or /sys (or a loop device that just went) has nothing to say here; O_EXCL still guards.

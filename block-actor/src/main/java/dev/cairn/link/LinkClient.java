@@ -95,10 +95,6 @@ public final class LinkClient implements AutoCloseable {
         return addresses.stream().map(Wire::text).collect(Collectors.joining(", "));
     }
 
-    public boolean closed() {
-        return closed;
-    }
-
     private void connect() {
         if (closed) return;
         var address = addresses.get(next);

@@ -349,11 +349,7 @@ public final class Libc {
     }
 
     private static long deviceNumber(MemorySegment statx, long at) {
-        return deviceNumber(statx.get(JAVA_INT, at), statx.get(JAVA_INT, at + 4));
-    }
-
-    public static long deviceNumber(int major, int minor) {
-        return (long) major << 32 | Integer.toUnsignedLong(minor);
+        return (long) statx.get(JAVA_INT, at) << 32 | Integer.toUnsignedLong(statx.get(JAVA_INT, at + 4));
     }
 
     /// An errno in words, for messages.

@@ -1,6 +1,8 @@
 package dev.cairn.block;
 
-import dev.cairn.linux.Libc;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
 import dev.cairn.linux.MountTable;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -17,9 +19,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
-
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 class VolumeFormatTest {
     private static final long MIB = 1 << 20;
@@ -198,8 +197,8 @@ class VolumeFormatTest {
     void a_mounted_disk_or_partition_is_found_in_mountinfo() {
         var mounts = MountTable.parse("36 35 8:17 /sub /mnt/my\\040disk rw,noatime master:1 - ext4 /dev/sdb1 rw\n"
                 + "garbage\n37 35 0:5 / /proc rw - proc proc rw");
-        assertThat(KernelUse.mountedAt(mounts, Set.of(Libc.deviceNumber(8, 17)))).contains(Path.of("/mnt/my disk"));
-        assertThat(KernelUse.mountedAt(mounts, Set.of(Libc.deviceNumber(8, 18)))).isEmpty();
+        assertThat(KernelUse.mountedAt(mounts, Set.of("8:17"))).contains(Path.of("/mnt/my disk"));
+        assertThat(KernelUse.mountedAt(mounts, Set.of("8:18"))).isEmpty();
     }
 
     // ---- opening ----

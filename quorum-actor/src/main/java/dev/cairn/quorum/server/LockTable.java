@@ -263,11 +263,6 @@ final class LockTable {
         return locks.size();
     }
 
-    /// Mounts that wait for a lock.
-    int waiting() {
-        return locks.values().stream().mapToInt(lock -> lock.waiters.size()).sum();
-    }
-
     /// How many locks each mount holds, but for those that came with inode numbers.
     Map<Long, Integer> held() {
         var held = new HashMap<Long, Integer>();

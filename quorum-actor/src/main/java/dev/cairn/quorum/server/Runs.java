@@ -58,10 +58,6 @@ final class Runs {
         return before(a, b) ? b : a;
     }
 
-    static boolean overlaps(RunRef run, ByteString first, ByteString last) {
-        return !before(last, run.getFirstKey()) && !before(run.getLastKey(), first);
-    }
-
     /// The key just below; there is one below every key but the very first.
     static ByteString below(ByteString key) {
         byte[] bytes = key.toByteArray();

@@ -47,8 +47,6 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
     /// All stay within one JVM: mounts on other nodes send [FromMount].
     public sealed interface Command extends NoSerializationVerificationNeeded {}
 
-    public record GetStatus(ActorRef<ServerStatus> replyTo) implements Command {}
-
     /// For the hand-over to another node and for the node's end.
     public enum Stop implements Command { STOP }
 
@@ -122,7 +120,6 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
                 .onMessage(BatchDone.class, this::batchDone)
                 .onMessage(TermBegan.class, this::termBegan)
                 .onMessage(TermRefused.class, this::termRefused)
-                .onMessage(GetStatus.class, this::getStatus)
                 .onMessageEquals(Timer.TICK, this::tick)
                 .onMessageEquals(Timer.RESTART, this::startTerm)
                 .onMessageEquals(Stop.STOP, Behaviors::stopped)
@@ -236,11 +233,6 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
         busy = true;
         term.tell(new ServerTerm.Work(batch, tickDue));
         tickDue = false;
-    }
-
-    private Behavior<Command> getStatus(GetStatus get) {
-        get.replyTo.tell(status);
-        return this;
     }
 
     private Behavior<Command> stopped() {

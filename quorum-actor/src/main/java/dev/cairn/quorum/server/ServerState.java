@@ -263,10 +263,6 @@ public final class ServerState {
         return term;
     }
 
-    public int slot() {
-        return slot;
-    }
-
     public long eventNr() {
         return eventNr;
     }
@@ -292,11 +288,7 @@ public final class ServerState {
         return mounts.size();
     }
 
-    /// Commit logs that nobody has merged yet, and jobs that are out: for metrics.
-    public int commitLogs() {
-        return runs.logs().size();
-    }
-
+    /// For metrics.
     public int mergeJobsOut() {
         return tasks.size();
     }
