@@ -5,33 +5,43 @@ import dev.cairn.block.Extent;
 import dev.cairn.proto.GiveBackSpace;
 import dev.cairn.proto.InodeGrant;
 import dev.cairn.proto.KeptReply;
+import dev.cairn.proto.Refused;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SpaceGrant;
 import dev.cairn.proto.VolumeGrew;
 import java.util.ArrayList;
 import java.util.List;
 
-/// One decision of [ServerCore] while it is being made: each event is applied as it is decided, so what is decided after it
-/// stands on it.
+/// The decision that [ServerCore] is making: each event is applied as it is decided, so what is decided after it stands on it.
+/// One draft serves a whole term.
 final class DecisionDraft {
     /// A grant is one event and one message: a pool of crumbs gives less in one refill rather than a huge message.
     private static final int GRANT_EXTENTS_MAX = 512;
+    /// For each grant: a directory takes one, and a commit of thousands is nothing unusual.
+    private static final long INODE_GROUPS = 4096;
+    /// Seqs are reserved many at a time, so that a lock can have one without a write to the journal.
+    private static final long SEQS_RESERVED_AT_ONCE = 4096;
 
     private final ServerState state;
-    private final Seqs seqs;
     private final List<Fencing.Mount> fences = new ArrayList<>();
     private final List<ServerEvent> events = new ArrayList<>();
     private final List<ServerMessage> sends = new ArrayList<>();
+    private long nextSeq;
 
-    DecisionDraft(ServerState state, Seqs seqs) {
+    DecisionDraft(ServerState state) {
         this.state = state;
-        this.seqs = seqs;
     }
 
-    Decision decision() {
-        return new Decision(fences, events, sends);
+    /// Ends this decision and begins the next.
+    Decision take() {
+        var decision = new Decision(fences, events, sends);
+        fences.clear();
+        events.clear();
+        sends.clear();
+        return decision;
     }
 
     void emit(ServerEvent.Builder event) {
@@ -58,42 +68,53 @@ final class DecisionDraft {
                 .setKept(KeptReply.newBuilder().setRequestNr(requestNr).setReply(reply.setRequestNr(requestNr)))));
     }
 
+    void reply(ServerRequest request, ServerReply.Builder reply) {
+        reply(request.getRid(), request.getRequestNr(), reply);
+    }
+
+    void keepAndReply(ServerRequest request, ServerReply.Builder reply) {
+        keep(request.getRid(), request.getRequestNr(), reply);
+        reply(request, reply);
+    }
+
+    void refuse(ServerRequest request, Refused.Kind kind, String why) {
+        reply(request, ServerReply.newBuilder().setRefused(Refused.newBuilder().setKind(kind).setWhy(why)));
+    }
+
+    void invalid(ServerRequest request, String why) {
+        refuse(request, Refused.Kind.INVALID, why);
+    }
+
     // ---- seqs and inode numbers
 
     /// The next seq, from the one counter that transactions, locks and runs share: whatever is given later is greater.
     long seq() {
-        if (seqs.next == state.seqEnd())
+        if (nextSeq == state.seqEnd())
             emit(ServerEvent.newBuilder().setSeqsReserved(
-                    ServerEvent.SeqsReserved.newBuilder().setEnd(state.seqEnd() + Seqs.RESERVED_AT_ONCE)));
-        return seqs.next++;
+                    ServerEvent.SeqsReserved.newBuilder().setEnd(state.seqEnd() + SEQS_RESERVED_AT_ONCE)));
+        return nextSeq++;
     }
 
-    /// Seqs below the state's end may have been given out by this term. They are reserved many at a time, so that a lock
-    /// can have one without a write to the journal; a new term skips the rest of the reserve.
-    static final class Seqs {
-        private static final long RESERVED_AT_ONCE = 4096;
-        private long next;
-
-        void startAt(long seq) {
-            next = seq;
-        }
-
-        /// The one that the next [DecisionDraft#seq] gives.
-        long next() {
-            return next;
-        }
+    /// The one that the next [#seq] gives.
+    long nextSeq() {
+        return nextSeq;
     }
 
-    InodeGrant inodes(long groups) {
+    /// A former term may have given out any seq below the state's end, so a new term skips the rest of the reserve.
+    void skipReservedSeqs() {
+        nextSeq = state.seqEnd();
+    }
+
+    InodeGrant inodes() {
         long first = state.nextInodeGroup();
-        emit(ServerEvent.newBuilder().setInodesGranted(ServerEvent.InodesGranted.newBuilder().setGroups(groups)));
-        return InodeGrant.newBuilder().setFirstGroup(first).setGroups(groups).setLockSeq(seq()).build();
+        emit(ServerEvent.newBuilder().setInodesGranted(ServerEvent.InodesGranted.newBuilder().setGroups(INODE_GROUPS)));
+        return InodeGrant.newBuilder().setFirstGroup(first).setGroups(INODE_GROUPS).setLockSeq(seq()).build();
     }
 
     // ---- space
 
     /// Fills the mount's share to its targets, where asked and below them; and says how things stand.
-    SpaceGrant refill(long rid, boolean metadata, boolean data) {
+    SpaceGrant.Builder refill(long rid, boolean metadata, boolean data) {
         var pools = state.pools();
         var holder = HolderId.mount(rid);
         var grantedMetadata = new ArrayList<Extent>();
@@ -124,7 +145,7 @@ final class DecisionDraft {
                 .formatted(pools.dataShare(holder).blocks(), pools.dataFree().blocks(), policy.dataLowMark()));
         return SpaceGrant.newBuilder().addAllMetadata(Runs.messages(grantedMetadata)).addAllData(Runs.messages(grantedData))
                 .setMetadataLow(metadataLow).setDataLow(dataLow).setWhy(String.join("; ", why))
-                .setReport(state.report()).build();
+                .setReport(state.report());
     }
 
     private void grant(long rid, List<Extent> metadata, List<Extent> data) {

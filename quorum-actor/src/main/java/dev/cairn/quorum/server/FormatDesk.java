@@ -53,17 +53,17 @@ final class FormatDesk {
         }
     }
 
-    /// Returns why the format cannot be raised; empty when the request has been answered.
-    Optional<String> raise(DecisionDraft draft, ServerRequest request) {
+    void raise(DecisionDraft draft, ServerRequest request) {
         int before = state.format();
         int format = request.getRaiseFormat().getFormat();
         var obstacle = format > before ? obstacle(format) : Optional.<String>empty();
-        if (obstacle.isEmpty()) {
-            raiseTo(draft, format);
-            draft.reply(request.getRid(), request.getRequestNr(),
-                    ServerReply.newBuilder().setFormatRaised(FormatRaised.newBuilder().setFormat(state.format()).setFormatBefore(before)));
+        if (obstacle.isPresent()) {
+            draft.invalid(request, obstacle.get());
+            return;
         }
-        return obstacle;
+        raiseTo(draft, format);
+        draft.reply(request,
+                ServerReply.newBuilder().setFormatRaised(FormatRaised.newBuilder().setFormat(state.format()).setFormatBefore(before)));
     }
 
     private Optional<String> obstacle(int format) {

@@ -3,6 +3,7 @@ package dev.cairn.quorum.server;
 import dev.cairn.allocator.HolderId;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.SpaceGrant;
 import dev.cairn.proto.VolumeFull;
 import java.time.Duration;
 import java.util.HashMap;
@@ -46,6 +47,11 @@ final class FreeingDesk {
     /// A commit has freed data blocks.
     void freed(long nowNanos) {
         freedNanos = nowNanos;
+    }
+
+    /// A refill for the mount, which also says whether an agent is freeing blocks.
+    SpaceGrant grant(DecisionDraft draft, long rid, boolean metadata, boolean data, long nowNanos) {
+        return draft.refill(rid, metadata, data).setDataComes(comes(nowNanos)).build();
     }
 
     /// Whether it is worth waiting for them.

@@ -2,8 +2,10 @@ package dev.cairn.quorum.server;
 
 import dev.cairn.proto.Horizon;
 import dev.cairn.proto.PassSeqs;
+import dev.cairn.proto.SeqsExchanged;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.HashMap;
@@ -39,8 +41,11 @@ final class HorizonDesk {
         if (left != null) left.remove(seq);
     }
 
-    void exchanged(long rid, List<Long> newSeqs) {
-        seqs.put(rid, new TreeSet<>(newSeqs));
+    void exchange(DecisionDraft draft, ServerRequest request) {
+        // Asked twice, the first answer is lost: its seqs are never used.
+        long first = draft.seq(), second = draft.seq();
+        seqs.put(request.getRid(), new TreeSet<>(List.of(first, second)));
+        draft.reply(request, ServerReply.newBuilder().setSeqsExchanged(SeqsExchanged.newBuilder().setFirstSeq(first).setSecondSeq(second)));
     }
 
     void drop(long rid) {
@@ -48,10 +53,9 @@ final class HorizonDesk {
         questions.removeIf(question -> question.rid == rid);
     }
 
-    /// @param next the next seq that will be given out
-    void ask(DecisionDraft draft, long rid, long requestNr, long next) {
+    void ask(DecisionDraft draft, long rid, long requestNr) {
         if (questions.stream().anyMatch(question -> question.rid == rid && question.requestNr == requestNr)) return;
-        questions.add(new Question(rid, requestNr, next - 1));
+        questions.add(new Question(rid, requestNr, draft.nextSeq() - 1));
         push(draft);
     }
 
@@ -71,11 +75,10 @@ final class HorizonDesk {
         return state.mounts().keySet().stream().filter(rid -> seqs.containsKey(rid) && seqs.get(rid).floor(through) != null).toList();
     }
 
-    /// @param next     the next seq that will be given out
     /// @param allKnown every mount has said which seqs it has
-    void answer(DecisionDraft draft, long next, boolean allKnown) {
+    void answer(DecisionDraft draft, boolean allKnown) {
         if (questions.isEmpty() || !allKnown) return;
-        long horizon = now(next);
+        long horizon = now(draft.nextSeq());
         for (var question : List.copyOf(questions)) {
             if (question.through > horizon) continue;
             questions.remove(question);

@@ -10,6 +10,7 @@ import dev.cairn.proto.RunRef;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
 import java.util.ArrayList;
 
 /// The part of the server's core that gives merge jobs out and takes them back. What to merge is [MergePlanner]'s.
@@ -31,15 +32,17 @@ final class MergeDesk {
 
     private final ServerState state;
     private final RequestValidator validator;
+    private final ManifestNews manifest;
     private final MergePlanner planner;
     private long lastCommit;
     private long emptiedUntil;
     private long noOfferBefore;
     private long lastOffered;     // the rid that the last offer went to
 
-    MergeDesk(ServerState state, RequestValidator validator) {
+    MergeDesk(ServerState state, RequestValidator validator, ManifestNews manifest) {
         this.state = state;
         this.validator = validator;
+        this.manifest = manifest;
         planner = new MergePlanner(state);
     }
 
@@ -135,15 +138,23 @@ final class MergeDesk {
         return older;
     }
 
-    /// @return what contradicts the state, or null
-    String complete(DecisionDraft draft, long rid, long nr, CompleteMerge merge, long nowNanos) {
-        var task = state.tasks().get(merge.getJobId());
-        if (task == null || task.getRid() != rid) return "job %d is not out with this mount".formatted(merge.getJobId());
+    /// Refuses the request and returns null when the job is not out with this mount.
+    private MergeTask taskOf(DecisionDraft draft, ServerRequest request, long jobId) {
+        var task = state.tasks().get(jobId);
+        if (task != null && task.getRid() == request.getRid()) return task;
+        draft.invalid(request, "job %d is not out with this mount".formatted(jobId));
+        return null;
+    }
+
+    void complete(DecisionDraft draft, ServerRequest request, CompleteMerge merge, long nowNanos) {
+        var task = taskOf(draft, request, merge.getJobId());
+        if (task == null) return;
         var wrong = validator.merge(task, merge);
         if (wrong != null) {
             // The worker is done with it either way: somebody else shall try.
             dropped(draft, task.getJobId(), nowNanos);
-            return wrong;
+            draft.invalid(request, wrong);
+            return;
         }
         var applied = ServerEvent.MergeApplied.newBuilder().setJobId(merge.getJobId()).addAllInputs(merge.getInputsList());
         if (merge.hasOutput()) {
@@ -153,8 +164,9 @@ final class MergeDesk {
             if (older(task).isEmpty()) applied.getOutputBuilder().clearDeletions();
         }
         draft.emit(ServerEvent.newBuilder().setMergeApplied(applied));
-        recorded(draft, rid, nr, planner.next(zeal(nowNanos)) != null);
-        return null;
+        recorded(draft, request, planner.next(zeal(nowNanos)) != null);
+        // The blocks of what was merged are free now, and may soon have other contents.
+        manifest.tellAll(draft);
     }
 
     /// Whether the job had the largest space there is, and it was not enough.
@@ -164,12 +176,10 @@ final class MergeDesk {
                 .anyMatch(input -> !input.getExhausted() && !Runs.before(task.getThroughKey(), input.getFirstKey()));
     }
 
-    String abandon(DecisionDraft draft, long rid, long nr, long jobId, long nowNanos) {
-        var task = state.tasks().get(jobId);
-        if (task == null || task.getRid() != rid) return "job %d is not out with this mount".formatted(jobId);
+    void abandon(DecisionDraft draft, ServerRequest request, long jobId, long nowNanos) {
+        if (taskOf(draft, request, jobId) == null) return;
         dropped(draft, jobId, nowNanos);
-        recorded(draft, rid, nr, false);
-        return null;
+        recorded(draft, request, false);
     }
 
     private void dropped(DecisionDraft draft, long jobId, long nowNanos) {
@@ -177,9 +187,7 @@ final class MergeDesk {
         noOfferBefore = nowNanos + ABANDONED_NANOS;
     }
 
-    private static void recorded(DecisionDraft draft, long rid, long nr, boolean more) {
-        var reply = ServerReply.newBuilder().setMergeRecorded(MergeRecorded.newBuilder().setMore(more));
-        draft.keep(rid, nr, reply);
-        draft.reply(rid, nr, reply);
+    private static void recorded(DecisionDraft draft, ServerRequest request, boolean more) {
+        draft.keepAndReply(request, ServerReply.newBuilder().setMergeRecorded(MergeRecorded.newBuilder().setMore(more)));
     }
 }

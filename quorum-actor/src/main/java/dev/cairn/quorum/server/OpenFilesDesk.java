@@ -2,8 +2,10 @@ package dev.cairn.quorum.server;
 
 import dev.cairn.proto.AskInUse;
 import dev.cairn.proto.FindUsers;
+import dev.cairn.proto.InUseTaken;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.UsersFound;
 import java.util.ArrayList;
 import java.util.Collection;
@@ -47,7 +49,12 @@ final class OpenFilesDesk {
         answer(draft, number);
     }
 
-    void heard(DecisionDraft draft, long rid, long number, List<Long> used) {
+    void inUse(DecisionDraft draft, ServerRequest request) {
+        heard(draft, request.getRid(), request.getInUse().getQuestion(), request.getInUse().getInosList());
+        draft.reply(request, ServerReply.newBuilder().setInUseTaken(InUseTaken.getDefaultInstance()));
+    }
+
+    private void heard(DecisionDraft draft, long rid, long number, List<Long> used) {
         var question = questions.get(number);
         if (question == null || !question.toHear.remove(rid)) return;
         question.used.addAll(used);

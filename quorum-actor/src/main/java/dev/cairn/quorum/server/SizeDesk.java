@@ -5,6 +5,7 @@ import dev.cairn.proto.Resize;
 import dev.cairn.proto.Resized;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeGeometry;
 import java.util.function.Supplier;
 
@@ -29,29 +30,30 @@ final class SizeDesk {
     }
 
     /// The sizes are absolute, so a repeat finds nothing to do and needs no answer kept.
-    ///
-    /// @return what is wrong; null: it is done
-    String resize(DecisionDraft draft, long rid, long nr, Resize resize) {
+    void resize(DecisionDraft draft, ServerRequest request, Resize resize) {
         var before = state.geometry();
         VolumeGeometry has;
         try {
             has = capacity.get();
         } catch (RuntimeException e) {
-            return e.getMessage();
+            draft.invalid(request, String.valueOf(e.getMessage()));
+            return;
         }
         var others = resize.hasMetadataBlocks() || resize.hasDataBlocks() ? before : has;
         long metadata = resize.hasMetadataBlocks() ? resize.getMetadataBlocks() : others.getMetadataBlocks();
         long data = resize.hasDataBlocks() ? resize.getDataBlocks() : others.getDataBlocks();
         var wrong = wrong("metadata", DeviceLabel.METADATA_BLOCK_BYTES, metadata, before.getMetadataBlocks(), has.getMetadataBlocks());
         if (wrong == null) wrong = wrong("data", DeviceLabel.DATA_BLOCK_BYTES, data, before.getDataBlocks(), has.getDataBlocks());
-        if (wrong != null) return wrong;
+        if (wrong != null) {
+            draft.invalid(request, wrong);
+            return;
+        }
         if (metadata != before.getMetadataBlocks() || data != before.getDataBlocks()) {
             draft.emit(ServerEvent.newBuilder().setVolumeGrown(ServerEvent.VolumeGrown.newBuilder().setMetadataBlocks(metadata).setDataBlocks(data)));
             draft.pushGrowth();
         }
-        draft.reply(rid, nr, ServerReply.newBuilder().setResized(Resized.newBuilder().setMetadataBlocks(metadata).setDataBlocks(data)
+        draft.reply(request, ServerReply.newBuilder().setResized(Resized.newBuilder().setMetadataBlocks(metadata).setDataBlocks(data)
                 .setMetadataBlocksBefore(before.getMetadataBlocks()).setDataBlocksBefore(before.getDataBlocks())));
-        return null;
     }
 
     private static String wrong(String kind, long blockBytes, long wanted, long now, long capacity) {

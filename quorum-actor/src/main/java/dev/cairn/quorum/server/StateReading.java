@@ -2,8 +2,8 @@ package dev.cairn.quorum.server;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.proto.ReadState;
-import dev.cairn.proto.Refused;
 import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.StatePart;
 
 /// Gives all that the server knows to who checks the volume, in parts that any message has room for. One copy at a time: who
@@ -19,19 +19,18 @@ final class StateReading {
         this.state = state;
     }
 
-    void read(DecisionDraft draft, long rid, long nr, ReadState read) {
+    void read(DecisionDraft draft, ServerRequest request, ReadState read) {
         if (read.getOffset() == 0) {
             copy = state.snapshot().toByteString();
             eventNr = state.eventNr();
         }
         int from = (int) read.getOffset();
         if (from != 0 && read.getEventNr() != eventNr || from < 0 || from >= copy.size()) {
-            draft.reply(rid, nr, ServerReply.newBuilder().setRefused(Refused.newBuilder().setKind(Refused.Kind.INVALID)
-                    .setWhy("another check of the volume has started; try again")));
+            draft.invalid(request, "another check of the volume has started; try again");
             return;
         }
         int end = Math.min(from + PART_BYTES, copy.size());
-        draft.reply(rid, nr, ServerReply.newBuilder().setStatePart(StatePart.newBuilder().setEventNr(eventNr)
+        draft.reply(request, ServerReply.newBuilder().setStatePart(StatePart.newBuilder().setEventNr(eventNr)
                 .setBytes(copy.substring(from, end)).setMore(end < copy.size())));
         if (end == copy.size()) copy = ByteString.EMPTY;
     }

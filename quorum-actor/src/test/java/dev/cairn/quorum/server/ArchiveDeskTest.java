@@ -25,24 +25,23 @@ class ArchiveDeskTest {
 
     private final ArchiveDesk desk = new ArchiveDesk(rid -> "node-" + rid);
     private final ServerState state = new ServerState();
-    private final DecisionDraft.Seqs seqs = new DecisionDraft.Seqs();
+    private final DecisionDraft draft = new DecisionDraft(state);
     private long now, requests;
 
     ArchiveDeskTest() {
-        seqs.startAt(1);
+        draft.skipReservedSeqs();
     }
 
     /// What is answered by one request, to whomever: its number and the answer.
     private record Answer(long rid, long nr, ServerReply reply) {}
 
     private List<Answer> send(long rid, long nr, ServerRequest.Builder body) {
-        var draft = new DecisionDraft(state, seqs);
         desk.heard(draft, body.setRid(rid).setRequestNr(nr).build(), now);
         return answers(draft);
     }
 
     private static List<Answer> answers(DecisionDraft draft) {
-        return draft.decision().sends().stream().map(send -> new Answer(send.getRid(), send.getReply().getRequestNr(), send.getReply())).toList();
+        return draft.take().sends().stream().map(send -> new Answer(send.getRid(), send.getReply().getRequestNr(), send.getReply())).toList();
     }
 
     private static BlockRange range(long first, long count) {
@@ -148,7 +147,6 @@ class ArchiveDeskTest {
         take(AGENT, 1);
         long waiter = requests;
         assertThat(take(OTHER, 1)).isEmpty();
-        var draft = new DecisionDraft(state, seqs);
         desk.stopWaiting(draft, A, waiter, now);
         assertThat(firstBlocks(answers(draft))).containsExactly(0L);
     }
@@ -173,7 +171,8 @@ class ArchiveDeskTest {
         send(A, requests - 2, ServerRequest.newBuilder().setTakeWaits(TakeWaits.newBuilder().setAgent(AGENT).setReport(AgentReport.getDefaultInstance())));
         assertThat(send(B, ++requests, list.clone()).getFirst().reply.getWaitsListed().getAgents(0).getTrouble()).as("an older request is repeated").isNotEmpty();
         now += 31 * SECOND;
-        desk.tick(new DecisionDraft(state, seqs), now);
+        desk.tick(draft, now);
+        draft.take();
         assertThat(send(B, ++requests, list.clone()).getFirst().reply.getWaitsListed().getAgentsList()).isEmpty();
     }
 
@@ -195,7 +194,6 @@ class ArchiveDeskTest {
             assertThat(answer.nr).isEqualTo(follower);
             assertThat(answer.reply.getWaitsListed().getWaits(0).getNr()).isGreaterThan(last);
         });
-        var draft = new DecisionDraft(state, seqs);
         list(Long.MAX_VALUE, true);
         desk.stopWaiting(draft, B, requests, now);
         assertThat(answers(draft)).as("a signal for another mount").isEmpty();

@@ -17,7 +17,7 @@ final class FileLockDeskTest {
 
     /// What is answered by one request: by mount.
     private Map<Long, Outcome> ask(long rid, long ino, LockFile.Kind kind, long first, long last, boolean write) {
-        var draft = new DecisionDraft(state, new DecisionDraft.Seqs());
+        var draft = new DecisionDraft(state);
         desk.ask(draft, rid, ++requests, LockFile.newBuilder().setKind(kind).setWaiter(requests)
                 .setLock(FileLock.newBuilder().setIno(ino).setOwner(7).setFirst(first).setLast(last).setWrite(write)).build());
         return answers(draft);
@@ -25,7 +25,7 @@ final class FileLockDeskTest {
 
     private static Map<Long, Outcome> answers(DecisionDraft draft) {
         var answers = new LinkedHashMap<Long, Outcome>();
-        for (var send : draft.decision().sends()) answers.put(send.getRid(), send.getReply().getFileLock().getOutcome());
+        for (var send : draft.take().sends()) answers.put(send.getRid(), send.getReply().getFileLock().getOutcome());
         return answers;
     }
 
@@ -53,7 +53,7 @@ final class FileLockDeskTest {
         ask(B, 5, LockFile.Kind.TRY, 10, 19, false);
         assertThat(ask(C, 5, LockFile.Kind.WAIT, 0, 99, true)).isEmpty();
         assertThat(ask(A, 5, LockFile.Kind.UNLOCK, 0, 99, false)).containsOnlyKeys(A);
-        var draft = new DecisionDraft(state, new DecisionDraft.Seqs());
+        var draft = new DecisionDraft(state);
         desk.drop(draft, B);
         assertThat(answers(draft)).containsExactly(Map.entry(C, Outcome.DONE));
     }
@@ -72,9 +72,9 @@ final class FileLockDeskTest {
     void who_is_interrupted_waits_no_more() {
         ask(A, 1, LockFile.Kind.TRY, 0, 9, true);
         ask(B, 1, LockFile.Kind.WAIT, 0, 9, true);
-        var draft = new DecisionDraft(state, new DecisionDraft.Seqs());
+        var draft = new DecisionDraft(state);
         desk.stopWaiting(draft, B, 99, requests);
-        assertThat(draft.decision().sends()).hasSize(2).allMatch(send -> send.getRid() == B);
+        assertThat(draft.take().sends()).hasSize(2).allMatch(send -> send.getRid() == B);
         assertThat(ask(A, 1, LockFile.Kind.UNLOCK, 0, 9, false)).containsOnlyKeys(A);
     }
 }

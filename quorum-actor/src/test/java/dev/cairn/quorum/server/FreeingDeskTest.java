@@ -34,9 +34,9 @@ class FreeingDeskTest {
     /// @return how many agents are told
     private int passes(Duration time) {
         now += time.toNanos();
-        var draft = new DecisionDraft(state, new DecisionDraft.Seqs());
+        var draft = new DecisionDraft(state);
         desk.tick(draft, now);
-        return draft.decision().sends().size();
+        return draft.take().sends().size();
     }
 
     @Test
@@ -69,7 +69,7 @@ class FreeingDeskTest {
     @Test
     void not_for_one_that_has_ended() {
         asks(true);
-        desk.stopWaiting(new DecisionDraft(state, new DecisionDraft.Seqs()), MOUNT, WAITER);
+        desk.stopWaiting(new DecisionDraft(state), MOUNT, WAITER);
         assertThat(desk.comes(now)).isFalse();
         asks(true);
         passes(Duration.ofSeconds(1));

@@ -52,7 +52,7 @@ class ServerClockTest {
     void it_goes_on_from_what_was_journalled_and_catches_up() {
         var state = state(true);
         var clock = start(state);
-        var draft = new DecisionDraft(state, new DecisionDraft.Seqs());
+        var draft = new DecisionDraft(state);
         clock.tick(draft, passed * NANOS);
         assertThat(state.clockSeconds()).isEqualTo(machine);
         pass(10 * DAY);

@@ -120,7 +120,7 @@ class SnapshotHistoryTest {
         change(create("hourly-mine", 0));
         change(ChangeSnapshots.newBuilder().setSchedule(SnapshotSchedule.newBuilder().setHourly(3).setDaily(2).setMonthly(2)));
         var desk = new SnapshotDesk(volume.state, () -> 0);
-        var draft = new DecisionDraft(volume.state, new DecisionDraft.Seqs());
+        var draft = new DecisionDraft(volume.state);
         long end = Instant.parse("2027-01-02T01:30:00Z").getEpochSecond();
         for (long now = Instant.parse("2026-11-29T00:10:00Z").getEpochSecond(); now <= end; now += 1200) desk.tick(draft, now);
         assertThat(volume.state.snapshots().all().map(SnapshotInfo::getName)).containsExactlyInAnyOrder("hourly-mine", "monthly-2026-12",
