@@ -18,7 +18,7 @@ import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.access.SlotDoor;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.server.Fencing;
-import dev.cairn.quorum.server.ServerSettings;
+import dev.cairn.quorum.server.ServerEntity;
 import dev.cairn.quorum.slots.QuorumNode;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
@@ -174,8 +174,8 @@ final class LocalVolume {
 
     private static QuorumNode.Settings quorumSettings(int slot, StateDirectory state, LocalDevices devices, Fencing fencing) {
         var label = devices.label();
-        return new QuorumNode.Settings(label.fsid(), devices.geometry(), devices, label.slots(), devices, slot, state.journal(), ServerSettings.DEFAULT,
-                label.journalBorn(), devices::markJournalBorn, fencing, _ -> {}, ConfigFactory.empty());
+        var server = new ServerEntity.Settings(devices.geometry(), devices, slot, label.journalBorn(), devices::markJournalBorn, fencing);
+        return new QuorumNode.Settings(server, label.slots(), devices, state.journal(), ConfigFactory.empty());
     }
 
     ServerAccess server() {

@@ -18,19 +18,4 @@ public interface DeviceSizes {
     ///
     /// @throws RuntimeException when a device is smaller than that: nothing may be served then
     void follow(VolumeGeometry geometry);
-
-    /// Devices that are as large as the volume says and stay so: for tests that have none.
-    static DeviceSizes fixed(VolumeGeometry geometry) {
-        return new DeviceSizes() {
-            @Override
-            public VolumeGeometry capacity() {
-                return geometry;
-            }
-
-            @Override
-            public void follow(VolumeGeometry wanted) {
-                if (!wanted.equals(geometry)) throw new IllegalStateException("devices of\n%s\ncannot be\n%s".formatted(geometry, wanted));
-            }
-        };
-    }
 }

@@ -1,6 +1,7 @@
 package dev.cairn.quorum.server;
 
 import dev.cairn.proto.VolumeGeometry;
+import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.server.ServerStatus.Phase;
 import dev.cairn.transaction.ServerProtocol;
@@ -62,24 +63,28 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
 
     record TermRefused(String why) implements Command {}
 
+    /// @param geometry        as the labels have it
+    /// @param devices         hear what the journal says about the volume's size
+    /// @param slot            number of the slot that this node takes
     /// @param journalBorn     what the volume's label says: its journal has held the volume's first event
-    /// @param devices         hears what the journal says about the volume's size
     /// @param markJournalBorn writes that into the label; called on the term's thread once the event is persisted
-    /// @param listener        hears of every [ServerStatus], on the entity's thread: must not block
-    public record Settings(long fsid, VolumeGeometry geometry, DeviceSizes devices, int slot, ServerSettings server,
-            boolean journalBorn, Runnable markJournalBorn, Fencing fencing, Consumer<ServerStatus> listener) {
+    public record Settings(VolumeGeometry geometry, DeviceSizes devices, int slot, boolean journalBorn, Runnable markJournalBorn,
+            Fencing fencing) {
         public Settings {
             Objects.requireNonNull(geometry);
             Objects.requireNonNull(devices);
-            Objects.requireNonNull(server);
             Objects.requireNonNull(markJournalBorn);
             Objects.requireNonNull(fencing);
-            Objects.requireNonNull(listener);
+        }
+
+        public long fsid() {
+            return geometry.getFsid();
         }
     }
 
     private final Settings settings;
     private final AnswerLease lease;
+    private final Consumer<ServerStatus> listener;
     private final TimerScheduler<Command> timers;
     private final ActorRef<FromMount> ingress;
     private final ArrayDeque<FromMount> waiting = new ArrayDeque<>();
@@ -97,15 +102,34 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
         return "server-%016x".formatted(fsid);
     }
 
-    public static Behavior<Command> create(Settings settings, AnswerLease lease) {
-        return Behaviors.setup(context -> Behaviors.withTimers(timers -> new ServerEntity(context, timers, settings, lease)));
+    /// The actor that this makes only passes on: sharding knows no dispatcher for the server, which has to run on the commits' threads.
+    ///
+    /// @param listener hears of every [ServerStatus], on the entity's thread: must not block
+    public static Behavior<Command> create(Settings settings, AnswerLease lease, Consumer<ServerStatus> listener) {
+        Behavior<Command> entity = Behaviors.setup(context ->
+                Behaviors.withTimers(timers -> new ServerEntity(context, timers, settings, lease, listener)));
+        return Behaviors.setup(context -> {
+            var started = context.spawn(entity, "server", DispatcherSelector.fromConfig("cairn.waiting-dispatcher"));
+            context.watch(started);
+            return Behaviors.receive(Command.class)
+                    .onMessage(Command.class, command -> {
+                        started.tell(command);
+                        return Behaviors.same();
+                    })
+                    .onSignal(ChildFailed.class, failed -> {
+                        throw new QuorumException("the server failed: " + failed.cause().getMessage(), failed.cause());
+                    })
+                    .onSignal(Terminated.class, _ -> Behaviors.stopped())
+                    .build();
+        });
     }
 
-    private ServerEntity(ActorContext<Command> context, TimerScheduler<Command> timers, Settings settings,
-            AnswerLease lease) {
+    private ServerEntity(ActorContext<Command> context, TimerScheduler<Command> timers, Settings settings, AnswerLease lease,
+            Consumer<ServerStatus> listener) {
         super(context);
         this.settings = settings;
         this.lease = lease;
+        this.listener = listener;
         this.timers = timers;
         this.journalBorn = settings.journalBorn;
         this.ingress = context.messageAdapter(FromMount.class, Arrived::new);
@@ -143,11 +167,11 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
         journalBorn = true;
         busy = false;
         pause = PAUSE_MIN;
-        LOG.info("the server of volume {} serves, term {}", "%016x".formatted(settings.fsid), began.status.term());
+        LOG.info("the server of volume {} serves, term {}", "%016x".formatted(settings.fsid()), began.status.term());
         publish(began.status);
         getContext().getSystem().receptionist().tell(Receptionist.register(
-                ServerProtocol.serviceKey(settings.fsid), ingress));
-        timers.startTimerWithFixedDelay(Timer.TICK, settings.server.tick());
+                ServerProtocol.serviceKey(settings.fsid()), ingress));
+        timers.startTimerWithFixedDelay(Timer.TICK, ServerSettings.DEFAULT.tick());
         next();
         return this;
     }
@@ -165,7 +189,7 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
         waiting.clear();
         timers.cancel(Timer.TICK);
         if (status.phase() == Phase.SERVING) getContext().getSystem().receptionist().tell(Receptionist.deregister(
-                ServerProtocol.serviceKey(settings.fsid), ingress));
+                ServerProtocol.serviceKey(settings.fsid()), ingress));
         if (status.phase() == Phase.REFUSED) {
             // Another slot may have the journal, and bring it when it comes: see the journal's package.
             if (lease != AnswerLease.ALWAYS) timers.startSingleTimer(Timer.RESTART, PAUSE_MAX);
@@ -177,7 +201,7 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
         if (superseded) LOG.warn("the server has moved to another slot: {}", why);
         // Said once and not at every attempt: a full disk may stay full for a day.
         else if (!status.problem().equals(Optional.of(why)))
-            LOG.error("the server of volume {} keeps failing to start: {}", "%016x".formatted(settings.fsid), why,
+            LOG.error("the server of volume {} keeps failing to start: {}", "%016x".formatted(settings.fsid()), why,
                     reason instanceof JournalException ? null : cause);
         publish(ServerStatus.of(Phase.STARTING, superseded ? Optional.empty() : Optional.of(why), settings.slot));
         timers.startSingleTimer(Timer.RESTART, superseded ? PAUSE_SUPERSEDED : pause);
@@ -242,6 +266,6 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
 
     private void publish(ServerStatus newest) {
         status = newest;
-        settings.listener.accept(newest);
+        listener.accept(newest);
     }
 }

@@ -168,7 +168,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
                     .formatted(settings.fsid())));
             return Effect().stop();
         }
-        core = new ServerCore(state, settings.server(), settings.devices()::capacity, System::currentTimeMillis);
+        core = new ServerCore(state, ServerSettings.DEFAULT, settings.devices()::capacity, System::currentTimeMillis);
         var decision = core.startTerm(settings.geometry(), settings.slot(), System.nanoTime());
         core.leasesOlderBy(lease.sinceFormerAnswers());
         settings.devices().follow(state.geometry());

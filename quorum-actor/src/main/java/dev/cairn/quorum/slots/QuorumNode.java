@@ -5,7 +5,6 @@ import com.typesafe.config.ConfigFactory;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.proto.SlotsChanged;
-import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.QuorumStatus;
 import dev.cairn.quorum.SlotChange;
@@ -16,10 +15,7 @@ import dev.cairn.quorum.journal.Journal;
 import dev.cairn.quorum.journal.JournalExtension;
 import dev.cairn.quorum.journal.SlotLabels;
 import dev.cairn.quorum.server.AnswerLease;
-import dev.cairn.quorum.server.DeviceSizes;
-import dev.cairn.quorum.server.Fencing;
 import dev.cairn.quorum.server.ServerEntity;
-import dev.cairn.quorum.server.ServerSettings;
 import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.quorum.server.ServerStatus.Phase;
 import java.io.IOException;
@@ -27,7 +23,6 @@ import java.net.InetSocketAddress;
 import java.nio.channels.ServerSocketChannel;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.HashMap;
 import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
@@ -42,58 +37,48 @@ import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
-import org.apache.pekko.actor.BootstrapSetup;
-import org.apache.pekko.actor.CoordinatedShutdown;
-import org.apache.pekko.actor.setup.ActorSystemSetup;
 import org.apache.pekko.actor.typed.ActorSystem;
 import org.apache.pekko.actor.typed.Behavior;
-import org.apache.pekko.actor.typed.ChildFailed;
-import org.apache.pekko.actor.typed.DispatcherSelector;
 import org.apache.pekko.actor.typed.Props;
 import org.apache.pekko.actor.typed.SupervisorStrategy;
-import org.apache.pekko.actor.typed.Terminated;
 import org.apache.pekko.actor.typed.javadsl.Adapter;
 import org.apache.pekko.actor.typed.javadsl.Behaviors;
-import org.apache.pekko.cluster.sharding.typed.ShardedDaemonProcessSettings;
-import org.apache.pekko.cluster.sharding.typed.javadsl.ShardedDaemonProcess;
-import org.apache.pekko.remote.artery.tcp.SSLEngineProviderSetup;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// A quorum slot at work: its part of the journal, its place in the cluster of the volume's slots, and the server when it is
 /// this slot's turn to host it.
 ///
-/// Others can take this slot for dead while it lives: it was cut off or stopped for seconds. Its actor system ends then and
-/// another one joins, in the same process. The journal and this process' mounts know nothing of that: mounts live in an actor system of
-/// their own ([ServerRelay]). The only slot of a volume has no cluster, and its server is in that system.
+/// [ClusterMember] has the cluster's actor system, and replaces it when the slot was taken for dead. The journal and this process'
+/// mounts know nothing of that: mounts live in an actor system of their own ([ServerRelay]). The only slot of a volume has no cluster,
+/// and its server is in that system.
 public final class QuorumNode implements ServerAccess {
     private static final Logger LOG = LoggerFactory.getLogger(QuorumNode.class);
     private static final Duration JOURNAL_TIMEOUT = Duration.ofSeconds(10), SERVER_AGAIN = Duration.ofMillis(500),
             FOLLOW_AGAIN = Duration.ofMillis(500), LOOK_AGAIN = Duration.ofMillis(50);
-    private static final Duration JOIN_AGAIN = Duration.ofMillis(500), LEFT_WITHIN = Duration.ofSeconds(10);
 
-    /// @param geometry        as the labels have it; `devices` hears what the journal says
-    /// @param slots           of the volume, as its labels say at the start
-    /// @param labels          follow the journal when the slots are changed
-    /// @param self            number of the slot that this node takes
+    /// @param slots            of the volume, as its labels say at the start
+    /// @param labels           follow the journal when the slots are changed
     /// @param journalDirectory for this slot's share of the journal; fsync must be honest there
-    /// @param journalBorn     see [ServerEntity.Settings]
-    /// @param markJournalBorn see [ServerEntity.Settings]
-    /// @param listener        hears of each [ServerStatus] while this slot hosts the server; must not block
-    /// @param overrides       of any setting of the actor system; usually empty
-    public record Settings(long fsid, VolumeGeometry geometry, DeviceSizes devices, SlotTable slots, SlotLabels labels, int self, Path journalDirectory,
-            ServerSettings server, boolean journalBorn, Runnable markJournalBorn, Fencing fencing,
-            Consumer<ServerStatus> listener, Config overrides) {
+    /// @param overrides        of any setting of the actor system; usually empty
+    public record Settings(ServerEntity.Settings server, SlotTable slots, SlotLabels labels, Path journalDirectory, Config overrides) {
         public Settings {
-            Objects.requireNonNull(geometry);
-            Objects.requireNonNull(devices);
             Objects.requireNonNull(journalDirectory);
+            int self = server.slot();
             if (slots.slot(self).isEmpty()) throw new QuorumException(("slot %d is none of the volume's slots %s: it has been removed, or never was one. "
                     + "Mount without quorum_slot_nr, or add it first: cairn quorum add").formatted(self, slots.all().stream().map(QuorumSlot::nr).toList()));
         }
 
+        long fsid() {
+            return server.fsid();
+        }
+
+        int self() {
+            return server.slot();
+        }
+
         QuorumSlot slot() {
-            return slots.slot(self).orElseThrow();
+            return slots.slot(self()).orElseThrow();
         }
 
         /// The volume has had one slot for ever, and its node the devices for itself.
@@ -105,27 +90,24 @@ public final class QuorumNode implements ServerAccess {
     private final Settings settings;
     private final CompletableFuture<Journal> journal;
     private final ActorSystem<?> mounts;
-    private final CompletableFuture<ServerStatus> serving = new CompletableFuture<>();
-    /// Of the slots. Null: the only slot has nobody to meet.
-    private volatile ActorSystem<SlotGuardian.Command> system;
-    /// Done when that system has begun to terminate.
-    private volatile CompletableFuture<Void> ending;
-    private volatile boolean speaksTls;
+    /// Never started for the only slot, which has nobody to meet.
+    private final ClusterMember cluster;
     private volatile ServerStatus latest;
     private volatile QuorumStatus quorum;
     /// Null until the journal is open.
     private volatile Membership membership;
     private final List<Consumer<SlotTable>> followers = new CopyOnWriteArrayList<>();
     private final CompletableFuture<Void> removed = new CompletableFuture<>();
-    private boolean stopping;
 
     private QuorumNode(Settings settings, CompletableFuture<Journal> journal, ActorSystem<?> mounts) {
         this.settings = settings;
         this.journal = journal;
-        latest = ServerStatus.of(Phase.STARTING, Optional.empty(), settings.self);
-        var alone = settings.single() ? OptionalInt.of(settings.self) : OptionalInt.empty();
-        quorum = new QuorumStatus(settings.slots.all().stream().map(slot -> new QuorumStatus.Slot(slot, slot.nr() == settings.self, true, 0)).toList(), alone, alone, 0, List.of());
+        latest = ServerStatus.of(Phase.STARTING, Optional.empty(), settings.self());
+        var alone = settings.single() ? OptionalInt.of(settings.self()) : OptionalInt.empty();
+        quorum = new QuorumStatus(settings.slots.all().stream().map(slot -> new QuorumStatus.Slot(slot, slot.nr() == settings.self(), true, 0)).toList(), alone, alone, 0, List.of());
         this.mounts = mounts;
+        cluster = new ClusterMember(settings, journal, SlotGuardian.create(settings, journal, mounts, seen -> quorum = seen),
+                () -> server(new JournalLease(journal, settings.fsid(), () -> quorum().term() > 0)), this::blocksServer);
     }
 
     /// Starts the actor system for what a node has whether it takes a slot or not. Needs nothing of the volume, and as long as
@@ -134,10 +116,10 @@ public final class QuorumNode implements ServerAccess {
     /// @param overrides of any of its settings; usually empty
     public static ActorSystem<?> startMounts(Config overrides) {
         return ActorSystem.create(Behaviors.empty(), "cairn-mounts", overrides.withFallback(ConfigFactory.parseString("pekko.actor.provider = local"))
-                .withFallback(defaults()).resolve());
+                .withFallback(ClusterMember.defaults()).resolve());
     }
 
-    /// Opens the journal and joins the cluster, or founds it when it is time. The server follows by itself: see [#serving].
+    /// Opens the journal and joins the cluster, or founds it when it is time. The server follows by itself.
     ///
     /// @param mounts see [#startMounts]; ends with this node
     /// @throws QuorumException or JournalException saying what is in the way; nothing else is left running then
@@ -150,31 +132,36 @@ public final class QuorumNode implements ServerAccess {
         }
 
         // Both take their time in loading classes, on different cores: side by side. The journal is ready first.
-        var opening = CompletableFuture.supplyAsync(() -> openJournal(settings),
+        var opening = CompletableFuture.supplyAsync(() -> Journal.open(new Journal.Settings(settings.journalDirectory, settings.fsid(),
+                settings.self(), settings.slots, JOURNAL_TIMEOUT, settings.labels)),
                 task -> Thread.ofPlatform().daemon().name("journal-open").start(task));
         QuorumNode node = null;
         try {
             node = new QuorumNode(settings, opening, mounts);
             if (settings.single()) node.host();
-            else {
-                node.join();
-                Thread.ofPlatform().daemon().name("cairn-join").start(node::stayJoined);
-            }
+            else node.cluster.start();
             node.lookAfterSlots(opening.join());
             return node;
         } catch (Exception | LinkageError e) {
-            if (node != null) node.end(false);
+            if (node != null) {
+                node.cluster.stop(false);
+                Termination.finish(mounts);
+            }
             opening.thenAccept(Journal::close);
             if (e instanceof CompletionException && e.getCause() instanceof RuntimeException why) throw why;
-            throw new QuorumException("the cluster of slot %d cannot start: %s".formatted(settings.self, e.getMessage()), e);
+            throw new QuorumException("the cluster of slot %d cannot start: %s".formatted(settings.self(), e.getMessage()), e);
         }
     }
 
     /// The server of the only slot has nowhere else to be.
     private void host() {
         journal.thenAccept(JournalExtension.of(Adapter.toClassic(mounts))::provide);
-        mounts.systemActorOf(Behaviors.supervise(hosted(AnswerLease.ALWAYS)).onFailure(SupervisorStrategy.restartWithBackoff(SERVER_AGAIN, SERVER_AGAIN, 0)),
+        mounts.systemActorOf(Behaviors.supervise(server(AnswerLease.ALWAYS)).onFailure(SupervisorStrategy.restartWithBackoff(SERVER_AGAIN, SERVER_AGAIN, 0)),
                 "cairn-server", Props.empty());
+    }
+
+    private Behavior<ServerEntity.Command> server(AnswerLease lease) {
+        return ServerEntity.create(settings.server, lease, status -> latest = status);
     }
 
     /// A slot whose process has ended is not waited for: its kernel's word is as good as seconds of silence.
@@ -183,13 +170,8 @@ public final class QuorumNode implements ServerAccess {
             if (!who.hasSlot()) return;
             // Another process may have taken the slot already, and shown by that that this one has ended.
             journal.join().slots().slot(who.getSlot()).filter(slot -> neighbours.ofSlot(slot).filter(who::equals).isPresent())
-                    .ifPresent(slot -> processEnded(slot.nr()));
+                    .ifPresent(slot -> cluster.processEnded(slot.nr()));
         });
-    }
-
-    void processEnded(int slot) {
-        var joined = system;
-        if (joined != null) joined.tell(new SlotGuardian.ProcessEnded(slot));
     }
 
     private void lookAfterSlots(Journal opened) {
@@ -197,7 +179,7 @@ public final class QuorumNode implements ServerAccess {
                 table -> followers.forEach(follower -> follower.accept(table)));
         // The only slot changes nothing before it is told to.
         if (!settings.single()) Thread.ofPlatform().daemon().name("cairn-slots").start(() -> {
-            while (!isStopping()) {
+            while (!cluster.isStopping()) {
                 if (!membership.follow()) {
                     leave();
                     return;
@@ -207,15 +189,11 @@ public final class QuorumNode implements ServerAccess {
         });
     }
 
-    private synchronized boolean isStopping() {
-        return stopping;
-    }
-
     private void leave() {
-        LOG.warn("slot {} has been removed from the volume, or replaced: this node continues without a slot. Start it without quorum_slot_nr from now on", settings.self);
+        LOG.warn("slot {} has been removed from the volume, or replaced: this node continues without a slot. Start it without quorum_slot_nr from now on", settings.self());
         // First of all another way to the server, for those who have a lease.
         removed.complete(null);
-        endCluster(true);
+        cluster.stop(true);
         journal.join().close();
     }
 
@@ -242,7 +220,7 @@ public final class QuorumNode implements ServerAccess {
                 quorum().slots().stream().filter(QuorumStatus.Slot::up).map(slot -> slot.slot().nr()).filter(nr -> !quorum.isOut(nr))
                         .collect(Collectors.toSet()), settings.single());
         // An only slot that gives itself an address it does not have could not be started again, and nobody else could change it.
-        if (settings.single()) next.slot(settings.self).filter(slot -> !slot.address().equals(settings.slot().address()))
+        if (settings.single()) next.slot(settings.self()).filter(slot -> !slot.address().equals(settings.slot().address()))
                 .ifPresent(slot -> checkAddress(slot));
         long latestNanos = System.nanoTime() + within.toNanos();
         try {
@@ -265,102 +243,10 @@ public final class QuorumNode implements ServerAccess {
         }
     }
 
-    private void join() {
-        // Not under the lock: it may wait for a device.
-        join(settings.labels.wantTls());
-    }
-
-    private synchronized void join(boolean tls) {
-        if (stopping) return;
-        var setup = ActorSystemSetup.create(BootstrapSetup.create(config(settings, tls)),
-                SSLEngineProviderSetup.create(_ -> new ArteryTls(settings.labels.secret())));
-        var stopped = new CompletableFuture<Void>();
-        ActorSystem<SlotGuardian.Command> joining = ActorSystem.create(SlotGuardian.create(settings, journal, mounts, seen -> quorum = seen),
-                systemName(settings.fsid), setup);
-        speaksTls = tls;
-        ending = stopped;
-        system = joining;
-        journal.thenAccept(JournalExtension.of(Adapter.toClassic(joining))::provide);
-        ShardedDaemonProcess.get(joining).init(ServerEntity.Command.class, "cairn-server", 1,
-                _ -> hosted(new JournalLease(journal, settings.fsid, () -> quorum().term() > 0)),
-                ShardedDaemonProcessSettings.create(joining).withRole("quorum"), Optional.of(ServerEntity.Stop.STOP));
-        Termination.watch(joining, stopped);
-    }
-
-    /// Replaces the actor system whenever it ends or has to end.
-    private void stayJoined() {
-        String trouble = null;
-        while (!isStopping()) {
-            try {
-                if (Termination.await(ending, FOLLOW_AGAIN)) {
-                    if (isStopping()) return;
-                    if (trouble == null) LOG.warn("slot {} was declared dead or left its cluster; it joins again", settings.self);
-                } else if (!speaksTls && settings.labels.wantTls()) {
-                    LOG.info("slot {} restarts its ports with TLS", settings.self);
-                } else if (blocksServer()) {
-                    LOG.warn("slot {} cannot start the server without its journal; it leaves that to another slot", settings.self);
-                    leaveCluster();
-                } else continue;
-                Termination.finish(system);
-                LockSupport.parkNanos(JOIN_AGAIN.toNanos());
-                joinOrGiveUp();
-                trouble = null;
-            } catch (Exception | LinkageError e) {     // Scala throws checked exceptions that nobody declares
-                if (!e.toString().equals(trouble)) LOG.error("slot {} cannot join the cluster and tries again: {}", settings.self, e.getMessage());
-                trouble = e.toString();
-            }
-        }
-    }
-
-    private void joinOrGiveUp() {
-        try {
-            join();
-        } catch (Exception | LinkageError e) {
-            // A system that has half started holds the port.
-            ending.complete(null);
-            throw e;
-        }
-    }
-
     /// Sharding has put the server here, where it cannot read the journal, although the others could serve.
     private boolean blocksServer() {
         var seen = quorum;
-        return latest.phase() == Phase.STARTING && latest.problem().isPresent() && seen.isOut(settings.self) && seen.waitsFor().isEmpty();
-    }
-
-    private void leaveCluster() {
-        if (ending.isDone()) return;
-        CoordinatedShutdown.get(system).runAll(CoordinatedShutdown.clusterLeavingReason());
-        Termination.await(ending, LEFT_WITHIN);
-    }
-
-    /// What sharding starts only passes on: it knows no dispatcher for the server, which has to run on the commits' threads.
-    private Behavior<ServerEntity.Command> hosted(AnswerLease lease) {
-        return Behaviors.setup(context -> {
-            var started = context.spawn(ServerEntity.create(new ServerEntity.Settings(settings.fsid, settings.geometry, settings.devices, settings.self,
-                    settings.server, settings.journalBorn, settings.markJournalBorn, settings.fencing, this::hear), lease), "server", DispatcherSelector.fromConfig("cairn.waiting-dispatcher"));
-            context.watch(started);
-            return Behaviors.receive(ServerEntity.Command.class)
-                    .onMessage(ServerEntity.Command.class, command -> {
-                        started.tell(command);
-                        return Behaviors.same();
-                    })
-                    .onSignal(ChildFailed.class, failed -> {
-                        throw new QuorumException("the server failed: " + failed.cause().getMessage(), failed.cause());
-                    })
-                    .onSignal(Terminated.class, _ -> Behaviors.stopped())
-                    .build();
-        });
-    }
-
-    private static Journal openJournal(Settings settings) {
-        return Journal.open(new Journal.Settings(settings.journalDirectory, settings.fsid, settings.self,
-                settings.slots, JOURNAL_TIMEOUT, settings.labels));
-    }
-
-    private static String systemName(long fsid) {
-        // The volume's id in the name: nodes of two volumes never join each other, whatever their addresses say.
-        return "cairn-%016x".formatted(fsid);
+        return latest.phase() == Phase.STARTING && latest.problem().isPresent() && seen.isOut(settings.self()) && seen.waitsFor().isEmpty();
     }
 
     private static void checkAddress(QuorumSlot slot) {
@@ -386,35 +272,13 @@ public final class QuorumNode implements ServerAccess {
         }
     }
 
-    static Config config(Settings settings, boolean tls) {
-        var slot = settings.slot();
-        var ours = new HashMap<String, Object>();
-        ours.put("pekko.remote.artery.canonical.hostname", slot.address());
-        ours.put("pekko.remote.artery.canonical.port", slot.port());
-        ours.put("pekko.remote.artery.transport", tls ? "tls-tcp" : "tcp");
-        ours.put("pekko.cluster.roles", List.of("quorum"));
-        return settings.overrides.withFallback(ConfigFactory.parseMap(ours)).withFallback(defaults()).resolve();
-    }
-
-    private static Config defaults() {
-        var loader = QuorumNode.class.getClassLoader();
-        return ConfigFactory.parseResources(loader, "cairn-cluster.conf").withFallback(ConfigFactory.defaultReference(loader));
-    }
-
-    private void hear(ServerStatus status) {
-        latest = status;
-        if (status.phase() == Phase.SERVING) serving.complete(status);
-        settings.listener.accept(status);
-    }
-
     @Override
     public ActorSystem<?> system() {
         return mounts;
     }
 
-    /// This slot's place in the cluster; another one after each time that the slot was taken for dead.
-    ActorSystem<?> cluster() {
-        return system;
+    ClusterMember cluster() {
+        return cluster;
     }
 
     /// Who of the slots is there, who leads, and where the server is.
@@ -426,11 +290,6 @@ public final class QuorumNode implements ServerAccess {
     @Override
     public Optional<QuorumStatus> slots() {
         return Optional.of(quorum());
-    }
-
-    /// Done when this slot's server has begun to answer for the first time. With several slots it may never be its turn.
-    public CompletionStage<ServerStatus> serving() {
-        return serving;
     }
 
     /// {@inheritDoc} With the journal's trouble if it has any.
@@ -467,21 +326,8 @@ public final class QuorumNode implements ServerAccess {
 
     /// @param leaving false: the others have to find out by themselves
     void stop(boolean leaving) {
-        end(leaving);
-        journal.join().close();
-    }
-
-    private void endCluster(boolean leaving) {
-        synchronized (this) {
-            stopping = true;
-        }
-        if (system == null) return;
-        if (leaving) leaveCluster();
-        Termination.finish(system);
-    }
-
-    private void end(boolean leaving) {
-        endCluster(leaving);
+        cluster.stop(leaving);
         Termination.finish(mounts);
+        journal.join().close();
     }
 }

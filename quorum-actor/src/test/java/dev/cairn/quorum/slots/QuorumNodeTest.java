@@ -2,6 +2,7 @@ package dev.cairn.quorum.slots;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.proto.CommitLog;
@@ -17,6 +18,7 @@ import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
@@ -131,9 +133,10 @@ class QuorumNodeTest {
 
     /// The status after the next tick.
     private static ServerStatus latest(TestNode node) throws Exception {
-        node.statuses.clear();
-        node.statuses.poll(5, java.util.concurrent.TimeUnit.SECONDS);
-        return node.statuses.poll(5, java.util.concurrent.TimeUnit.SECONDS);
+        var asked = Instant.now();
+        var next = await().until(node.node::status, status -> status.since().isAfter(asked));
+        // That one may have been made before the question.
+        return await().until(node.node::status, status -> status.since().isAfter(next.since()));
     }
 
     @Test

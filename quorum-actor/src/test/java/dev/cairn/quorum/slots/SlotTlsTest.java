@@ -47,7 +47,7 @@ class SlotTlsTest {
         nodes[slot] = null;
         if (stopped == null) return;
         stopped.node.stop(leaving);
-        assertThat(stopped.node.cluster().getWhenTerminated().toCompletableFuture()).succeedsWithin(LIMIT);
+        assertThat(stopped.node.cluster().system().getWhenTerminated().toCompletableFuture()).succeedsWithin(LIMIT);
     }
 
     @AfterEach
@@ -117,8 +117,8 @@ class SlotTlsTest {
         assertThat(firstByte(right, slots.getFirst().journalPort())).as("format 2 speaks no TLS").isNegative();
         labels.format = Formats.V3;
         for (var slot : slots) {
-            await().atMost(LIMIT).until(() -> firstByte(right, slot.journalPort()) >= 0 && nodes[slot.nr()].node.cluster().settings()
-                    .config().getString("pekko.remote.artery.transport").equals("tls-tcp"));
+            await().atMost(LIMIT).until(() -> firstByte(right, slot.journalPort()) >= 0 && nodes[slot.nr()].node.cluster().system()
+                    .settings().config().getString("pekko.remote.artery.transport").equals("tls-tcp"));
         }
         awaitServed(2);
         assertGuarded(slots.getFirst());

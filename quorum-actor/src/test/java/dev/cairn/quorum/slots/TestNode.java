@@ -1,5 +1,7 @@
 package dev.cairn.quorum.slots;
 
+import static org.awaitility.Awaitility.await;
+
 import com.typesafe.config.ConfigFactory;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
@@ -9,7 +11,7 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.journal.MemoryLabels;
 import dev.cairn.quorum.server.DeviceSizes;
-import dev.cairn.quorum.server.ServerSettings;
+import dev.cairn.quorum.server.ServerEntity;
 import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.ServerProtocol.FromMount;
@@ -36,7 +38,6 @@ final class TestNode implements AutoCloseable {
             .setMetadataFirst(4).setDataBlocks(1 << 20).setDataFirst(16).build();
 
     final QuorumNode node;
-    final LinkedBlockingQueue<ServerStatus> statuses = new LinkedBlockingQueue<>();
     final AtomicInteger markedBorn = new AtomicInteger();
     private final AtomicInteger names = new AtomicInteger();
 
@@ -53,9 +54,23 @@ final class TestNode implements AutoCloseable {
     }
 
     TestNode(Path directory, boolean journalBorn, MemoryLabels labels, int self, String overrides) {
-        node = QuorumNode.start(new QuorumNode.Settings(FSID, GEOMETRY, DeviceSizes.fixed(GEOMETRY), labels.read(), labels, self,
-                directory, ServerSettings.DEFAULT, journalBorn, markedBorn::incrementAndGet, _ -> java.util.concurrent.CompletableFuture.completedFuture(null),
-                statuses::add, ConfigFactory.parseString(overrides)), QuorumNode.startMounts(ConfigFactory.parseString(overrides)));
+        var server = new ServerEntity.Settings(GEOMETRY, new FixedDevices(), self, journalBorn, markedBorn::incrementAndGet,
+                _ -> CompletableFuture.completedFuture(null));
+        var config = ConfigFactory.parseString(overrides);
+        node = QuorumNode.start(new QuorumNode.Settings(server, labels.read(), labels, directory, config), QuorumNode.startMounts(config));
+    }
+
+    /// Devices that are as large as the volume says and stay so.
+    private static final class FixedDevices implements DeviceSizes {
+        @Override
+        public VolumeGeometry capacity() {
+            return GEOMETRY;
+        }
+
+        @Override
+        public void follow(VolumeGeometry wanted) {
+            if (!wanted.equals(GEOMETRY)) throw new IllegalStateException("devices of\n%s\ncannot be\n%s".formatted(GEOMETRY, wanted));
+        }
     }
 
     /// A slot takes the next one as well, for its journal.
@@ -79,7 +94,7 @@ final class TestNode implements AutoCloseable {
     }
 
     ServerStatus serving() throws Exception {
-        return node.serving().toCompletableFuture().get(30, TimeUnit.SECONDS);
+        return await().atMost(Duration.ofSeconds(30)).until(node::status, status -> status.phase() == ServerStatus.Phase.SERVING);
     }
 
     /// As a mount finds it.

@@ -1,0 +1,162 @@
+package dev.cairn.quorum.slots;
+
+import com.typesafe.config.Config;
+import com.typesafe.config.ConfigFactory;
+import dev.cairn.quorum.Termination;
+import dev.cairn.quorum.journal.Journal;
+import dev.cairn.quorum.journal.JournalExtension;
+import dev.cairn.quorum.server.ServerEntity;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
+import org.apache.pekko.actor.BootstrapSetup;
+import org.apache.pekko.actor.CoordinatedShutdown;
+import org.apache.pekko.actor.setup.ActorSystemSetup;
+import org.apache.pekko.actor.typed.ActorSystem;
+import org.apache.pekko.actor.typed.Behavior;
+import org.apache.pekko.actor.typed.javadsl.Adapter;
+import org.apache.pekko.cluster.sharding.typed.ShardedDaemonProcessSettings;
+import org.apache.pekko.cluster.sharding.typed.javadsl.ShardedDaemonProcess;
+import org.apache.pekko.remote.artery.tcp.SSLEngineProviderSetup;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// Keeps a slot in the cluster of the volume's slots, where sharding decides who hosts the server.
+///
+/// Others can take this slot for dead while it lives: it was cut off or stopped for seconds. Its actor system ends then and
+/// another one joins, in the same process.
+final class ClusterMember {
+    private static final Logger LOG = LoggerFactory.getLogger(ClusterMember.class);
+    private static final Duration LOOK_AGAIN = Duration.ofMillis(500), JOIN_AGAIN = Duration.ofMillis(500);
+    private static final Duration LEFT_WITHIN = Duration.ofSeconds(10);
+
+    private final QuorumNode.Settings settings;
+    private final CompletableFuture<Journal> journal;
+    private final Behavior<SlotGuardian.Command> guardian;
+    private final Supplier<Behavior<ServerEntity.Command>> server;
+    private final BooleanSupplier blocksServer;
+    /// Null before [#start].
+    private volatile ActorSystem<SlotGuardian.Command> system;
+    /// Done when that system has begun to terminate.
+    private volatile CompletableFuture<Void> ending;
+    private volatile boolean speaksTls;
+    private boolean stopping;
+
+    /// @param blocksServer whether this slot has to leave, so that sharding moves the server elsewhere
+    ClusterMember(QuorumNode.Settings settings, CompletableFuture<Journal> journal, Behavior<SlotGuardian.Command> guardian,
+            Supplier<Behavior<ServerEntity.Command>> server, BooleanSupplier blocksServer) {
+        this.settings = settings;
+        this.journal = journal;
+        this.guardian = guardian;
+        this.server = server;
+        this.blocksServer = blocksServer;
+    }
+
+    void start() {
+        join(settings.labels().wantTls());
+        Thread.ofPlatform().daemon().name("cairn-join").start(this::stayJoined);
+    }
+
+    /// Another one after each time that the slot was taken for dead.
+    ActorSystem<?> system() {
+        return system;
+    }
+
+    /// @param tls is looked up before the lock is taken: that may wait for a device
+    private synchronized void join(boolean tls) {
+        if (stopping) return;
+        var setup = ActorSystemSetup.create(BootstrapSetup.create(config(tls)),
+                SSLEngineProviderSetup.create(_ -> new ArteryTls(settings.labels().secret())));
+        var stopped = new CompletableFuture<Void>();
+        // The volume's id in the name: nodes of two volumes never join each other, whatever their addresses say.
+        var joining = ActorSystem.create(guardian, "cairn-%016x".formatted(settings.fsid()), setup);
+        speaksTls = tls;
+        ending = stopped;
+        system = joining;
+        journal.thenAccept(JournalExtension.of(Adapter.toClassic(joining))::provide);
+        ShardedDaemonProcess.get(joining).init(ServerEntity.Command.class, "cairn-server", 1, _ -> server.get(),
+                ShardedDaemonProcessSettings.create(joining).withRole("quorum"), Optional.of(ServerEntity.Stop.STOP));
+        Termination.watch(joining, stopped);
+    }
+
+    /// Replaces the actor system whenever it ends or has to end.
+    private void stayJoined() {
+        String trouble = null;
+        while (!isStopping()) {
+            try {
+                if (Termination.await(ending, LOOK_AGAIN)) {
+                    if (isStopping()) return;
+                    if (trouble == null) LOG.warn("slot {} was declared dead or left its cluster; it joins again", settings.self());
+                } else if (!speaksTls && settings.labels().wantTls()) {
+                    LOG.info("slot {} restarts its ports with TLS", settings.self());
+                } else if (blocksServer.getAsBoolean()) {
+                    LOG.warn("slot {} cannot start the server without its journal; it leaves that to another slot", settings.self());
+                    leaveCluster();
+                } else continue;
+                Termination.finish(system);
+                LockSupport.parkNanos(JOIN_AGAIN.toNanos());
+                joinOrGiveUp();
+                trouble = null;
+            } catch (Exception | LinkageError e) {     // Scala throws checked exceptions that nobody declares
+                if (!e.toString().equals(trouble))
+                    LOG.error("slot {} cannot join the cluster and tries again: {}", settings.self(), e.getMessage());
+                trouble = e.toString();
+            }
+        }
+    }
+
+    private void joinOrGiveUp() {
+        try {
+            join(settings.labels().wantTls());
+        } catch (Exception | LinkageError e) {
+            // A system that has half started holds the port.
+            ending.complete(null);
+            throw e;
+        }
+    }
+
+    private void leaveCluster() {
+        if (ending.isDone()) return;
+        CoordinatedShutdown.get(system).runAll(CoordinatedShutdown.clusterLeavingReason());
+        Termination.await(ending, LEFT_WITHIN);
+    }
+
+    void processEnded(int slot) {
+        var joined = system;
+        if (joined != null) joined.tell(new SlotGuardian.ProcessEnded(slot));
+    }
+
+    synchronized boolean isStopping() {
+        return stopping;
+    }
+
+    /// @param leaving false: the others have to find out by themselves
+    void stop(boolean leaving) {
+        synchronized (this) {
+            stopping = true;
+        }
+        if (system == null) return;
+        if (leaving) leaveCluster();
+        Termination.finish(system);
+    }
+
+    private Config config(boolean tls) {
+        var slot = settings.slot();
+        var ours = new HashMap<String, Object>();
+        ours.put("pekko.remote.artery.canonical.hostname", slot.address());
+        ours.put("pekko.remote.artery.canonical.port", slot.port());
+        ours.put("pekko.remote.artery.transport", tls ? "tls-tcp" : "tcp");
+        ours.put("pekko.cluster.roles", List.of("quorum"));
+        return settings.overrides().withFallback(ConfigFactory.parseMap(ours)).withFallback(defaults()).resolve();
+    }
+
+    static Config defaults() {
+        var loader = ClusterMember.class.getClassLoader();
+        return ConfigFactory.parseResources(loader, "cairn-cluster.conf").withFallback(ConfigFactory.defaultReference(loader));
+    }
+}
