@@ -2,7 +2,6 @@ package dev.cairn.quorum;
 
 import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.CodedOutputStream;
-import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerRequest;
@@ -99,15 +98,10 @@ public final class CairnSerializer extends SerializerWithStringManifest {
                 default -> throw new NotSerializableException(
                         "message kind '" + manifest + "' is not known here: another node runs a newer Cairn");
             };
-        } catch (InvalidProtocolBufferException e) {
-            throw notSerializable(manifest, bytes, e);
+        } catch (NotSerializableException e) {
+            throw e;
         } catch (IOException e) {
-            if (e instanceof NotSerializableException already) throw already;
-            throw notSerializable(manifest, bytes, e);
+            throw new NotSerializableException("%d bytes of kind '%s': %s".formatted(bytes.length, manifest, e.getMessage()));
         }
-    }
-
-    private static NotSerializableException notSerializable(String manifest, byte[] bytes, IOException e) {
-        return new NotSerializableException("%d bytes of kind '%s': %s".formatted(bytes.length, manifest, e.getMessage()));
     }
 }

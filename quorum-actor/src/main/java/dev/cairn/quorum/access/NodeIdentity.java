@@ -1,6 +1,7 @@
 package dev.cairn.quorum.access;
 
 import dev.cairn.quorum.QuorumException;
+import dev.cairn.quorum.journal.FileTree;
 import dev.cairn.quorum.server.Incarnations;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -10,7 +11,6 @@ import java.nio.channels.OverlappingFileLockException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.security.SecureRandom;
 
@@ -80,16 +80,7 @@ public final class NodeIdentity implements AutoCloseable {
         // Begins with the machine's name, so that people know whom logs and `status` mean.
         var id = "%.50s-%08x".formatted(Files.readString(Path.of("/proc/sys/kernel/hostname")).strip().replaceAll("[^0-9a-zA-Z-]", "-"),
                 new SecureRandom().nextInt());
-        var temporary = state.resolve("node_id.new");
-        try (var file = FileChannel.open(temporary, StandardOpenOption.CREATE, StandardOpenOption.TRUNCATE_EXISTING,
-                StandardOpenOption.WRITE)) {
-            file.write(ByteBuffer.wrap((id + "\n").getBytes(StandardCharsets.US_ASCII)));
-            file.force(true);
-        }
-        Files.move(temporary, path, StandardCopyOption.ATOMIC_MOVE);
-        try (var directory = FileChannel.open(state, StandardOpenOption.READ)) {
-            directory.force(true);
-        }
+        FileTree.replace(path, "node_id.new", (id + "\n").getBytes(StandardCharsets.US_ASCII));
         return id;
     }
 

@@ -10,7 +10,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -108,15 +107,7 @@ final class FileJournal extends Journal {
     }
 
     private static List<Long> logs(Path directory) throws IOException {
-        var found = new ArrayList<Long>();
-        if (!Files.isDirectory(directory)) return found;
-        try (var files = Files.newDirectoryStream(directory)) {
-            for (var path : files) {
-                var name = LOG_NAME.matcher(path.getFileName().toString());
-                if (name.matches()) found.add(Long.parseLong(name.group(1)));
-            }
-        }
-        return found;
+        return FileTree.names(directory, LOG_NAME).stream().map(name -> Long.parseLong(name.group(1))).toList();
     }
 
     private static Path log(Path directory, long number) {
@@ -182,13 +173,8 @@ final class FileJournal extends Journal {
 
     /// The group has everything.
     static void left(Path top) throws IOException {
-        var directory = leaving(top);
         // Whole or not there: what is half deleted would be taken for damage.
-        var unneeded = Files.move(directory, top.resolve("file-unneeded"), StandardCopyOption.ATOMIC_MOVE);
-        try (var files = Files.newDirectoryStream(unneeded)) {
-            for (var file : files) Files.delete(file);
-        }
-        Files.delete(unneeded);
+        FileTree.delete(Files.move(leaving(top), top.resolve("file-unneeded"), StandardCopyOption.ATOMIC_MOVE));
     }
 
     @Override

@@ -9,7 +9,6 @@ import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.security.SecureRandom;
 import java.util.function.Consumer;
@@ -97,18 +96,9 @@ final class FileLog implements AutoCloseable {
 
     /// A file under this name is whole: it was fsynced under another one first.
     static FileLog create(Path path) throws IOException {
-        var temporary = path.resolveSibling(path.getFileName() + ".new");
         var bytes = ByteBuffer.allocate(GROWS_BY_BYTES).putInt(MAGIC).putLong(new SecureRandom().nextLong());
-        bytes.putInt(checksum(bytes, 0, HEADER_CHECKSUM_AT, 0)).rewind();
-        try (var file = FileChannel.open(temporary, StandardOpenOption.CREATE, StandardOpenOption.TRUNCATE_EXISTING,
-                StandardOpenOption.WRITE)) {
-            while (bytes.hasRemaining()) file.write(bytes);
-            file.force(true);
-        } catch (IOException e) {
-            Files.deleteIfExists(temporary);
-            throw e;
-        }
-        Files.move(temporary, path, StandardCopyOption.ATOMIC_MOVE);
+        bytes.putInt(checksum(bytes, 0, HEADER_CHECKSUM_AT, 0));
+        FileTree.writeAndRename(path, path.getFileName() + ".new", bytes.array());
         return open(path, _ -> {});
     }
 

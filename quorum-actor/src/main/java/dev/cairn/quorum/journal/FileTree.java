@@ -1,14 +1,20 @@
 package dev.cairn.quorum.journal;
 
 import java.io.IOException;
+import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.file.FileVisitResult;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.SimpleFileVisitor;
+import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.BasicFileAttributes;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.regex.MatchResult;
+import java.util.regex.Pattern;
 
 /// A directory with everything in it, such as a journal's.
 public final class FileTree {
@@ -46,6 +52,48 @@ public final class FileTree {
         create(parent);
         Files.createDirectories(directory);
         sync(parent);
+    }
+
+    /// Writes a file and fsyncs it.
+    static void write(Path file, byte[]... parts) throws IOException {
+        try (var out = FileChannel.open(file, StandardOpenOption.CREATE, StandardOpenOption.TRUNCATE_EXISTING, StandardOpenOption.WRITE)) {
+            for (var part : parts) {
+                for (var bytes = ByteBuffer.wrap(part); bytes.hasRemaining(); ) out.write(bytes);
+            }
+            out.force(true);
+        }
+    }
+
+    /// Temporary name, fsync, rename, fsync of the directory: at every moment the old file or the whole new one is there.
+    public static void replace(Path file, String temporaryName, byte[]... parts) throws IOException {
+        writeAndRename(file, temporaryName, parts);
+        sync(file.toAbsolutePath().getParent());
+    }
+
+    /// As [#replace], for a caller that fsyncs the directory later.
+    static void writeAndRename(Path file, String temporaryName, byte[]... parts) throws IOException {
+        var temporary = file.resolveSibling(temporaryName);
+        try {
+            write(temporary, parts);
+        } catch (IOException e) {
+            // A full disk must not be made fuller by what could not be written.
+            Files.deleteIfExists(temporary);
+            throw e;
+        }
+        Files.move(temporary, file, StandardCopyOption.ATOMIC_MOVE);
+    }
+
+    /// The names in a directory that match the pattern; none when there is no such directory.
+    static List<MatchResult> names(Path directory, Pattern pattern) throws IOException {
+        var found = new ArrayList<MatchResult>();
+        if (!Files.isDirectory(directory)) return found;
+        try (var files = Files.newDirectoryStream(directory)) {
+            for (var file : files) {
+                var name = pattern.matcher(file.getFileName().toString());
+                if (name.matches()) found.add(name);
+            }
+        }
+        return found;
     }
 
     /// Fsyncs one file or directory.

@@ -6,6 +6,7 @@ import dev.cairn.proto.JournalEntry;
 import dev.cairn.proto.JournalEvent;
 import dev.cairn.proto.JournalReply;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.LinkedHashMap;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
@@ -48,11 +49,7 @@ public final class JournalPlugin extends AsyncWriteJournal {
             entries.forEach((id, append) -> submitted.add(journal.submit(JournalEntry.newBuilder().setPersistenceId(id)
                     .setAppend(append.setEpoch(journal.claimed(id))).build()).thenAccept(reply -> accepted(id, append, reply))));
             return CompletableFuture.allOf(submitted.toArray(CompletableFuture[]::new));
-        }).thenApply(_ -> {
-            var none = new ArrayList<Optional<Exception>>(answers);
-            for (int i = 0; i < answers; i++) none.add(Optional.empty());
-            return none;
-        }));
+        }).thenApply(_ -> Collections.nCopies(answers, Optional.empty())));
     }
 
     /// A refusal fails the whole write, which stops the actor: its view of the world is not the journal's.

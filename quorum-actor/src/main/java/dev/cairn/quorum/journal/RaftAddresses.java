@@ -3,11 +3,7 @@ package dev.cairn.quorum.journal;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.nio.channels.FileChannel;
 import java.nio.file.Files;
-import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
 import java.util.List;
 import java.util.stream.Stream;
 import java.util.zip.CRC32C;
@@ -25,13 +21,13 @@ final class RaftAddresses {
     static void follow(RaftFiles files, List<RaftPeer> peers) throws IOException {
         files.eachSegment((file, entries) -> {
             var moved = entries.stream().map(entry -> moved(entry, peers)).toList();
-            if (!moved.equals(entries)) replace(file, segment(moved));
+            if (!moved.equals(entries)) FileTree.replace(file, "moving", segment(moved));
         });
         var latest = files.group().resolve("current/raft-meta.conf");
         if (!Files.exists(latest)) return;
         var entry = LogEntryProto.parseFrom(Files.readAllBytes(latest));
         var moved = moved(entry, peers);
-        if (!moved.equals(entry)) replace(latest, moved.toByteArray());
+        if (!moved.equals(entry)) FileTree.replace(latest, "moving", moved.toByteArray());
     }
 
     private static LogEntryProto moved(LogEntryProto entry, List<RaftPeer> peers) {
@@ -56,14 +52,5 @@ final class RaftAddresses {
             bytes.write(ByteBuffer.allocate(Integer.BYTES).putInt((int) crc.getValue()).array());
         }
         return bytes.toByteArray();
-    }
-
-    private static void replace(Path file, byte[] bytes) throws IOException {
-        var fresh = Files.write(file.resolveSibling("moving"), bytes);
-        try (var written = FileChannel.open(fresh, StandardOpenOption.WRITE)) {
-            written.force(true);
-        }
-        Files.move(fresh, file, StandardCopyOption.ATOMIC_MOVE);
-        FileTree.sync(file.getParent());
     }
 }

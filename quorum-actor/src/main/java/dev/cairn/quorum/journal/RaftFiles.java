@@ -11,7 +11,6 @@ import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -117,10 +116,7 @@ record RaftFiles(Path group) {
     /// Records a vote for this slot itself, so that it casts no other up to this term. Ratis must not be running.
     void spendVote(long term, RaftPeerId self) throws IOException {
         if (term() > term) return;
-        var temporary = Files.writeString(meta().resolveSibling("raft-meta.tmp"), "term=" + term + "\nvotedFor=" + self + "\n");
-        FileTree.sync(temporary);
-        Files.move(temporary, meta(), StandardCopyOption.ATOMIC_MOVE);
-        syncTerm();
+        FileTree.replace(meta(), "raft-meta.tmp", ("term=" + term + "\nvotedFor=" + self + "\n").getBytes(StandardCharsets.UTF_8));
     }
 
     /// Ratis truncates, renames and deletes segments without fsync.

@@ -3,11 +3,8 @@ package dev.cairn.quorum.journal;
 import dev.cairn.block.SlotTable;
 import java.io.IOException;
 import java.io.UncheckedIOException;
-import java.nio.ByteBuffer;
-import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
@@ -109,11 +106,8 @@ final class SlotPeer {
     /// Ratis that cannot write its vote at start neither fails nor tries again: it just never leads.
     static void probe(Path directory) throws IOException {
         var probe = directory.resolve("probe");
-        try (var file = FileChannel.open(probe, StandardOpenOption.CREATE, StandardOpenOption.TRUNCATE_EXISTING,
-                StandardOpenOption.WRITE)) {
-            var buffer = ByteBuffer.allocate(PROBE_BYTES);
-            while (buffer.hasRemaining()) file.write(buffer);
-            file.force(true);
+        try {
+            FileTree.write(probe, new byte[PROBE_BYTES]);
         } finally {
             Files.deleteIfExists(probe);
         }

@@ -4,12 +4,8 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.proto.JournalImage;
 import java.io.IOException;
 import java.nio.ByteBuffer;
-import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
-import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.regex.Pattern;
@@ -32,40 +28,18 @@ record SnapshotFile(Path path, long term, long index) {
 
     /// All images in a directory, newest last.
     static List<SnapshotFile> list(Path directory) throws IOException {
-        var found = new ArrayList<SnapshotFile>();
-        if (!Files.isDirectory(directory)) return found;
-        try (var files = Files.newDirectoryStream(directory)) {
-            for (var path : files) {
-                var name = NAME.matcher(path.getFileName().toString());
-                if (name.matches())
-                    found.add(new SnapshotFile(path, Long.parseLong(name.group(1)), Long.parseLong(name.group(2))));
-            }
-        }
-        found.sort(Comparator.comparingLong(SnapshotFile::index).thenComparingLong(SnapshotFile::term));
-        return found;
+        return FileTree.names(directory, NAME).stream()
+                .map(name -> new SnapshotFile(directory.resolve(name.group()), Long.parseLong(name.group(1)), Long.parseLong(name.group(2))))
+                .sorted(Comparator.comparingLong(SnapshotFile::index).thenComparingLong(SnapshotFile::term)).toList();
     }
 
-    /// Temporary name, fsync, rename, fsync of the directory: at every moment either the old image or the new one is there.
-    static SnapshotFile write(Path directory, long term, long index, JournalImage image) throws IOException {
-        var path = directory.resolve("snapshot." + term + "_" + index);
-        var temporary = directory.resolve("writing." + term + "_" + index);
+    /// At every moment either the old image or the new one is there.
+    static void write(Path directory, long term, long index, JournalImage image) throws IOException {
         var bytes = image.toByteArray();
         var header = ByteBuffer.allocate(IMAGE_AT).putInt(MAGIC).putInt(VERSION).putLong(bytes.length)
                 .putInt(crc32c(bytes, 0, bytes.length));
-        header.putInt(crc32c(header.array(), 0, HEADER_CHECKSUM_AT)).flip();
-        try (var file = FileChannel.open(temporary, StandardOpenOption.CREATE, StandardOpenOption.TRUNCATE_EXISTING,
-                StandardOpenOption.WRITE)) {
-            for (var buffer : List.of(header, ByteBuffer.wrap(bytes)))
-                while (buffer.hasRemaining()) file.write(buffer);
-            file.force(true);
-        } catch (IOException e) {
-            // A full disk must not be made fuller by what could not be written.
-            Files.deleteIfExists(temporary);
-            throw e;
-        }
-        Files.move(temporary, path, StandardCopyOption.ATOMIC_MOVE);
-        FileTree.sync(directory);
-        return new SnapshotFile(path, term, index);
+        header.putInt(crc32c(header.array(), 0, HEADER_CHECKSUM_AT));
+        FileTree.replace(directory.resolve("snapshot." + term + "_" + index), "writing." + term + "_" + index, header.array(), bytes);
     }
 
     /// @throws JournalException naming the file, when it is damaged
