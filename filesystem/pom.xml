@@ -8,6 +8,7 @@
   <description>POSIX and archive semantics as operations on items.</description>
   <dependencies>
     <dependency><groupId>dev.cairn</groupId><artifactId>transaction-actor</artifactId></dependency>
+    <dependency><groupId>dev.cairn</groupId><artifactId>block-actor</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>ch.qos.logback</groupId><artifactId>logback-classic</artifactId><scope>test</scope></dependency>
   </dependencies>
 

@@ -13,6 +13,7 @@
 
   <dependencies>
     <dependency><groupId>dev.cairn</groupId><artifactId>node</artifactId><scope>test</scope></dependency>
+    <dependency><groupId>dev.cairn</groupId><artifactId>block-actor</artifactId><version>${project.version}</version><type>test-jar</type><scope>test</scope></dependency>
     <dependency><groupId>org.apache.pekko</groupId><artifactId>pekko-actor-testkit-typed_${scala.binary}</artifactId><scope>test</scope></dependency>
     <dependency><groupId>org.gaul</groupId><artifactId>s3proxy</artifactId><scope>test</scope></dependency>
     <!-- The server's handler knows classes of it, whatever is behind the server. -->

@@ -2,7 +2,7 @@
 /// serves a device. Nothing here knows about items, files or free space.
 ///
 /// Start at [BlockDevice], what everybody reads and writes through. [LocalDevice] is a file or block device of this
-/// machine; `simulated.SimulatedDevice` one in memory that loses power on request. A volume is a pair of devices: made
+/// machine; the tests' `SimulatedDevice` is one in memory that loses power on request. A volume is a pair of devices: made
 /// by [VolumeFormat], opened by [VolumeDevices], each naming the other in its [DeviceLabel]. [MetadataBlock] is the
 /// header by which a damaged, misplaced or reused block gives itself away. Everybody who uses a volume gets its devices from
 /// their [DeviceGate]; [BlockStorage] is the device's actor: fences, and discards that wait their turn.
