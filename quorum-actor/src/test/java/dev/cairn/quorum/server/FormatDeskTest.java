@@ -13,7 +13,7 @@ import org.junit.jupiter.api.Test;
 import static org.assertj.core.api.Assertions.assertThat;
 
 class FormatDeskTest {
-    private static final VolumeGeometry OLD = SimulatedVolume.GEOMETRY.toBuilder().clearFormat().build();
+    private static final VolumeGeometry OLD = ScriptedMounts.GEOMETRY.toBuilder().clearFormat().build();
 
     private final ServerState state = new ServerState();
     private ServerCore core;

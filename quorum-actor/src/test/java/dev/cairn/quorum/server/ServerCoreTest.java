@@ -40,7 +40,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 class ServerCoreTest {
-    private static final VolumeGeometry GEOMETRY = SimulatedVolume.GEOMETRY;
+    private static final VolumeGeometry GEOMETRY = ScriptedMounts.GEOMETRY;
     private static final long SECOND = 1_000_000_000L;
 
     private final ServerState state = new ServerState();
@@ -162,9 +162,9 @@ class ServerCoreTest {
         register(2, "b", 1);
         long mine = grant.getMetadata(0).getStart(), data = grant.getData(0).getStart();
         var run = RunRef.newBuilder().setRunId(1024).setOwnerRid(1).setMinSeq(1).setMaxSeq(1).setDataBlocks(1)
-                .setFirstKey(SimulatedVolume.key(1)).setLastKey(SimulatedVolume.key(2)).addExtents(extent(mine, 1));
+                .setFirstKey(ScriptedMounts.key(1)).setLastKey(ScriptedMounts.key(2)).addExtents(extent(mine, 1));
         for (var bad : List.of(run.clone().setOwnerRid(2), run.clone().setLevel(1), run.clone().setDataBlocks(2),
-                run.clone().clearExtents().addExtents(extent(900, 1)), run.clone().setLastKey(SimulatedVolume.key(0)),
+                run.clone().clearExtents().addExtents(extent(900, 1)), run.clone().setLastKey(ScriptedMounts.key(0)),
                 run.clone().setDataBlocks(2).addExtents(extent(mine, 1)), run.clone().clearFirstKey(),
                 run.clone().clearExtents().addExtents(extent(-1, 1))))
             refusedWithoutTrace(request(1, 2).setCommitLog(CommitLog.newBuilder().setRun(bad)), Refused.Kind.INVALID, "");

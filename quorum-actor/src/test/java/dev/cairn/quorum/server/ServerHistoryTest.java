@@ -18,11 +18,13 @@ import org.junit.jupiter.api.Test;
 
 /// Whole histories of a volume: mounts that write, delete, commit, merge, crash and come back, and servers that are replaced.
 /// Every [#step] checks that each block has one place, and every twentieth that reads find what was committed.
+///
+/// `ClusterTest` plays real mounts through faults. Only these histories fill the volume and check what merging leaves.
 class ServerHistoryTest {
     /// Long lives without accidents: everything goes down the levels, several jobs at once, in a volume that gets full.
     @RepeatedTest(8)
     void merging_never_loses_and_never_revives(RepetitionInfo run) {
-        var volume = new SimulatedVolume(1_000 + run.getCurrentRepetition());
+        var volume = new ScriptedMounts(1_000 + run.getCurrentRepetition());
         for (int i = 0; i < 3; i++) volume.register(i, i);
         for (int step = 0; step < 1_600; step++) {
             if (volume.mounts.size() < 3) volume.register(step, step);
@@ -38,26 +40,18 @@ class ServerHistoryTest {
         }
         volume.checkReads();
         // And once they have written enough, what is free is what live items leave free, but for the cheap rest.
-        for (int i = 0; i < 300; i++) {
-            volume.tick(500_000_000L);
-            for (var mount : volume.mounts) {
-                volume.claim(mount);
-                volume.finishJob(mount);
-            }
-        }
-        volume.checkReads();
-        volume.checkSpace();
+        leaveAlone(volume, 300, 500_000_000L);
         assertThat(volume.state.report().getMetadata().getUsed()).isLessThan(2 * volume.committed.size() + 50);
     }
 
     @RepeatedTest(5)
     void a_volume_that_is_emptied_and_left_alone_merges_down_to_nothing(RepetitionInfo run) {
-        var volume = new SimulatedVolume(run.getCurrentRepetition());
+        var volume = new ScriptedMounts(run.getCurrentRepetition());
         play(volume, 600);
         var mount = volume.mounts.isEmpty() ? volume.register(9, 900) : volume.mounts.getFirst();
         volume.tick(40_000_000_000L);     // the crashed ones are given up
-        for (int key = 0; key < SimulatedVolume.KEYS; key += SimulatedVolume.KEYS_PER_LOCK) {
-            var lock = SimulatedVolume.lock(key);
+        for (int key = 0; key < ScriptedMounts.KEYS; key += ScriptedMounts.KEYS_PER_LOCK) {
+            var lock = ScriptedMounts.lock(key);
             var reply = mount.ask(ServerRequest.newBuilder().setAcquireLock(dev.cairn.proto.AcquireLock.newBuilder()
                     .setName(lock).setMode(dev.cairn.proto.LockMode.LOCK_WRITE)));
             if (reply != null && reply.hasLockGranted()) mount.locks.put(lock, reply.getLockGranted().getSeq());
@@ -65,20 +59,12 @@ class ServerHistoryTest {
         }
         volume.commit(mount, false);
         for (int key : new ArrayList<>(volume.committed.keySet())) {
-            var lock = SimulatedVolume.lock(key);
-            mount.dirty.put(key, new SimulatedVolume.Version(key, Math.max(mount.seqs.peek(), mount.locks.get(lock)), true));
+            var lock = ScriptedMounts.lock(key);
+            mount.dirty.put(key, new ScriptedMounts.Version(key, Math.max(mount.seqs.peek(), mount.locks.get(lock)), true));
             if (mount.dirty.size() == 24) deleted(volume, mount);
         }
         deleted(volume, mount);
-        for (int i = 0; i < 400; i++) {
-            volume.tick(1_000_000_000L);
-            for (var worker : volume.mounts) {
-                volume.claim(worker);
-                volume.finishJob(worker);
-            }
-        }
-        volume.checkReads();
-        volume.checkSpace();
+        leaveAlone(volume, 400, 1_000_000_000L);
         assertThat(volume.committed).isEmpty();
         assertThat(volume.state.manifest().getRunsList()).isEmpty();
         assertThat(volume.state.report().getMetadata().getUsed()).isEqualTo(2);
@@ -87,21 +73,13 @@ class ServerHistoryTest {
     /// Fill a volume, delete what filled it, and the count of free blocks is what it was: whatever happened in between.
     @RepeatedTest(12)
     void what_a_volume_takes_when_left_alone_depends_on_its_items_alone(RepetitionInfo run) {
-        var volume = new SimulatedVolume(2_000 + run.getCurrentRepetition());
+        var volume = new ScriptedMounts(2_000 + run.getCurrentRepetition());
         play(volume, 300 + 60 * run.getCurrentRepetition());
         if (volume.mounts.isEmpty()) volume.register(9, 900);
         for (var mount : java.util.List.copyOf(volume.mounts)) volume.commit(mount, false);
-        for (int i = 0; i < 600; i++) {
-            volume.tick(1_000_000_000L);
-            for (var worker : volume.mounts) {
-                volume.claim(worker);
-                volume.finishJob(worker);
-            }
-        }
-        volume.checkReads();
-        volume.checkSpace();
-        int full = (16 - 2) * SimulatedVolume.ITEMS_PER_BLOCK, items = volume.committed.size();
-        long expected = 2 + items / full * 16L + (items % full == 0 ? 0 : SimulatedVolume.blocks(items % full));
+        leaveAlone(volume, 600, 1_000_000_000L);
+        int full = (16 - 2) * ScriptedMounts.ITEMS_PER_BLOCK, items = volume.committed.size();
+        long expected = 2 + items / full * 16L + (items % full == 0 ? 0 : ScriptedMounts.blocks(items % full));
         assertThat(volume.state.report().getMetadata().getUsed()).as("%d items", items).isEqualTo(expected);
         assertThat(volume.state.report().getMetadata().getHeld()).as("blocks of jobs").isEqualTo(
                 volume.mounts.stream().mapToLong(mount -> mount.share.metadataBlocks()).sum());
@@ -109,7 +87,7 @@ class ServerHistoryTest {
 
     @Test
     void a_repeat_gets_the_first_answer_and_changes_nothing() {
-        var volume = new SimulatedVolume(5);
+        var volume = new ScriptedMounts(5);
         play(volume, 400);
         volume.restartServer();
         var state = volume.state.snapshot();
@@ -126,7 +104,20 @@ class ServerHistoryTest {
         assertThat(volume.state.snapshot()).isEqualTo(state);
     }
 
-    private static void deleted(SimulatedVolume volume, SimulatedVolume.Mount mount) {
+    /// The mounts only merge, for so many ticks.
+    private static void leaveAlone(ScriptedMounts volume, int ticks, long tickNanos) {
+        for (int i = 0; i < ticks; i++) {
+            volume.tick(tickNanos);
+            for (var worker : volume.mounts) {
+                volume.claim(worker);
+                volume.finishJob(worker);
+            }
+        }
+        volume.checkReads();
+        volume.checkSpace();
+    }
+
+    private static void deleted(ScriptedMounts volume, ScriptedMounts.Mount mount) {
         volume.commit(mount, false);
         for (int i = 0; i < 3; i++) {
             volume.claim(mount);
@@ -141,7 +132,7 @@ class ServerHistoryTest {
         return bare.build();
     }
 
-    /// Never twice, never lost, and every answer's flags are those of the policy: [SimulatedVolume] checks the accounts after
+    /// Never twice, never lost, and every answer's flags are those of the policy: [ScriptedMounts] checks the accounts after
     /// every step, and each answer with space as it is given. Mounts that fill the volume, so that both kinds get low.
     @Property(tries = 150, edgeCases = EdgeCasesMode.NONE)
     @Tag("slow")
@@ -167,8 +158,8 @@ class ServerHistoryTest {
         assertThat(data).isBetween(20, grants - 20);
     }
 
-    private static SimulatedVolume nearlyFull(long seed) {
-        var volume = new SimulatedVolume(seed);
+    private static ScriptedMounts nearlyFull(long seed) {
+        var volume = new ScriptedMounts(seed);
         volume.filling = true;
         for (int i = 0; i < 5; i++) volume.register(i, i);
         for (int step = 0; step < 250; step++) {
@@ -179,11 +170,11 @@ class ServerHistoryTest {
         return volume;
     }
 
-    private static void play(SimulatedVolume volume, int steps) {
+    private static void play(ScriptedMounts volume, int steps) {
         for (int step = 0; step < steps; step++) step(volume, step, volume.random.nextInt(120));
     }
 
-    static void step(SimulatedVolume volume, int step, int dice) {
+    static void step(ScriptedMounts volume, int step, int dice) {
         var random = volume.random;
         boolean filling = volume.filling;
         // Five mounts have four tenths of the little device in reserve.

@@ -17,7 +17,7 @@ class ServerStateTest {
 
     @BeforeEach
     void make() {
-        var volume = new SimulatedVolume(11);
+        var volume = new ScriptedMounts(11);
         var mount = volume.register(1, 1);
         for (int i = 0; i < 200; i++) volume.write(mount);
         volume.commit(mount, false);
@@ -66,7 +66,7 @@ class ServerStateTest {
     @Test
     void a_run_on_blocks_that_the_device_does_not_have() {
         var run = sound.getManifest().getRuns(0).toBuilder().clearExtents()
-                .addExtents(Extent.newBuilder().setStart(SimulatedVolume.GEOMETRY.getMetadataBlocks() - 1).setCount(2));
+                .addExtents(Extent.newBuilder().setStart(ScriptedMounts.GEOMETRY.getMetadataBlocks() - 1).setCount(2));
         refused(sound.toBuilder().setManifest(sound.getManifest().toBuilder().setRuns(0, run)), Runs.name(run.getRunId()));
     }
 

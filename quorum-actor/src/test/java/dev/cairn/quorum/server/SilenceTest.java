@@ -35,7 +35,7 @@ class SilenceTest {
 
     @BeforeEach
     void begin() {
-        core.startTerm(SimulatedVolume.GEOMETRY, 0, now);
+        core.startTerm(ScriptedMounts.GEOMETRY, 0, now);
         register(1, "a", HERE);
         register(2, "b", 7);
         lock(1);
@@ -43,7 +43,7 @@ class SilenceTest {
 
     /// @return null when there is no answer yet
     private ServerReply ask(long rid, ServerRequest.Builder body) {
-        body.setProtocol(ServerCore.PROTOCOL).setFsid(SimulatedVolume.GEOMETRY.getFsid()).setRid(rid).setRequestNr(++requests);
+        body.setProtocol(ServerCore.PROTOCOL).setFsid(ScriptedMounts.GEOMETRY.getFsid()).setRid(rid).setRequestNr(++requests);
         var decision = core.decide(body.build(), now);
         fences.addAll(decision.fences());
         return decision.sends().stream().filter(sent -> sent.getRid() == rid && sent.hasReply()).map(ServerMessage::getReply)
@@ -118,7 +118,7 @@ class SilenceTest {
     @Test
     void a_new_server_waits_for_a_silent_mount_until_a_program_wants_a_lock() {
         core = new ServerCore(state, ServerSettings.DEFAULT);
-        core.startTerm(SimulatedVolume.GEOMETRY, 0, now);
+        core.startTerm(ScriptedMounts.GEOMETRY, 0, now);
         ask(2, ServerRequest.newBuilder().setRegisterMount(node("b", 7).setAgain(true).setTerm(state.term())));
         pass(60, 2);
         assertThat(fenced()).isEmpty();

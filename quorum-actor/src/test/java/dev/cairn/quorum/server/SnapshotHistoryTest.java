@@ -21,7 +21,7 @@ class SnapshotHistoryTest {
     private record Blocks(BitSet metadata, BitSet data) {}
 
     private final TreeMap<String, Blocks> model = new TreeMap<>();
-    private SimulatedVolume volume = new SimulatedVolume(1);
+    private ScriptedMounts volume = new ScriptedMounts(1);
 
     private static BitSet bits(List<Extent> extents) {
         var bits = new BitSet();
@@ -64,13 +64,13 @@ class SnapshotHistoryTest {
         assertThat(deleted.getUniqueDataBlocks()).isEqualTo(data - onlyInSnapshots(Blocks::data).cardinality());
     }
 
-    /// [SimulatedVolume] also checks that commits and merges always get their blocks, and that a replay gives the same state.
+    /// [ScriptedMounts] also checks that commits and merges always get their blocks, and that a replay gives the same state.
     @Test
     void snapshots_hold_exactly_their_blocks_and_a_full_volume_keeps_merging() {
         int made = 0;
         int refused = 0;
         for (int seed = 0; seed < Integer.getInteger("cairn.histories", 21); seed++) {
-            volume = new SimulatedVolume(seed, SimulatedVolume.GEOMETRY.toBuilder().setFormat(Formats.V3).build());
+            volume = new ScriptedMounts(seed, ScriptedMounts.GEOMETRY.toBuilder().setFormat(Formats.V3).build());
             volume.filling = seed % 3 == 0;
             for (int step = 0; step < 800; step++) {
                 ServerHistoryTest.step(volume, step, volume.random.nextInt(120));
@@ -107,7 +107,7 @@ class SnapshotHistoryTest {
     @Test
     void a_retained_snapshot_needs_force_and_with_compliance_its_date() {
         for (boolean compliance : List.of(false, true)) {
-            volume = new SimulatedVolume(1, SimulatedVolume.GEOMETRY.toBuilder().setFormat(Formats.V3).setCompliance(compliance).build());
+            volume = new ScriptedMounts(1, ScriptedMounts.GEOMETRY.toBuilder().setFormat(Formats.V3).setCompliance(compliance).build());
             assertThat(change(create("a", Long.MAX_VALUE)).getRefused()).isEmpty();
             assertThat(change(delete("a", false)).getRefused()).contains("retained");
             assertThat(change(delete("a", true)).hasSnapshot()).isEqualTo(!compliance);
@@ -116,7 +116,7 @@ class SnapshotHistoryTest {
 
     @Test
     void the_schedule_keeps_the_newest_of_each_kind_and_leaves_other_snapshots_alone() {
-        volume = new SimulatedVolume(1, SimulatedVolume.GEOMETRY.toBuilder().setFormat(Formats.V3).build());
+        volume = new ScriptedMounts(1, ScriptedMounts.GEOMETRY.toBuilder().setFormat(Formats.V3).build());
         change(create("hourly-mine", 0));
         change(ChangeSnapshots.newBuilder().setSchedule(SnapshotSchedule.newBuilder().setHourly(3).setDaily(2).setMonthly(2)));
         var desk = new SnapshotDesk(volume.state, () -> 0);

@@ -81,7 +81,7 @@ class SpaceSharingTest {
                 var space = share.takeMetadata(run);
                 share.writtenMetadata(space);
                 var written = RunRef.newBuilder().setRunId(rid * 1_000_000 + ++runs).setOwnerRid(rid).setMinSeq(1).setMaxSeq(1).setItems(1)
-                        .setFirstKey(SimulatedVolume.key(1)).setLastKey(SimulatedVolume.key(2)).setDataBlocks(run);
+                        .setFirstKey(ScriptedMounts.key(1)).setLastKey(ScriptedMounts.key(2)).setDataBlocks(run);
                 space.forEach(extent -> written.addExtents(message(extent)));
                 commit.setRun(written);
             }
@@ -106,7 +106,7 @@ class SpaceSharingTest {
 
     @BeforeEach
     void begin() {
-        core.startTerm(SimulatedVolume.GEOMETRY, 0, 1);
+        core.startTerm(ScriptedMounts.GEOMETRY, 0, 1);
     }
 
     @Test

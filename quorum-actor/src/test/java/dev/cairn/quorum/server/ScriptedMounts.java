@@ -37,9 +37,9 @@ import java.util.Map;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
 
-/// A whole volume on one thread: the real core of the server, mounts that write items under locks, and merge workers, over
-/// a device that is a map from run ids to items. It knows what was committed, so it can tell what reading must find.
-final class SimulatedVolume {
+/// Scripted mounts around the real core of the server, on one thread. They write items under locks and merge; there are no files,
+/// and the device is a map from run ids to items. This class knows what was committed, so it can tell what reading must find.
+final class ScriptedMounts {
     static final int ITEMS_PER_BLOCK = 2, KEYS = 900, KEYS_PER_LOCK = 50;
     static final VolumeGeometry GEOMETRY = VolumeGeometry.newBuilder().setFsid(77).setMetadataBlocks(1024).setMetadataFirst(2)
             .setDataBlocks(8192).setDataFirst(1).build();
@@ -66,11 +66,11 @@ final class SimulatedVolume {
     int lowMetadata;
     int lowData;
 
-    SimulatedVolume(long seed) {
+    ScriptedMounts(long seed) {
         this(seed, GEOMETRY);
     }
 
-    SimulatedVolume(long seed, VolumeGeometry geometry) {
+    ScriptedMounts(long seed, VolumeGeometry geometry) {
         random = new SplittableRandom(seed);
         core = new ServerCore(state, ServerSettings.DEFAULT);
         done(core.startTerm(geometry, 0, now));
