@@ -1,6 +1,8 @@
 package dev.cairn.block;
 
-import dev.cairn.linux.Libc;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
 import dev.cairn.linux.MountTable;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
@@ -17,9 +19,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
-
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 class VolumeFormatTest {
     private static final long MIB = 1 << 20;
@@ -45,7 +44,7 @@ class VolumeFormatTest {
     }
 
     private void refused(FormatRequest request, String... words) {
-        assertThatThrownBy(() -> VolumeFormat.format(request)).isInstanceOf(VolumeFormatException.class)
+        assertThatThrownBy(() -> VolumeFormat.format(request)).isInstanceOf(IOException.class)
                 .satisfies(e -> assertThat(e.getMessage()).contains(words).doesNotContain("\n"));
     }
 
@@ -165,7 +164,7 @@ class VolumeFormatTest {
         TestFiles.put(meta, at, HexFormat.of().parseHex(magic.replace(" ", "")));
         refused(meta.toString(), what, "-f");
         VolumeFormat.format(request(false, true, SLOT));
-        try (var file = DeviceFile.open(meta, LocalDevice.Mode.READ_WRITE)) {
+        try (var file = LocalDevice.open(meta, LocalDevice.Mode.READ_WRITE, 4096)) {
             assertThat(Signatures.find(file)).isEmpty();
         }
     }
@@ -198,34 +197,31 @@ class VolumeFormatTest {
     void a_mounted_disk_or_partition_is_found_in_mountinfo() {
         var mounts = MountTable.parse("36 35 8:17 /sub /mnt/my\\040disk rw,noatime master:1 - ext4 /dev/sdb1 rw\n"
                 + "garbage\n37 35 0:5 / /proc rw - proc proc rw");
-        assertThat(KernelUse.mountedAt(mounts, Set.of(Libc.deviceNumber(8, 17)))).contains(Path.of("/mnt/my disk"));
-        assertThat(KernelUse.mountedAt(mounts, Set.of(Libc.deviceNumber(8, 18)))).isEmpty();
+        assertThat(KernelUse.mountedAt(mounts, Set.of("8:17"))).contains(Path.of("/mnt/my disk"));
+        assertThat(KernelUse.mountedAt(mounts, Set.of("8:18"))).isEmpty();
     }
 
     // ---- opening ----
 
-    private void unopenable(Path metaPath, Path dataPath, LabelException.Problem problem, String... words) {
-        assertThatThrownBy(() -> VolumeDevices.open(metaPath, dataPath))
-                .isInstanceOfSatisfying(LabelException.class, e -> {
-                    assertThat(e.problem()).isEqualTo(problem);
-                    assertThat(e.getMessage()).contains(words).doesNotContain("\n");
-                });
+    private void unopenable(Path metaPath, Path dataPath, String... words) {
+        assertThatThrownBy(() -> VolumeDevices.open(metaPath, dataPath)).isInstanceOfSatisfying(DeviceException.class,
+                e -> assertThat(e.getMessage()).contains(words).doesNotContain("\n"));
     }
 
     @Test
     void devices_the_wrong_way_round_or_of_other_volumes_are_refused() throws IOException {
         format();
-        unopenable(data, meta, LabelException.Problem.ROLE_SWAPPED, "swapped");
-        unopenable(meta, meta, LabelException.Problem.SAME_DEVICE, "two devices");
+        unopenable(data, meta, "they are swapped");
+        unopenable(meta, meta, "given as metadata and as data device", "two devices");
         var link = Files.createSymbolicLink(directory.resolve("link"), meta);
-        unopenable(meta, link, LabelException.Problem.SAME_DEVICE, "same device");
+        unopenable(meta, link, "are the same device");
         Path ownMeta = meta, ownData = data;
         meta = TestFiles.sparse(directory.resolve("meta2"), 64 * MIB);
         data = TestFiles.sparse(directory.resolve("data2"), 32 * MIB);
         format();
-        unopenable(ownMeta, data, LabelException.Problem.FOREIGN_PAIR, ownMeta.toString(), data.toString());
-        unopenable(ownMeta, meta, LabelException.Problem.ROLE_SWAPPED, meta.toString(), "given as data device");
-        unopenable(ownData, data, LabelException.Problem.ROLE_SWAPPED, ownData.toString());
+        unopenable(ownMeta, data, "give two devices of one volume", ownMeta.toString(), data.toString());
+        unopenable(ownMeta, meta, meta.toString(), "given as data device");
+        unopenable(ownData, data, ownData.toString(), "given as metadata device");
         VolumeDevices.open(ownMeta, ownData).close();
     }
 
@@ -233,15 +229,15 @@ class VolumeFormatTest {
     void missing_damaged_and_cut_devices_are_refused_and_nothing_stays_locked() throws IOException {
         format();
         TestFiles.sparse(data, 32 * MIB - 1);
-        unopenable(meta, data, LabelException.Problem.TRUNCATED, data.toString(), "cut short");
+        unopenable(meta, data, "device ends at", data.toString(), "cut short");
         TestFiles.sparse(data, 1000);
-        unopenable(meta, data, LabelException.Problem.MISSING, data.toString());
+        unopenable(meta, data, data.toString(), "too few for a Cairn label");
         TestFiles.sparse(data, 0);
         TestFiles.sparse(data, 32 * MIB);
-        unopenable(meta, data, LabelException.Problem.MISSING, data.toString(), "no Cairn label");
+        unopenable(meta, data, data.toString(), "no Cairn label");
         TestFiles.put(meta, LabelArea.placeAt(0) + 50, "damage".getBytes(StandardCharsets.UTF_8));
         TestFiles.put(meta, LabelArea.placeAt(1) + 50, "damage".getBytes(StandardCharsets.UTF_8));
-        unopenable(meta, data, LabelException.Problem.DAMAGED, meta.toString(), "checksum");
+        unopenable(meta, data, "no copy of its Cairn label is sound", meta.toString(), "checksum");
         Files.delete(data);
         assertThatThrownBy(() -> VolumeDevices.open(meta, data)).isInstanceOf(DeviceException.class)
                 .hasMessageContaining(data.toString()).hasMessageContaining("no such file");
@@ -296,11 +292,11 @@ class VolumeFormatTest {
         try (var volume = VolumeDevices.open(meta, data); var arena = java.lang.foreign.Arena.ofConfined()) {
             var buffer = arena.allocate(65536, 4096);
             assertThatThrownBy(() -> volume.metadata().write(1030 * 65536L, buffer)).isInstanceOf(DeviceException.class);
-            assertThatThrownBy(() -> volume.grow(1100, 8192)).isInstanceOf(LabelException.class).hasMessageContaining(meta.toString());
+            assertThatThrownBy(() -> volume.grow(1100, 8192)).isInstanceOf(DeviceException.class).hasMessageContaining(meta.toString());
             TestFiles.sparse(meta, 80 * MIB);
             assertThat(volume.metadata().capacityBlocks()).isEqualTo(1280);
-            assertThatThrownBy(() -> volume.grow(1000, 8192)).isInstanceOf(LabelException.class);
-            assertThatThrownBy(() -> volume.grow(1100, 9000)).isInstanceOf(LabelException.class).hasMessageContaining(data.toString());
+            assertThatThrownBy(() -> volume.grow(1000, 8192)).isInstanceOf(DeviceException.class);
+            assertThatThrownBy(() -> volume.grow(1100, 9000)).isInstanceOf(DeviceException.class).hasMessageContaining(data.toString());
             assertThat(volume.metadata().blocks()).isEqualTo(1024);
             volume.grow(1100, 8192);
             volume.grow(1100, 8192);
