@@ -23,7 +23,7 @@ import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.SetAttr;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.proto.Manifest;
-import dev.cairn.quorum.server.ServerState;
+import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;

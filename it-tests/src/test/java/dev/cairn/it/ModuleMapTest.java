@@ -46,13 +46,15 @@ class ModuleMapTest {
         Architectures.layeredArchitecture().consideringOnlyDependenciesInLayers()
                 .layer("journal").definedBy("dev.cairn.quorum.journal")
                 .layer("shared").definedBy("dev.cairn.quorum")
+                .layer("state").definedBy("dev.cairn.quorum.state")
                 .layer("server").definedBy("dev.cairn.quorum.server")
                 .layer("access").definedBy("dev.cairn.quorum.access")
                 .layer("slots").definedBy("dev.cairn.quorum.slots")
                 .whereLayer("journal").mayNotAccessAnyLayer()
                 .whereLayer("shared").mayOnlyAccessLayers("journal")
-                .whereLayer("server").mayOnlyAccessLayers("journal", "shared")
-                .whereLayer("access").mayOnlyAccessLayers("journal", "shared", "server")
+                .whereLayer("state").mayNotAccessAnyLayer()
+                .whereLayer("server").mayOnlyAccessLayers("journal", "shared", "state")
+                .whereLayer("access").mayOnlyAccessLayers("journal", "shared", "state", "server")
                 .check(classes);
     }
 

@@ -23,7 +23,7 @@ import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.server.Decision;
 import dev.cairn.quorum.server.ServerCore;
 import dev.cairn.quorum.server.ServerSettings;
-import dev.cairn.quorum.server.ServerState;
+import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ServerProtocol;

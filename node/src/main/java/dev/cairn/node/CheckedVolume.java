@@ -9,7 +9,7 @@ import dev.cairn.filesystem.Format1Items;
 import dev.cairn.filesystem.VolumeCheck;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.quorum.server.RecordedState;
-import dev.cairn.quorum.server.ServerState;
+import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Totals;
 import java.io.IOException;

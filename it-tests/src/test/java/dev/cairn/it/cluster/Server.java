@@ -7,7 +7,7 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.quorum.server.Decision;
 import dev.cairn.quorum.server.ServerCore;
 import dev.cairn.quorum.server.ServerSettings;
-import dev.cairn.quorum.server.ServerState;
+import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;

@@ -19,7 +19,7 @@ import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.server.ServerCore;
-import dev.cairn.quorum.server.ServerState;
+import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.ServerProtocol;
 import java.security.SecureRandom;
 import java.time.Duration;

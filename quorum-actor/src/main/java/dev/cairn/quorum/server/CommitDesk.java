@@ -8,6 +8,7 @@ import dev.cairn.proto.Refill;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.quorum.state.ServerState;
 import java.util.List;
 
 /// Records the commits of mounts, and refills their shares of the space.

@@ -12,6 +12,8 @@ import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SpaceGrant;
 import dev.cairn.proto.VolumeGrew;
+import dev.cairn.quorum.state.Runs;
+import dev.cairn.quorum.state.ServerState;
 import java.util.ArrayList;
 import java.util.List;
 

@@ -8,6 +8,7 @@ import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeGeometry;
+import dev.cairn.quorum.state.ServerState;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Optional;

@@ -5,6 +5,7 @@ import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SpaceGrant;
 import dev.cairn.proto.VolumeFull;
+import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;

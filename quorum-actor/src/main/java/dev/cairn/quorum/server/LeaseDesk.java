@@ -1,6 +1,7 @@
 package dev.cairn.quorum.server;
 
 import dev.cairn.proto.ServerEvent.MountGone.Cause;
+import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.HashMap;

@@ -11,6 +11,7 @@ import dev.cairn.proto.ServerBegan;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.quorum.state.ServerState;
 import java.util.List;
 
 /// Brings requests for cluster locks to the [LockTable], and sends the grants and revokes that it decides on.

@@ -3,6 +3,7 @@ package dev.cairn.quorum.server;
 import dev.cairn.proto.ManifestDelta;
 import dev.cairn.proto.RunRef;
 import dev.cairn.proto.ServerMessage;
+import dev.cairn.quorum.state.ServerState;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.LinkedHashMap;

@@ -11,6 +11,9 @@ import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.quorum.state.RunTable;
+import dev.cairn.quorum.state.Runs;
+import dev.cairn.quorum.state.ServerState;
 import java.util.ArrayList;
 
 /// The part of the server's core that gives merge jobs out and takes them back. What to merge is [MergePlanner]'s.

@@ -16,6 +16,7 @@ import dev.cairn.proto.ServerEvent.MountGone.Cause;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.quorum.state.ServerState;
 import java.util.List;
 
 /// Registers mounts, and frees all that a mount has held when it is gone. [LeaseDesk] decides when a mount is given up.

@@ -7,6 +7,7 @@ import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.UsersFound;
+import dev.cairn.quorum.state.ServerState;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.List;

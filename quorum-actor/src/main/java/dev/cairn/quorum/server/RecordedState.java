@@ -4,6 +4,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.quorum.journal.Journal;
+import dev.cairn.quorum.state.ServerState;
 import java.io.IOException;
 import java.nio.file.Path;
 

@@ -2,11 +2,12 @@ package dev.cairn.quorum.server;
 
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.HolderId;
-import dev.cairn.allocator.SpacePools;
 import dev.cairn.proto.CommitLog;
 import dev.cairn.proto.CompleteMerge;
 import dev.cairn.proto.MergeTask;
 import dev.cairn.proto.RunRef;
+import dev.cairn.quorum.state.Runs;
+import dev.cairn.quorum.state.ServerState;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.Set;

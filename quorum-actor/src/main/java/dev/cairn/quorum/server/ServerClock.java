@@ -2,6 +2,7 @@ package dev.cairn.quorum.server;
 
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeClock;
+import dev.cairn.quorum.state.ServerState;
 import java.util.concurrent.TimeUnit;
 import java.util.function.LongSupplier;
 

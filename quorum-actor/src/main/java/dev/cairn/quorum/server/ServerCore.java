@@ -8,6 +8,8 @@ import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeGeometry;
+import dev.cairn.quorum.state.MountRecord;
+import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.Total;
 import java.time.Duration;
 import java.util.Optional;

@@ -6,6 +6,7 @@ import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.quorum.MessageParts;
 import dev.cairn.quorum.server.ServerStatus.Phase;
+import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.ServerProtocol.FromMount;
 import dev.cairn.transaction.ServerProtocol.ToMount;
 import java.time.Instant;

@@ -7,6 +7,7 @@ import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeGeometry;
+import dev.cairn.quorum.state.ServerState;
 import java.util.function.Supplier;
 
 /// Lets the volume use more of its devices. The journal comes first, and then the labels.

@@ -10,6 +10,8 @@ import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SnapshotsChanged;
+import dev.cairn.quorum.state.Runs;
+import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.Total;
 import java.time.Instant;

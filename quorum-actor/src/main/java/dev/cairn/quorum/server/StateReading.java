@@ -5,6 +5,7 @@ import dev.cairn.proto.ReadState;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.StatePart;
+import dev.cairn.quorum.state.ServerState;
 
 /// Gives all that the server knows to who checks the volume, in parts that any message has room for. One copy at a time: who
 /// begins ends what another one was reading.

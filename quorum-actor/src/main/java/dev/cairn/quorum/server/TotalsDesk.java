@@ -8,6 +8,7 @@ import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.TotalsMended;
 import dev.cairn.proto.TotalsRead;
+import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.Total;
 
 /// Reads totals, sets their limits, and mends them after a count. Commits change them by themselves.

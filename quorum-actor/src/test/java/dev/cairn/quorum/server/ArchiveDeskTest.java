@@ -12,6 +12,7 @@ import dev.cairn.proto.ListWaits;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.TakeWaits;
+import dev.cairn.quorum.state.ServerState;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.cairn.proto.FileLock;
 import dev.cairn.proto.FileLockAnswer.Outcome;
 import dev.cairn.proto.LockFile;
+import dev.cairn.quorum.state.ServerState;
 import java.util.LinkedHashMap;
 import java.util.Map;
 import org.junit.jupiter.api.Test;

@@ -1,5 +1,7 @@
 package dev.cairn.quorum.server;
 
+import static org.assertj.core.api.Assertions.assertThat;
+
 import dev.cairn.proto.Farewell;
 import dev.cairn.proto.RaiseFormat;
 import dev.cairn.proto.RegisterMount;
@@ -8,9 +10,8 @@ import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeGeometry;
+import dev.cairn.quorum.state.ServerState;
 import org.junit.jupiter.api.Test;
-
-import static org.assertj.core.api.Assertions.assertThat;
 
 class FormatDeskTest {
     private static final VolumeGeometry OLD = ScriptedMounts.GEOMETRY.toBuilder().clearFormat().build();

@@ -6,6 +6,7 @@ import dev.cairn.proto.AwaitFull;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeGeometry;
+import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;

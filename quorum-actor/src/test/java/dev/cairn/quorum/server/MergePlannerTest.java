@@ -11,6 +11,8 @@ import dev.cairn.proto.RunRef;
 import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.server.MergePlanner.Zeal;
+import dev.cairn.quorum.state.Runs;
+import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.items.Key;
 import org.junit.jupiter.api.Test;
 

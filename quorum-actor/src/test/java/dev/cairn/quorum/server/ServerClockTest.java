@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeGeometry;
+import dev.cairn.quorum.state.ServerState;
 import org.junit.jupiter.api.Test;
 
 /// The clock of a volume that does not trust those of its machines.

@@ -7,6 +7,8 @@ import com.google.protobuf.ByteString;
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.proto.Extent;
 import dev.cairn.proto.ServerSnapshot;
+import dev.cairn.quorum.state.Runs;
+import dev.cairn.quorum.state.ServerState;
 import java.util.function.UnaryOperator;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;

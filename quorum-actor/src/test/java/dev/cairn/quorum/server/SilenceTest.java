@@ -17,6 +17,7 @@ import dev.cairn.proto.RenewLease;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.quorum.state.ServerState;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;

@@ -9,6 +9,7 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SnapshotsChanged;
+import dev.cairn.quorum.state.Runs;
 import java.time.Instant;
 import java.util.BitSet;
 import java.util.List;

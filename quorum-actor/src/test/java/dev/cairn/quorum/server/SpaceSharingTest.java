@@ -15,6 +15,7 @@ import dev.cairn.proto.RunRef;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SpaceGrant;
+import dev.cairn.quorum.state.ServerState;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;

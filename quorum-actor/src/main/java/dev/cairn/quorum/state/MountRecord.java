@@ -1,19 +1,19 @@
-package dev.cairn.quorum.server;
+package dev.cairn.quorum.state;
 
 import dev.cairn.proto.KeptReply;
 import dev.cairn.proto.ServerReply;
 import java.util.TreeMap;
 
 /// What the server remembers of one mount, besides its share of the space.
-final class MountRecord {
+public final class MountRecord {
     /// A mount has a handful of requests under way; a repeat of an older one has been answered and acknowledged long ago.
-    static final int REPLIES_KEPT = 64;
+    public static final int REPLIES_KEPT = 64;
 
-    final long rid;
-    final String nodeId;
-    final long nodeIncarnation;
+    public final long rid;
+    public final String nodeId;
+    public final long nodeIncarnation;
     /// Its node has no devices.
-    final boolean served;
+    public final boolean served;
     private final TreeMap<Long, ServerReply> kept = new TreeMap<>();
     private long forgottenNr;
 
@@ -30,12 +30,12 @@ final class MountRecord {
     }
 
     /// The first answer to a request that changed something; null when there was none.
-    ServerReply kept(long requestNr) {
+    public ServerReply kept(long requestNr) {
         return kept.get(requestNr);
     }
 
     /// Whether an answer to this request may have been given and forgotten.
-    boolean forgotten(long requestNr) {
+    public boolean forgotten(long requestNr) {
         return Long.compareUnsigned(requestNr, forgottenNr) <= 0;
     }
 

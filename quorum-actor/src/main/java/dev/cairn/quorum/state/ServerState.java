@@ -1,4 +1,4 @@
-package dev.cairn.quorum.server;
+package dev.cairn.quorum.state;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.allocator.ExtentSet;
@@ -293,11 +293,11 @@ public final class ServerState {
         return tasks.size();
     }
 
-    long seqEnd() {
+    public long seqEnd() {
         return seqEnd;
     }
 
-    long nextInodeGroup() {
+    public long nextInodeGroup() {
         return nextInodeGroup;
     }
 
@@ -305,50 +305,50 @@ public final class ServerState {
         return totals;
     }
 
-    LimitTable limits() {
+    public LimitTable limits() {
         return limits;
     }
 
     /// See [ServerClock].
-    long clockSeconds() {
+    public long clockSeconds() {
         return clockSeconds;
     }
 
     /// The event that did it last, or 0.
-    long totalsMended() {
+    public long totalsMended() {
         return totalsMended;
     }
 
-    long nextJobId() {
+    public long nextJobId() {
         return nextJobId;
     }
 
-    SpacePools pools() {
+    public SpacePools pools() {
         return pools;
     }
 
-    SnapshotTable snapshots() {
+    public SnapshotTable snapshots() {
         return snapshots;
     }
 
-    RunTable runs() {
+    public RunTable runs() {
         return runs;
     }
 
-    ManifestDelta takeDelta() {
+    public ManifestDelta takeDelta() {
         return runs.takeDelta();
     }
 
-    NavigableMap<Long, MountRecord> mounts() {
+    public NavigableMap<Long, MountRecord> mounts() {
         return Collections.unmodifiableNavigableMap(mounts);
     }
 
-    NavigableMap<Long, MergeTask> tasks() {
+    public NavigableMap<Long, MergeTask> tasks() {
         return Collections.unmodifiableNavigableMap(tasks);
     }
 
     /// Commit logs that are being merged together, oldest first; empty between rounds.
-    List<Long> round() {
+    public List<Long> round() {
         return Collections.unmodifiableList(round);
     }
 

@@ -1,4 +1,4 @@
-package dev.cairn.quorum.server;
+package dev.cairn.quorum.state;
 
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.Extent;
@@ -12,7 +12,7 @@ import java.util.TreeMap;
 import java.util.stream.Stream;
 
 /// The volume's snapshots and their schedule: a part of [ServerState], changed only by its events.
-final class SnapshotTable {
+public final class SnapshotTable {
     private record Row(SnapshotInfo info, Manifest manifest) {}
 
     private final SpacePools pools;
@@ -59,32 +59,32 @@ final class SnapshotTable {
         schedule = wanted;
     }
 
-    SnapshotSchedule schedule() {
+    public SnapshotSchedule schedule() {
         return schedule;
     }
 
-    int lastNr() {
+    public int lastNr() {
         return lastNr;
     }
 
-    int count() {
+    public int count() {
         return rows.size();
     }
 
     /// Oldest first.
-    Stream<SnapshotInfo> all() {
+    public Stream<SnapshotInfo> all() {
         return rows.values().stream().map(Row::info);
     }
 
-    Optional<SnapshotInfo> named(String name) {
+    public Optional<SnapshotInfo> named(String name) {
         return all().filter(info -> info.getName().equals(name)).findFirst();
     }
 
-    Manifest manifest(int nr) {
+    public Manifest manifest(int nr) {
         return rows.get(nr).manifest;
     }
 
-    SnapshotInfo withSizes(SnapshotInfo info) {
+    public SnapshotInfo withSizes(SnapshotInfo info) {
         int index = index(info.getNr());
         return info.toBuilder().setUniqueDataBlocks(blocks(pools.dataSnapshots().unique(index)))
                 .setUniqueMetadataBlocks(blocks(pools.metadataSnapshots().unique(index))).build();

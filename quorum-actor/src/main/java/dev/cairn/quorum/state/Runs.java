@@ -1,4 +1,4 @@
-package dev.cairn.quorum.server;
+package dev.cairn.quorum.state;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.block.Extent;
@@ -10,13 +10,13 @@ import java.util.Comparator;
 import java.util.List;
 
 /// Questions about one run reference, and about keys as the bytes that messages carry.
-final class Runs {
+public final class Runs {
     static final Comparator<ByteString> KEY_ORDER = ByteString.unsignedLexicographicalComparator();
-    static final ByteString LAST_KEY = filled((byte) -1);
+    public static final ByteString LAST_KEY = filled((byte) -1);
 
     private Runs() {}
 
-    static boolean isInline(RunRef run) {
+    public static boolean isInline(RunRef run) {
         return !run.getInlineBlock().isEmpty();
     }
 
@@ -26,7 +26,7 @@ final class Runs {
     }
 
     /// What it weighs in a merge: live blocks; an inline run will fill one at most.
-    static long weight(RunRef run) {
+    public static long weight(RunRef run) {
         return isInline(run) ? 1 : ownBlocks(run) - run.getTrimmedBlocks();
     }
 
@@ -42,24 +42,24 @@ final class Runs {
         return found;
     }
 
-    static List<Extent> liveBlocks(RunRef run) {
+    public static List<Extent> liveBlocks(RunRef run) {
         return blocks(run, run.getTrimmedBlocks(), Long.MAX_VALUE);
     }
 
-    static boolean before(ByteString a, ByteString b) {
+    public static boolean before(ByteString a, ByteString b) {
         return KEY_ORDER.compare(a, b) < 0;
     }
 
-    static ByteString min(ByteString a, ByteString b) {
+    public static ByteString min(ByteString a, ByteString b) {
         return before(b, a) ? b : a;
     }
 
-    static ByteString max(ByteString a, ByteString b) {
+    public static ByteString max(ByteString a, ByteString b) {
         return before(a, b) ? b : a;
     }
 
     /// The key just below; there is one below every key but the very first.
-    static ByteString below(ByteString key) {
+    public static ByteString below(ByteString key) {
         byte[] bytes = key.toByteArray();
         for (int i = bytes.length - 1; i >= 0; i--)
             if (bytes[i]-- != 0) return ByteString.copyFrom(bytes);
@@ -67,7 +67,7 @@ final class Runs {
     }
 
     /// What is wrong with a reference that came from outside, or null: keys, counts and extents that contradict each other.
-    static String contradiction(RunRef run) {
+    public static String contradiction(RunRef run) {
         if (run.getFirstKey().size() != Key.BYTES || run.getLastKey().size() != Key.BYTES)
             return "its keys have %d and %d bytes".formatted(run.getFirstKey().size(), run.getLastKey().size());
         if (before(run.getLastKey(), run.getFirstKey())) return "its last key is before its first";
@@ -85,25 +85,25 @@ final class Runs {
         return null;
     }
 
-    static boolean badExtent(dev.cairn.proto.Extent extent) {
+    public static boolean badExtent(dev.cairn.proto.Extent extent) {
         return extent.getStart() < 0 || extent.getCount() < 1 || extent.getStart() + extent.getCount() < 0
                 || extent.getCount() > 1L << 40;
     }
 
-    static Extent extent(dev.cairn.proto.Extent extent) {
+    public static Extent extent(dev.cairn.proto.Extent extent) {
         return new Extent(extent.getStart(), extent.getCount());
     }
 
-    static List<Extent> extents(List<dev.cairn.proto.Extent> extents) {
+    public static List<Extent> extents(List<dev.cairn.proto.Extent> extents) {
         return extents.stream().map(Runs::extent).toList();
     }
 
-    static List<dev.cairn.proto.Extent> messages(List<Extent> extents) {
+    public static List<dev.cairn.proto.Extent> messages(List<Extent> extents) {
         return extents.stream().map(extent -> dev.cairn.proto.Extent.newBuilder()
                 .setStart(extent.start()).setCount(extent.count()).build()).toList();
     }
 
-    static String name(long runId) {
+    public static String name(long runId) {
         return "run %x".formatted(runId);
     }
 

@@ -1,4 +1,4 @@
-package dev.cairn.quorum.server;
+package dev.cairn.quorum.state;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.proto.Manifest;
@@ -17,8 +17,8 @@ import java.util.TreeMap;
 
 /// The manifest as the server keeps it: commit logs in the order of their commits, and below them the levels of the
 /// tree, whose runs do not overlap within a level. Each change raises the version by one.
-final class RunTable {
-    static final int LEVELS_MAX = 7;
+public final class RunTable {
+    public static final int LEVELS_MAX = 7;
 
     private final List<RunRef> logs = new ArrayList<>();
     /// By first key; index 0 stays empty.
@@ -53,52 +53,52 @@ final class RunTable {
         return manifest.build();
     }
 
-    long version() {
+    public long version() {
         return version;
     }
 
     /// Oldest first.
-    List<RunRef> logs() {
+    public List<RunRef> logs() {
         return logs;
     }
 
     /// Commits in the manifest itself, and their bytes. In [#weight] each counts as the block that it may need in a merge.
-    int inlineLogs() {
+    public int inlineLogs() {
         return inlineLogs;
     }
 
-    long inlineBytes() {
+    public long inlineBytes() {
         return inlineBytes;
     }
 
-    NavigableMap<ByteString, RunRef> level(int level) {
+    public NavigableMap<ByteString, RunRef> level(int level) {
         return levels.get(level);
     }
 
     /// Blocks that live in a level.
-    long weight(int level) {
+    public long weight(int level) {
         return weights[level];
     }
 
     /// Blocks that live in all of it.
-    long weight() {
+    public long weight() {
         return Arrays.stream(weights).sum();
     }
 
     /// 0 when there are no runs but commit logs.
-    int deepest() {
+    public int deepest() {
         int level = LEVELS_MAX;
         while (level > 0 && levels.get(level).isEmpty()) level--;
         return level;
     }
 
     /// Or null.
-    RunRef get(long runId) {
+    public RunRef get(long runId) {
         return byId.get(runId);
     }
 
     /// Runs of a level of the tree that may hold keys of `[first, last]`, in key order.
-    Collection<RunRef> overlapping(int level, ByteString first, ByteString last) {
+    public Collection<RunRef> overlapping(int level, ByteString first, ByteString last) {
         if (Runs.before(last, first)) return List.of();
         var runs = levels.get(level);
         var floor = runs.floorEntry(first);

@@ -1,4 +1,4 @@
-package dev.cairn.quorum.server;
+package dev.cairn.quorum.state;
 
 import dev.cairn.proto.Limits;
 import dev.cairn.proto.TotalCounts;
@@ -9,7 +9,7 @@ import java.util.List;
 import java.util.TreeMap;
 
 /// The limits of totals, part of [ServerState]. Mounts hold to them: see `KnownLimits`.
-final class LimitTable {
+public final class LimitTable {
     private static final Limits NONE = Limits.getDefaultInstance();
 
     private final Totals totals;
@@ -32,7 +32,7 @@ final class LimitTable {
     }
 
     /// The event that has changed one last, or 0.
-    long setBy() {
+    public long setBy() {
         return setBy;
     }
 
@@ -41,13 +41,13 @@ final class LimitTable {
     }
 
     /// With their counts, as [Totals#between].
-    List<TotalCounts> between(Total first, Total last, int most) {
+    public List<TotalCounts> between(Total first, Total last, int most) {
         if (first.compareTo(last) > 0) return List.of();
         return limits.subMap(first, true, last, true).keySet().stream().limit(most).map(this::counted).toList();
     }
 
     /// Those of them that have limits, as they are now.
-    List<TotalCounts> among(List<TotalCounts> changed) {
+    public List<TotalCounts> among(List<TotalCounts> changed) {
         return limits.isEmpty() ? List.of() : changed.stream().map(Total::of).filter(limits::containsKey).map(this::counted).toList();
     }
 
@@ -56,7 +56,7 @@ final class LimitTable {
     }
 
     /// What has gone beyond a soft limit, in words.
-    List<String> exceeded() {
+    public List<String> exceeded() {
         var exceeded = new ArrayList<String>();
         limits.forEach((total, limit) -> {
             long files = totals.count(total, Total.FILES), blocks = total.size(place -> totals.count(total, place));
