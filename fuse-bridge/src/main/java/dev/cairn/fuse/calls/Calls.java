@@ -86,6 +86,8 @@ public final class Calls implements RequestHandler {
     /// A thread for each call that waits. They are not virtual threads: one that waits for a disk in a native call keeps its carrier,
     /// so a stalled disk would stop every other call.
     private final ExecutorService waiters = Executors.newCachedThreadPool(Thread.ofPlatform().daemon().name("cairn-fuse-call-", 0).factory());
+    /// Requests that have left their reader and are not answered yet.
+    private final Set<CompletableFuture<?>> away = ConcurrentHashMap.newKeySet();
     /// Null when nothing is asked.
     private final CpuLatency.Asking cpuLatency;
 
@@ -143,9 +145,15 @@ public final class Calls implements RequestHandler {
         onDamage.accept(damage);
     }
 
-    /// Goes on with a request on a thread that may wait. The connection is kept until that has ended.
-    void away(Runnable request) {
-        waiters.execute(request);
+    /// Goes on with a request on a thread that may wait, or on the one that completes `awaited`. The connection is kept until that has
+    /// ended.
+    void away(CompletableFuture<?> awaited, Runnable request) {
+        var answered = awaited == null ? CompletableFuture.runAsync(request, waiters) : awaited.thenRun(request);
+        away.add(answered);
+        answered.whenComplete((_, bug) -> {
+            away.remove(answered);
+            if (bug != null) log.error("{}: a request was lost by a bug; its caller waits until it is interrupted", settings.mount(), bug);
+        });
     }
 
     /// Asks the server for an answer that may take days. The result is null when the mount ends before.
@@ -209,9 +217,10 @@ public final class Calls implements RequestHandler {
     /// Waits until every request that has left its reader is answered. No reader may begin one any more.
     ///
     /// @return false when one is not after `timeout`
-    public boolean awaitAnswered(Duration timeout) throws InterruptedException {
+    public boolean awaitAnswered(Duration timeout) {
         waiters.shutdown();
-        return waiters.awaitTermination(timeout.toNanos(), TimeUnit.NANOSECONDS);
+        return CompletableFuture.allOf(away.toArray(CompletableFuture<?>[]::new)).handle((_, _) -> true)
+                .completeOnTimeout(false, timeout.toNanos(), TimeUnit.NANOSECONDS).join();
     }
 
     /// Deletes what was unlinked but in use: nobody can have it open any more. What is not deleted in time, the next mount deletes.

@@ -3,6 +3,7 @@ package dev.cairn.fuse.calls;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.transaction.Errno;
+import java.util.concurrent.CompletableFuture;
 
 /// The table from opcode to [Call], with the calls that take a few lines.
 final class Dispatch {
@@ -48,14 +49,18 @@ final class Dispatch {
         };
     }
 
-    /// Makes all changes durable, of whatever file. The reader starts the commit, so that it runs while another thread wakes up.
+    /// Makes all changes durable, of whatever file.
     private static Call sync(Request request) {
         if (request.calls.coherence.takeLost(request.buffer.node())) throw Errno.EIO.failure();
-        var committed = request.calls.submitter.commit();
-        return () -> {
-            var failure = request.await(committed);
+        return new Sync(request, request.calls.submitter.commit());
+    }
+
+    private record Sync(Request request, CompletableFuture<Errno> onlyWaitsFor) implements Call {
+        @Override
+        public void serve() {
+            var failure = request.await(onlyWaitsFor);
             if (failure != null) throw failure.failure();
-        };
+        }
     }
 
     private static void forgetBatch(Calls calls, RequestBuffer buffer) {

@@ -108,7 +108,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     private boolean handOver() {
         onReader = false;
         try {
-            calls.away(() -> {
+            calls.away(call == null ? null : call.onlyWaitsFor(), () -> {
                 serveAndAnswer();
                 line.ended(this);
             });
