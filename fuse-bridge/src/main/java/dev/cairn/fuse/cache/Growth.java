@@ -38,14 +38,13 @@ public final class Growth {
             this.grew = grew;
         }
 
-        /// Runs `then` when all mounts have the size, or one of them takes too long.
-        public void send(Runnable then) {
+        /// Completes when all mounts have the size, or one of them takes too long.
+        public CompletableFuture<Void> send() {
             var answered = new CompletableFuture<Boolean>();
-            var _ = answered.completeOnTimeout(false, ANSWERED_WITHIN.toMillis(), TimeUnit.MILLISECONDS).thenAccept(inTime -> {
+            var told = answered.completeOnTimeout(false, ANSWERED_WITHIN.toMillis(), TimeUnit.MILLISECONDS).thenAccept(inTime -> {
                 if (!inTime && overdue.getAndIncrement() == 0) {
                     LOG.info("a mount or the server is silent; until it answers, other machines are not told when files grow");
                 }
-                then.run();
             });
             var request = ServerRequest.newBuilder().setFindUsers(FindUsers.newBuilder().setGrew(grew)).build();
             submitter.submit(new MountEvent.Ask(request, reply -> {
@@ -56,6 +55,7 @@ public final class Growth {
                     overdue.decrementAndGet();
                 }
             }));
+            return told;
         }
     }
 

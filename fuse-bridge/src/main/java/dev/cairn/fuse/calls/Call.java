@@ -1,7 +1,5 @@
 package dev.cairn.fuse.calls;
 
-import java.util.concurrent.CompletableFuture;
-
 /// What one request of the kernel does. The constructor reads the arguments and runs once. [#serve] leaves the reply in the request's
 /// buffer, or throws [Errno.Failure].
 @FunctionalInterface
@@ -9,12 +7,6 @@ public interface Call {
     /// Runs on the reader's thread first. If it has to wait, it ends there with [WouldBlock] and begins again on a thread that may wait.
     /// So a call that waits after a change either calls [Request#mayWait] before that change, or keeps its progress in a field.
     void serve();
-
-    /// Not null: the call waits for nothing but this, and then only replies. The thread that completes it serves the call again, which
-    /// spares a wake-up: a tenth of an fsync's time.
-    default CompletableFuture<?> onlyWaitsFor() {
-        return null;
-    }
 
     /// The kernel has refused the reply, and does not learn what it says.
     default void takeBack() {}

@@ -86,8 +86,8 @@ public final class Calls implements RequestHandler {
     /// A thread for each call that waits. They are not virtual threads: one that waits for a disk in a native call keeps its carrier,
     /// so a stalled disk would stop every other call.
     private final ExecutorService waiters = Executors.newCachedThreadPool(Thread.ofPlatform().daemon().name("cairn-fuse-call-", 0).factory());
-    /// Requests that have left their reader and are not answered yet.
-    private final Set<CompletableFuture<?>> away = ConcurrentHashMap.newKeySet();
+    /// See [Request#replyAfter].
+    private final Set<CompletableFuture<?>> replies = ConcurrentHashMap.newKeySet();
     /// Null when nothing is asked.
     private final CpuLatency.Asking cpuLatency;
 
@@ -145,13 +145,16 @@ public final class Calls implements RequestHandler {
         onDamage.accept(damage);
     }
 
-    /// Goes on with a request on a thread that may wait, or on the one that completes `awaited`. The connection is kept until that has
-    /// ended.
-    void away(CompletableFuture<?> awaited, Runnable request) {
-        var answered = awaited == null ? CompletableFuture.runAsync(request, waiters) : awaited.thenRun(request);
-        away.add(answered);
-        answered.whenComplete((_, bug) -> {
-            away.remove(answered);
+    /// Goes on with a request on a thread that may wait. The connection is kept until that has ended.
+    void away(Runnable request) {
+        waiters.execute(request);
+    }
+
+    /// The connection is also kept until this reply is sent.
+    void replying(CompletableFuture<?> sent) {
+        replies.add(sent);
+        sent.whenComplete((_, bug) -> {
+            replies.remove(sent);
             if (bug != null) log.error("{}: a request was lost by a bug; its caller waits until it is interrupted", settings.mount(), bug);
         });
     }
@@ -217,10 +220,11 @@ public final class Calls implements RequestHandler {
     /// Waits until every request that has left its reader is answered. No reader may begin one any more.
     ///
     /// @return false when one is not after `timeout`
-    public boolean awaitAnswered(Duration timeout) {
+    public boolean awaitAnswered(Duration timeout) throws InterruptedException {
         waiters.shutdown();
-        return CompletableFuture.allOf(away.toArray(CompletableFuture<?>[]::new)).handle((_, _) -> true)
-                .completeOnTimeout(false, timeout.toNanos(), TimeUnit.NANOSECONDS).join();
+        return waiters.awaitTermination(timeout.toNanos(), TimeUnit.NANOSECONDS)
+                && CompletableFuture.allOf(replies.toArray(CompletableFuture<?>[]::new)).handle((_, _) -> true)
+                        .completeOnTimeout(false, timeout.toNanos(), TimeUnit.NANOSECONDS).join();
     }
 
     /// Deletes what was unlinked but in use: nobody can have it open any more. What is not deleted in time, the next mount deletes.

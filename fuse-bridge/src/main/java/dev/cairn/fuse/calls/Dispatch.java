@@ -3,7 +3,6 @@ package dev.cairn.fuse.calls;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.transaction.Errno;
-import java.util.concurrent.CompletableFuture;
 
 /// The table from opcode to [Call], with the calls that take a few lines.
 final class Dispatch {
@@ -21,7 +20,7 @@ final class Dispatch {
             case FuseProtocol.COPY_FILE_RANGE, FuseProtocol.COPY_FILE_RANGE_64 -> new CopyCall(request);
             case FuseProtocol.FALLOCATE -> new AllocateCall(request);
             case FuseProtocol.LSEEK -> new SeekCall(request);
-            case FuseProtocol.FSYNC, FuseProtocol.FSYNCDIR, FuseProtocol.SYNCFS -> sync(request);
+            case FuseProtocol.FSYNC, FuseProtocol.FSYNCDIR, FuseProtocol.SYNCFS -> () -> sync(request);
             case FuseProtocol.GETLK, FuseProtocol.SETLK, FuseProtocol.SETLKW -> LockCall.lock(request);
             case FuseProtocol.FLUSH -> LockCall.flush(request);
             case FuseProtocol.RELEASE -> calls.has(FuseProtocol.POSIX_LOCKS) ? LockCall.release(request) : NOTHING;
@@ -50,17 +49,9 @@ final class Dispatch {
     }
 
     /// Makes all changes durable, of whatever file.
-    private static Call sync(Request request) {
+    private static void sync(Request request) {
         if (request.calls.coherence.takeLost(request.buffer.node())) throw Errno.EIO.failure();
-        return new Sync(request, request.calls.submitter.commit());
-    }
-
-    private record Sync(Request request, CompletableFuture<Errno> onlyWaitsFor) implements Call {
-        @Override
-        public void serve() {
-            var failure = request.await(onlyWaitsFor);
-            if (failure != null) throw failure.failure();
-        }
+        request.replyAfter(request.calls.submitter.commit());
     }
 
     private static void forgetBatch(Calls calls, RequestBuffer buffer) {

@@ -40,6 +40,8 @@ import org.slf4j.LoggerFactory;
 ///     reader:   read -> serve -+-> reply -> next read into the same buffer
 ///                              '-> WouldBlock -> next read into another buffer
 ///     waiter:                      serve again -> reply
+///
+/// Either may leave the reply to a third thread: see [#replyAfter].
 public final class Request implements RequestHandler.Exchange, KillPriv {
     private static final Logger log = LoggerFactory.getLogger(Request.class);
 
@@ -59,11 +61,12 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     private Tx snapshot;
     private WriteGate.Turn turn;
     // What the call has left for the reply.
-    private boolean served, privilegesTaken;
+    private boolean privilegesTaken;
     private Errno error;
     /// -1: the reply has a body instead.
     private long payloadBytes;
     private Growth.Notice growth;
+    private CompletableFuture<Errno> awaited;
 
     Request(Calls calls, ReplyLine line) {
         this.calls = calls;
@@ -95,11 +98,9 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         onReader = true;
         privilegesTaken = false;
         payloadBytes = -1;
-        served = !whole;
         error = whole ? null : malformed(Errno.EIO);
         try {
-            serveAndAnswer();
-            return true;
+            return serveAndAnswer();
         } catch (WouldBlock _) {
             return !handOver();
         }
@@ -108,27 +109,34 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     private boolean handOver() {
         onReader = false;
         try {
-            calls.away(call == null ? null : call.onlyWaitsFor(), () -> {
-                serveAndAnswer();
-                line.ended(this);
+            calls.away(() -> {
+                if (serveAndAnswer()) line.ended(this);
             });
             return true;
         } catch (OutOfMemoryError noThread) {
             log.error("{} gets ENOMEM: {}; raise the limit of the node's threads", name(), noThread.getMessage());
-            if (!served) error = Errno.ENOMEM;
+            error = Errno.ENOMEM;
             answer();
             return false;
         }
     }
 
-    private void serveAndAnswer() {
-        if (!served) error = serve();
-        served = true;
+    /// @return false when another thread will answer
+    private boolean serveAndAnswer() {
+        if (error == null) error = serve();
         if (growth != null) {
             leaveGate();
-            waitFor(growth::send);
+            replyAfter(growth.send().thenApply(_ -> null));
         }
-        answer();
+        if (awaited == null || awaited.isDone()) {
+            answer();
+            return true;
+        }
+        calls.replying(awaited.thenRun(() -> {
+            answer();
+            line.ended(this);
+        }));
+        return false;
     }
 
     private Errno serve() {
@@ -151,6 +159,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     }
 
     private void answer() {
+        if (error == null && awaited != null) error = awaited.join();
         long changed = call == null ? 0 : call.changes();
         if (privilegesTaken && changed != 0) calls.kernelCache.attributesChanged(changed);
         if (!isOneWay(buffer.opcode())) send();
@@ -163,6 +172,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         call = null;
         snapshot = null;
         growth = null;
+        awaited = null;
     }
 
     private void send() {
@@ -288,6 +298,12 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     }
 
     // ---- the reply
+
+    /// For a call that has nothing left to do but wait. The thread that completes `last` sends the reply, with that error unless it is
+    /// null. A thread that woke up only to reply would cost a tenth of an fsync's time.
+    void replyAfter(CompletableFuture<Errno> last) {
+        awaited = last;
+    }
 
     void replyPayload(long bytes) {
         payloadBytes = bytes;
