@@ -7,6 +7,7 @@ import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.fuse.cache.Coherence;
 import dev.cairn.fuse.cache.Growth;
 import dev.cairn.fuse.cache.KnownInodes;
+import dev.cairn.fuse.cache.Listings;
 import dev.cairn.fuse.cache.Reclaimer;
 import dev.cairn.fuse.cache.StalePages;
 import dev.cairn.fuse.transport.CpuLatency;
@@ -17,6 +18,7 @@ import dev.cairn.fuse.transport.Transport;
 import dev.cairn.fuse.wire.CachePolicy;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.InitNegotiation;
+import dev.cairn.linux.Libc;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.Errno;
@@ -64,6 +66,7 @@ public final class Calls implements RequestHandler {
     public final KernelCache kernelCache;
     final FuseMetrics metrics;
     public final KnownInodes known = new KnownInodes();
+    final Listings listings = new Listings(Libc.pageBytes());
     /// Guarded by itself.
     final LockOwners lockOwners = new LockOwners();
     /// Requests that wait for what other programs do: for locks, and for contents from an archive.

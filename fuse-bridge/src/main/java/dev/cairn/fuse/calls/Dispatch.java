@@ -30,10 +30,9 @@ final class Dispatch {
                 if (calls.settings.negotiated().zeroMessageOpen()) throw Errno.ENOSYS.failure();
                 yield new PlainCall(request);
             }
-            case FuseProtocol.OPENDIR -> {
-                if (calls.settings.negotiated().zeroMessageOpendir()) throw Errno.ENOSYS.failure();
-                yield () -> buffer.replyOpened(FuseProtocol.FOPEN_KEEP_CACHE);
-            }
+            case FuseProtocol.OPENDIR -> () -> ListingCall.open(buffer);
+            case FuseProtocol.READDIR, FuseProtocol.READDIRPLUS -> new ListingCall(request);
+            case FuseProtocol.RELEASEDIR -> () -> ListingCall.release(request);
             case FuseProtocol.FORGET -> () -> {
                 buffer.need(FuseProtocol.FORGET_BYTES);
                 forget(calls, buffer.node(), buffer.argU64(FuseProtocol.FORGET_COUNT));
@@ -43,7 +42,7 @@ final class Dispatch {
                 buffer.need(FuseProtocol.INTERRUPT_BYTES);
                 calls.stopWaiting(buffer.argU64(0));
             };
-            case FuseProtocol.NOTIFY_REPLY, FuseProtocol.RELEASEDIR, FuseProtocol.DESTROY -> NOTHING;
+            case FuseProtocol.NOTIFY_REPLY, FuseProtocol.DESTROY -> NOTHING;
             default -> new PlainCall(request);
         };
     }

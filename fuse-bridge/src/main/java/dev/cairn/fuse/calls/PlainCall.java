@@ -3,7 +3,6 @@ package dev.cairn.fuse.calls;
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
 import dev.cairn.filesystem.Attributes;
-import dev.cairn.filesystem.Directories;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.Xattrs;
@@ -18,12 +17,9 @@ import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation.Hold;
 
-/// What one call of the file system answers: names, attributes, listings. The table from opcode to that call is [#kindOf] and [#attempt].
+/// What one call of the file system answers: names and attributes. The table from opcode to that call is [#kindOf] and [#attempt].
 final class PlainCall implements Call {
     private static final int O_EXCL = 0200, O_TRUNC = 01000, STICKY = 01000, MAY_READ = 4, MAY_WRITE = 2;
-    /// Names are at least 8 bytes as a directory entry pads them; what is usual is longer, but too large a guess costs
-    /// only fetching ahead.
-    private static final int DIRENT_BYTES_USUAL = 40;
 
     private final Request request;
     private final Calls calls;
@@ -52,12 +48,12 @@ final class PlainCall implements Call {
     public void serve() {
         boolean durable = calls.durability.wants(buffer.opcode(), kind.hold() != Hold.READ);
         if (durable) request.mayWait();
-        if (kind == OperationKind.READDIR || kind == OperationKind.READLINK) calls.accessTimes.read(request, kind, this::attempt, _ -> done());
+        if (kind == OperationKind.READLINK) calls.accessTimes.read(request, kind, this::attempt, _ -> done());
         else
             do request.run(kind, this::attempt, _ -> done());
             while (outcome == Outcome.AGAIN);
-        if (moved != 0) calls.kernelCache.parentChanged(moved);
-        if (movedBack != 0) calls.kernelCache.parentChanged(movedBack);
+        if (moved != 0) calls.kernelCache.listingChanged(moved);
+        if (movedBack != 0) calls.kernelCache.listingChanged(movedBack);
         if (absent) replyAbsent();
         try {
             if (durable) request.commit();
@@ -101,7 +97,6 @@ final class PlainCall implements Call {
             case GETXATTR -> OperationKind.GETXATTR;
             case LISTXATTR -> OperationKind.LISTXATTR;
             case REMOVEXATTR -> OperationKind.REMOVEXATTR;
-            case READDIR, READDIRPLUS -> OperationKind.READDIR;
             case IOCTL -> Ioctls.command(request) == Ioctls.SET_PROJECT ? OperationKind.SETATTR : OperationKind.GETATTR;
             default -> throw Errno.ENOSYS.failure();
         };
@@ -172,15 +167,6 @@ final class PlainCall implements Call {
             case GETXATTR -> XattrCalls.get(buffer, calls, tx);
             case LISTXATTR -> XattrCalls.list(buffer, calls, tx);
             case REMOVEXATTR -> Xattrs.remove(tx, node, XattrCalls.nameToChange(buffer, calls, 0), now);
-            case READDIR, READDIRPLUS -> {
-                boolean plus = buffer.opcode() == READDIRPLUS;
-                buffer.need(IO_BYTES);
-                int size = buffer.argU32(IO_SIZE);
-                if (size < 0) throw Errno.EINVAL.failure();
-                buffer.beginListing(plus, size);
-                Directories.readdir(tx, node, buffer.argU64(IO_OFFSET), plus,
-                        Math.min(size, RequestBuffer.BODY_BYTES_MAX) / (DIRENT_BYTES_USUAL + (plus ? ENTRY_BYTES : 0)) + 1, buffer);
-            }
             case IOCTL -> Ioctls.answer(buffer, calls, tx);
             default -> throw new IllegalStateException("opcode " + buffer.opcode() + " has a kind but no call");
         }
@@ -306,8 +292,6 @@ final class PlainCall implements Call {
                 calls.known.namesGiven(buffer.node());
                 calls.countOpen(buffer.given().getLong(0), buffer.argU32(CREATE_FLAGS), 1);
             }
-            case READDIR -> calls.known.pagesGiven(buffer.node());
-            case READDIRPLUS -> calls.known.listingGiven(buffer.node());
             case LOOKUP, SYMLINK, MKNOD, MKDIR, LINK -> calls.known.namesGiven(buffer.node());
             case UNLINK, RMDIR -> {
                 calls.known.namesGiven(buffer.node());
@@ -327,11 +311,6 @@ final class PlainCall implements Call {
 
     @Override
     public void takeBack() {
-        if (!counted) return;
-        for (int i = 0; i < buffer.given().size(); i++) {
-            long ino = buffer.given().getLong(i);
-            if (calls.known.forget(ino, 1)) calls.reclaimer.delete(ino);
-        }
-        buffer.given().clear();
+        if (counted) request.takeBackInodes();
     }
 }

@@ -315,6 +315,15 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         calls.metrics.written(bytes);
     }
 
+    /// The kernel has refused the reply, so it does not know the inodes in it.
+    void takeBackInodes() {
+        for (int i = 0; i < buffer.given().size(); i++) {
+            long ino = buffer.given().getLong(i);
+            if (calls.known.forget(ino, 1)) calls.reclaimer.delete(ino);
+        }
+        buffer.given().clear();
+    }
+
     /// From an operation's `done`: the file has at least this size now, and may have been shorter.
     void grew(long ino, long size) {
         if (calls.settings.cache().shared() && calls.known.grew(ino, size)) growth = calls.coherence.growth.notice(ino, size);

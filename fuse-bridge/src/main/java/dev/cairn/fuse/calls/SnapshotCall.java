@@ -191,6 +191,7 @@ final class SnapshotCall implements Call {
         switch (buffer.opcode()) {
             case READ -> request.replyPayload(new SnapshotRead(request, nr, view).read());
             case LOOKUP -> buffer.replyEntry(Namespace.lookup(view, buffer.node(), buffer.name(0)));
+            case READDIR, READDIRPLUS -> new ListingCall(request).serve();
             case LSEEK -> {
                 buffer.need(LSEEK_BYTES);
                 buffer.replyNumber(FileData.lseek(view, buffer.node(), buffer.argU64(LSEEK_OFFSET), buffer.argU32(LSEEK_WHENCE)));

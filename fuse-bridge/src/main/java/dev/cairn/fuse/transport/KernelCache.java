@@ -27,13 +27,13 @@ public final class KernelCache {
         this.fd = fd;
     }
 
-    /// A directory has another parent. The kernel keeps a listing for as long as the directory's mtime stands, and `..` is
-    /// part of it; so the listing goes. Waits for a reader who is just being given the cached listing, so call it on an I/O
+    /// Drops the kernel's cached listing, which it would otherwise keep for as long as the directory's mtime stands: `..` has changed, or
+    /// the cache cannot be trusted. Waits for a reader who is just being given the cached listing, so call it on an I/O
     /// thread: what that reader writes to may itself be a mapped file of this mount, which the thread of a ring has to serve.
-    public void parentChanged(long dir) {
+    public void listingChanged(long dir) {
         int errno = invalidate(dir, 0, 0);
-        if (errno != 0 && errno != Libc.ENOENT) log.error("directory {} was moved; its cached `..` stays wrong until it changes or is forgotten: {}", dir,
-                Libc.reason(errno));
+        if (errno != 0 && errno != Libc.ENOENT)
+            log.error("the cached listing of directory {} may be wrong until the directory changes: {}", dir, Libc.reason(errno));
     }
 
     /// No cached name counts any more, also of what is not there: each is looked up when it is next used. Waits for nobody.

@@ -79,7 +79,7 @@ public final class FuseProtocol {
             DONT_MASK = 1L << 6, FLOCK_LOCKS = 1L << 10, AUTO_INVAL_DATA = 1L << 12, DO_READDIRPLUS = 1L << 13, READDIRPLUS_AUTO = 1L << 14,
             ASYNC_DIO = 1L << 15, WRITEBACK_CACHE = 1L << 16, NO_OPEN_SUPPORT = 1L << 17, PARALLEL_DIROPS = 1L << 18,
             POSIX_ACL = 1L << 20, ABORT_ERROR = 1L << 21, MAX_PAGES = 1L << 22, CACHE_SYMLINKS = 1L << 23,
-            NO_OPENDIR_SUPPORT = 1L << 24, EXPLICIT_INVAL_DATA = 1L << 25, HANDLE_KILLPRIV_V2 = 1L << 28,
+            EXPLICIT_INVAL_DATA = 1L << 25, HANDLE_KILLPRIV_V2 = 1L << 28,
             SETXATTR_EXT = 1L << 29, INIT_EXT = 1L << 30, DIRECT_IO_ALLOW_MMAP = 1L << 36, OVER_IO_URING = 1L << 41;
 
     // ---- attributes: struct fuse_attr
@@ -118,13 +118,13 @@ public final class FuseProtocol {
     public static final int CREATE_FLAGS = 0, CREATE_MODE = 4, CREATE_UMASK = 8, CREATE_BYTES = 16;
     // struct fuse_open_out { u64 fh; u32 open_flags; i32 backing_id; }, after the entry in the reply to CREATE
     public static final int OPEN_OUT_FLAGS = 8, OPEN_OUT_BYTES = 16;
-    public static final int FOPEN_DIRECT_IO = 1, FOPEN_KEEP_CACHE = 1 << 1, FOPEN_PARALLEL_DIRECT_WRITES = 1 << 6;
+    public static final int FOPEN_DIRECT_IO = 1, FOPEN_KEEP_CACHE = 1 << 1, FOPEN_CACHE_DIR = 1 << 3, FOPEN_PARALLEL_DIRECT_WRITES = 1 << 6;
     // struct fuse_open_in { u32 flags, open_flags; }
     public static final int OPEN_FLAGS = 0, OPEN_BYTES = 8;
     public static final int O_DIRECT = System.getProperty("os.arch").equals("aarch64") ? 0200000 : 040000;
 
     // struct fuse_read_in and fuse_write_in { u64 fh, offset; u32 size, flags; u64 lock_owner; u32 open_flags, padding; }
-    public static final int IO_OFFSET = 8, IO_SIZE = 16, IO_FLAGS = 20, IO_OPEN_FLAGS = 32, IO_BYTES = 40;
+    public static final int IO_HANDLE = 0, IO_OFFSET = 8, IO_SIZE = 16, IO_FLAGS = 20, IO_OPEN_FLAGS = 32, IO_BYTES = 40;
     public static final int O_NOATIME = 01000000, O_APPEND = 02000, O_DSYNC = 010000;     // O_SYNC has a bit more
     /// Of read_flags and write_flags: it comes with direct I/O and with nothing else, whatever the descriptor was opened for.
     public static final int IO_LOCK_OWNER = 1 << 1;

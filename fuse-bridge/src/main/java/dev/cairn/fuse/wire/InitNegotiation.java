@@ -35,7 +35,6 @@ public record InitNegotiation(int minor, long flags, int maxReadahead) {
             | EXPORT_SUPPORT            // name_to_handle_at and NFS: LOOKUP of "." by inode number
             | DO_READDIRPLUS            // attributes with every listing
             | ASYNC_DIO
-            | NO_OPENDIR_SUPPORT        // no OPENDIR, no RELEASEDIR, and the listing is cached
             | PARALLEL_DIROPS           // lookups in one directory at the same time
             | ABORT_ERROR               // tells an abort from an unmount
             | CACHE_SYMLINKS            // targets never change
@@ -77,10 +76,6 @@ public record InitNegotiation(int minor, long flags, int maxReadahead) {
     /// Without zero-message open, OPEN has to be answered.
     public boolean zeroMessageOpen() {
         return has(NO_OPEN_SUPPORT);
-    }
-
-    public boolean zeroMessageOpendir() {
-        return has(NO_OPENDIR_SUPPORT);
     }
 
     /// @return the reply's length

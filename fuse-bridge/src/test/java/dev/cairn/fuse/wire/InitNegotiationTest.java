@@ -49,7 +49,6 @@ final class InitNegotiationTest {
         parallel = true;
         var negotiated = negotiate(7, 45, -1, CachePolicy.exclusive());
         assertThat(negotiated.zeroMessageOpen()).isFalse();
-        assertThat(negotiated.zeroMessageOpendir()).isTrue();
         assertThat(negotiated.has(DIRECT_IO_ALLOW_MMAP)).isTrue();
     }
 

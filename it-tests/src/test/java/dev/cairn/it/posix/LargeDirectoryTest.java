@@ -47,7 +47,6 @@ class LargeDirectoryTest extends PosixTest {
         int step = 0;
         for (var some = root.getdents(fd, ROOM); !some.isEmpty(); some = root.getdents(fd, ROOM)) {
             some.forEach(entry -> seen.add(entry.name()));
-            // New names come at the end: who goes on making them may walk for ever.
             if (step == CHANGES) continue;
             for (int i = 0; i < 5; i++) {
                 root.unlink(big + (step * 5 + i) * 2);

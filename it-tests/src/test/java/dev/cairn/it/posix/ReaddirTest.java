@@ -8,6 +8,8 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.TreeSet;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /// getdents64 and its cookies, while the directory changes and while it does not.
 class ReaddirTest extends PosixTest {
@@ -158,6 +160,77 @@ class ReaddirTest extends PosixTest {
         ok(root.rename(at("b/e"), at("e")));
         assertThat(all(held).stream().filter(entry -> entry.name().equals("..")).findAny().orElseThrow().ino()).isEqualTo(root.stat(dir).ino());
         isBelow(".", "e");
+    }
+
+    /// With the dots, 126 and 254 short names fill whole pages of the kernel's cache.
+    @ParameterizedTest
+    @ValueSource(ints = {125, 126, 127, 254})
+    void a_listing_goes_on_behind_a_removed_name_while_somebody_else_lists(int left) {
+        for (int i = 0; i <= left; i++) file("n" + i, 0600, "");
+        int worker = opened(dir, O_RDONLY | O_DIRECTORY);
+        var seen = new ArrayList<>(root.getdents(worker, ROOM));
+        var removed = seen.getLast();
+        ok(root.unlink(at(removed.name())));
+        for (int i = 0; i < 3; i++) assertThat(names(dir)).hasSize(left);
+        var rest = all(worker);
+        seen.addAll(rest);
+        assertThat(namesOf(seen)).hasSize(left + 3).doesNotHaveDuplicates();
+
+        // An NFS server opens the directory and seeks for every reply.
+        closed(worker);
+        for (int i = 0; i < 3; i++) assertThat(names(dir)).hasSize(left);
+        int server = opened(dir, O_RDONLY | O_DIRECTORY);
+        assertThat(root.lseek(server, removed.next(), SEEK_SET)).isEqualTo(removed.next());
+        assertThat(all(server)).isEqualTo(rest);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void an_abandoned_listing_does_not_bring_a_removed_name_back(boolean staysOpen) {
+        for (int i = 0; i < 300; i++) file("n" + i, 0600, "");
+        root.stat(dir);
+        int abandoned = opened(dir, O_RDONLY | O_DIRECTORY);
+        assertThat(namesOf(root.getdents(abandoned, 4096))).contains("n20");
+        if (!staysOpen) closed(abandoned);
+        ok(root.unlink(at("n20")));
+        int slow = opened(dir, O_RDONLY | O_DIRECTORY);
+        var seen = new ArrayList<>(root.getdents(slow, 100));
+        assertThat(names(dir)).hasSize(299);
+        seen.addAll(all(slow));
+        assertThat(namesOf(seen)).doesNotContain("n20").hasSize(301);
+    }
+
+    @Test
+    void a_listing_ends_when_each_file_is_made_anew_and_somebody_else_lists() {
+        for (int i = 0; i < 200; i++) file("n" + i, 0600, "");
+        int fd = opened(dir, O_RDONLY | O_DIRECTORY);
+        var seen = new ArrayList<String>();
+        for (var some = root.getdents(fd, ROOM); !some.isEmpty() && seen.size() < 2000; some = root.getdents(fd, ROOM)) {
+            for (var name : namesOf(some)) {
+                if (name.startsWith(".")) continue;
+                seen.add(name);
+                ok(root.unlink(at(name)));
+                file(name, 0600, "");
+            }
+            for (int i = 0; i < 2; i++) assertThat(names(dir)).hasSize(200);
+        }
+        assertThat(seen).hasSize(200).doesNotHaveDuplicates();
+    }
+
+    @Test
+    void a_rewound_listing_has_the_names_that_came_during_the_one_before() {
+        for (int i = 0; i < 200; i++) file("n" + i, 0600, "");
+        int fd = opened(dir, O_RDONLY | O_DIRECTORY);
+        root.getdents(fd, ROOM);
+        file("late", 0600, "");
+        for (int i = 0; i < 3; i++) assertThat(names(dir)).hasSize(201);
+        assertThat(root.lseek(fd, 0, SEEK_SET)).isZero();
+        var seen = new ArrayList<>(root.getdents(fd, ROOM));
+        // The next listing makes the kernel drop whatever it has cached.
+        ok(root.unlink(at("n0")));
+        root.getdents(opened(dir, O_RDONLY | O_DIRECTORY), ROOM);
+        seen.addAll(all(fd));
+        assertThat(namesOf(seen)).contains("late");
     }
 
     private void isBelow(String parent, String name) {

@@ -76,13 +76,13 @@ class RequestCountTest extends PosixTest {
     }
 
     @Test
-    void a_listed_directory_is_listed_again_without_a_request() {
+    void a_listed_directory_is_listed_again_from_the_cache() {
         for (int i = 0; i < 300; i++) file("name-" + i, 0600, "");
         // The kernel keeps a listing with the mtime that it knew at the start.
         root.stat(dir);
         names(dir);
         root.stat(dir);
-        requests(Map.of(), () -> assertThat(names(dir)).hasSize(301));
+        requests(Map.of("opendir", 1L), () -> assertThat(names(dir)).hasSize(301));
         ok(root.unlink(at("name-7")));
         // Of the directory, then as many replies as the buffer of this test takes.
         var again = requests(() -> assertThat(names(dir)).hasSize(300));
@@ -143,14 +143,14 @@ class RequestCountTest extends PosixTest {
         assertThat(made).isEqualTo(expected);
     }
 
-    /// The requests that the calls made. What the kernel forgets, and says so at any time, is nobody's call.
+    /// The requests that the calls made. No call waits for what the kernel forgets or releases, and it says so at any time.
     private static Map<String, Long> requests(Calls calls) {
         var before = counts();
         calls.make();
         var made = counts();
         made.replaceAll((opcode, count) -> count - before.getOrDefault(opcode, 0L));
         made.values().removeIf(count -> count == 0);
-        made.keySet().removeIf(opcode -> opcode.endsWith("forget"));
+        made.keySet().removeIf(opcode -> opcode.endsWith("forget") || opcode.startsWith("release"));
         return made;
     }
 

@@ -1,0 +1,111 @@
+package dev.cairn.fuse.calls;
+
+import static dev.cairn.fuse.wire.FuseProtocol.CLOSE_BYTES;
+import static dev.cairn.fuse.wire.FuseProtocol.CLOSE_HANDLE;
+import static dev.cairn.fuse.wire.FuseProtocol.ENTRY_BYTES;
+import static dev.cairn.fuse.wire.FuseProtocol.FOPEN_CACHE_DIR;
+import static dev.cairn.fuse.wire.FuseProtocol.FOPEN_KEEP_CACHE;
+import static dev.cairn.fuse.wire.FuseProtocol.IO_BYTES;
+import static dev.cairn.fuse.wire.FuseProtocol.IO_HANDLE;
+import static dev.cairn.fuse.wire.FuseProtocol.IO_OFFSET;
+import static dev.cairn.fuse.wire.FuseProtocol.IO_SIZE;
+import static dev.cairn.fuse.wire.FuseProtocol.READDIRPLUS;
+
+import dev.cairn.filesystem.Attributes;
+import dev.cairn.filesystem.Directories;
+import dev.cairn.filesystem.DirectorySink;
+import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.OperationKind;
+import dev.cairn.fuse.cache.Listings;
+import dev.cairn.fuse.wire.RequestBuffer;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.SnapshotNodes;
+import dev.cairn.transaction.Tx;
+
+/// Serves READDIR and READDIRPLUS, and opens and releases directories. [Listings] has the rules.
+final class ListingCall implements Call, DirectorySink {
+    /// A guess that is too large costs only fetching ahead.
+    private static final int DIRENT_BYTES_USUAL = 40;
+
+    private final Request request;
+    private final Calls calls;
+    private final RequestBuffer buffer;
+    private final boolean plus;
+    private final long handle;
+    private final long afterCookie;
+    private final int bytesMax;
+    // What the last attempt has done.
+    private Listings.Listing listing;
+    private boolean atEnd;
+    private boolean dropsCache;
+    /// The inodes in the reply are counted as known to the kernel.
+    private boolean counted;
+
+    ListingCall(Request request) {
+        this.request = request;
+        calls = request.calls;
+        buffer = request.buffer;
+        if (!buffer.has(IO_BYTES)) throw request.malformed(Errno.EINVAL).failure();
+        plus = buffer.opcode() == READDIRPLUS;
+        handle = buffer.argU64(IO_HANDLE);
+        afterCookie = buffer.argU64(IO_OFFSET);
+        bytesMax = Math.min(buffer.argU32(IO_SIZE), RequestBuffer.BODY_BYTES_MAX);
+        if (bytesMax < 0) throw Errno.EINVAL.failure();
+    }
+
+    /// No lock says when the directory of snapshots changes, so the kernel does not cache its listing.
+    static void open(RequestBuffer buffer) {
+        boolean listsSnapshots = SnapshotNodes.isInSnapshot(buffer.node()) && SnapshotNodes.nr(buffer.node()) == 0;
+        buffer.replyOpened(listsSnapshots ? 0 : FOPEN_KEEP_CACHE | FOPEN_CACHE_DIR);
+    }
+
+    /// An abandoned listing leaves an incomplete cache, which a later listing must not complete.
+    static void release(Request request) {
+        request.buffer.need(CLOSE_BYTES);
+        long handle = request.buffer.argU64(CLOSE_HANDLE);
+        if (!request.calls.listings.isUnfinished(handle)) return;
+        request.mayWait();
+        request.calls.kernelCache.listingChanged(request.buffer.node());
+        request.calls.listings.end(handle);
+    }
+
+    @Override
+    public void serve() {
+        calls.accessTimes.read(request, OperationKind.READDIR, this::attempt, _ -> done());
+        if (dropsCache) calls.kernelCache.listingChanged(buffer.node());
+        if (atEnd) calls.listings.end(handle);
+    }
+
+    private Listings.Listing attempt(Tx tx) {
+        listing = calls.listings.resume(handle, Attributes.get(tx, buffer.node()), afterCookie);
+        atEnd = true;
+        buffer.beginListing(plus, bytesMax);
+        Directories.readdir(tx, buffer.node(), afterCookie, plus, bytesMax / (DIRENT_BYTES_USUAL + (plus ? ENTRY_BYTES : 0)) + 1, this);
+        // The empty reply completes the kernel's cache. A snapshot's directory loses no names, so any cache of it is right.
+        dropsCache = atEnd && !request.isInSnapshot() && !listing.mayStayCached();
+        if (dropsCache) request.mayWait();
+        return listing;
+    }
+
+    @Override
+    public boolean entry(long ino, int type, long cookie, byte[] name, Inode inode) {
+        if (!listing.includes(cookie)) return false;
+        atEnd = false;
+        if (!buffer.entry(ino, type, cookie, name, inode)) return false;
+        listing.add(cookie, name.length);
+        return true;
+    }
+
+    private void done() {
+        counted = true;
+        for (int i = 0; i < buffer.given().size(); i++) calls.known.given(buffer.given().getLong(i), buffer.sizeGiven(i), false);
+        if (plus) calls.known.listingGiven(buffer.node());
+        else calls.known.pagesGiven(buffer.node());
+        calls.listings.replied(handle, listing);
+    }
+
+    @Override
+    public void takeBack() {
+        if (counted) request.takeBackInodes();
+    }
+}
