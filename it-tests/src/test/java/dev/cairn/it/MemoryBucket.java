@@ -17,13 +17,13 @@ import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 
 /// A bucket in which a test sees every call, and can act before and after each.
-final class MemoryBucket implements ObjectStore {
+public final class MemoryBucket implements ObjectStore {
     final NavigableMap<String, byte[]> objects = new ConcurrentSkipListMap<>();
     /// These cannot be read until the test takes them out.
     final Set<String> cold = ConcurrentHashMap.newKeySet();
     final Set<String> thawing = ConcurrentHashMap.newKeySet();
     final AtomicLong bytesRead = new AtomicLong();
-    volatile Runnable betweenCalls = () -> {};
+    public volatile Runnable betweenCalls = () -> {};
     private final Map<String, Instant> stored = new ConcurrentHashMap<>();
 
     @Override

@@ -17,7 +17,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.io.TempDir;
 
 /// What tests have that play two machines: one new volume, mounted at `a` and at `b`.
-abstract class OnTwoMounts {
+public abstract class OnTwoMounts {
     @TempDir
     Path directory;
     TwoMounts mounts;
@@ -44,7 +44,7 @@ abstract class OnTwoMounts {
     }
 
     /// A command in this JVM, which starts much faster than a launcher.
-    static TestVolume.Ran cairn(Path cwd, String... words) {
+    public static TestVolume.Ran cairn(Path cwd, String... words) {
         ByteArrayOutputStream out = new ByteArrayOutputStream(), err = new ByteArrayOutputStream();
         int code = Cairn.run(new Environment(new PrintStream(out, true, StandardCharsets.UTF_8), new PrintStream(err, true, StandardCharsets.UTF_8),
                 Map.of(), cwd, AdminIoctl::call), words);

@@ -19,20 +19,20 @@ import org.awaitility.Awaitility;
 
 /// A directory of a test's own, in which it makes devices, mounts and starts nodes. Closing it ends and removes all of them,
 /// also after a failure.
-final class Scratch implements AutoCloseable {
-    final Path dir;
+public final class Scratch implements AutoCloseable {
+    public final Path dir;
     private final List<Path> loops = new ArrayList<>();
 
-    Scratch() throws IOException {
+    public Scratch() throws IOException {
         dir = Files.createTempDirectory("cairn-it-");
     }
 
-    Path folder(String name) throws IOException {
+    public Path folder(String name) throws IOException {
         return Files.createDirectories(dir.resolve(name));
     }
 
     /// A sparse file.
-    Path file(String name, long bytes) throws IOException {
+    public Path file(String name, long bytes) throws IOException {
         var path = dir.resolve(name);
         try (var file = new RandomAccessFile(path.toFile(), "rw")) {
             file.setLength(bytes);
@@ -57,7 +57,7 @@ final class Scratch implements AutoCloseable {
     }
 
     /// A free port below those of outgoing connections; the journal takes the next one.
-    static int freePort() throws IOException {
+    public static int freePort() throws IOException {
         var random = new java.util.SplittableRandom();
         while (true) {
             int port = random.nextInt(10_000, 20_000);

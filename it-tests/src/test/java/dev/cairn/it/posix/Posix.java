@@ -25,9 +25,9 @@ import java.util.List;
 ///
 /// Another user's call changes the credentials of this thread only, and only around the call itself: classes that the
 /// JVM loads lazily would otherwise be opened as somebody who may not read them.
-final class Posix {
+public final class Posix {
     /// One name of a directory, and the cookie from which a later getdents goes on behind it.
-    record Entry(String name, long ino, int type, long next) {}
+    public record Entry(String name, long ino, int type, long next) {}
 
     private static final Linker LINKER = Linker.nativeLinker();
     private static final StructLayout STATE = Linker.Option.captureStateLayout();
@@ -37,7 +37,7 @@ final class Posix {
                     ValueLayout.JAVA_LONG, ValueLayout.JAVA_LONG, ValueLayout.JAVA_LONG, ValueLayout.JAVA_LONG),
             Linker.Option.firstVariadicArg(1), Linker.Option.captureCallState("errno"));
 
-    static final Posix SELF = new Posix(-1, -1);
+    public static final Posix SELF = new Posix(-1, -1);
 
     final int uid;
     final int gid;
@@ -60,7 +60,7 @@ final class Posix {
 
     // --- names
 
-    long open(String path, int flags, int mode) {
+    public long open(String path, int flags, int mode) {
         return openat(AT_FDCWD, path, flags, mode);
     }
 
@@ -80,7 +80,7 @@ final class Posix {
         return mknod(path, mode | Linux.S_IFIFO, 0);
     }
 
-    long unlink(String path) {
+    public long unlink(String path) {
         return unlinkat(AT_FDCWD, path, 0);
     }
 
@@ -92,7 +92,7 @@ final class Posix {
         return onPath(path, at -> call(Call.UNLINKAT, dir, at, flags));
     }
 
-    long link(String from, String to) {
+    public long link(String from, String to) {
         return linkat(AT_FDCWD, from, AT_FDCWD, to, 0);
     }
 
@@ -131,18 +131,18 @@ final class Posix {
         return renameat2(from, to, 0);
     }
 
-    long renameat2(String from, String to, int flags) {
+    public long renameat2(String from, String to, int flags) {
         return onPaths(from, to, (a, b) -> call(Call.RENAMEAT2, AT_FDCWD, a, AT_FDCWD, b, flags));
     }
 
-    long renameat2(int fromDir, String from, int toDir, String to, int flags) {
+    public long renameat2(int fromDir, String from, int toDir, String to, int flags) {
         return onPaths(from, to, (a, b) -> call(Call.RENAMEAT2, fromDir, a, toDir, b, flags));
     }
 
     // --- attributes
 
     /// null when the call fails; [#statAnswer] tells why.
-    Stat stat(String path) {
+    public Stat stat(String path) {
         return stat(AT_FDCWD, path, 0);
     }
 
@@ -150,7 +150,7 @@ final class Posix {
         return stat(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW);
     }
 
-    Stat fstat(int fd) {
+    public Stat fstat(int fd) {
         return stat(fd, "", Linux.AT_EMPTY_PATH);
     }
 
@@ -173,7 +173,7 @@ final class Posix {
         return call(Call.STATX, dir, bytes(arena, path), flags, STATX_BASIC_STATS | STATX_BTIME, buffer.address());
     }
 
-    long chmod(String path, int mode) {
+    public long chmod(String path, int mode) {
         return onPath(path, at -> call(Call.FCHMODAT, AT_FDCWD, at, mode));
     }
 
@@ -205,7 +205,7 @@ final class Posix {
         }
     }
 
-    long truncate(String path, long size) {
+    public long truncate(String path, long size) {
         return onPath(path, at -> call(Call.TRUNCATE, at, size));
     }
 
@@ -214,7 +214,7 @@ final class Posix {
         return onPath(path, at -> call(Call.FACCESSAT2, AT_FDCWD, at, mode, 0));
     }
 
-    static boolean isRoot() {
+    public static boolean isRoot() {
         return raw(Call.GETEUID) == 0;
     }
 
@@ -223,7 +223,7 @@ final class Posix {
     }
 
     /// Has the kernel forget every name and page of a mount that is not in use: what is asked next, the file system answers.
-    long forgetCached(String mountPoint) {
+    public long forgetCached(String mountPoint) {
         return onPath(mountPoint, at -> call(Call.MOUNT, 0, at, 0, Linux.MS_REMOUNT, 0));
     }
 
@@ -247,7 +247,7 @@ final class Posix {
     }
 
     /// Free blocks for anybody, in bytes.
-    long freeBytes(String path) {
+    public long freeBytes(String path) {
         try (var arena = Arena.ofConfined()) {
             var buffer = arena.allocate(256, 8);
             long result = call(Call.STATFS, bytes(arena, path), buffer.address());
@@ -257,15 +257,15 @@ final class Posix {
 
     // --- contents
 
-    long close(int fd) {
+    public long close(int fd) {
         return call(Call.CLOSE, fd);
     }
 
-    long write(int fd, byte[] data) {
+    public long write(int fd, byte[] data) {
         return withBytes(data, at -> call(Call.WRITE, fd, at, data.length));
     }
 
-    long pwrite(int fd, byte[] data, long offset) {
+    public long pwrite(int fd, byte[] data, long offset) {
         return withBytes(data, at -> call(Call.PWRITE, fd, at, data.length, offset));
     }
 
@@ -329,11 +329,11 @@ final class Posix {
         }
     }
 
-    long writeFrom(int fd, long address, int length) {
+    public long writeFrom(int fd, long address, int length) {
         return call(Call.WRITE, fd, address, length);
     }
 
-    long readTo(int fd, long address, int length) {
+    public long readTo(int fd, long address, int length) {
         return call(Call.READ, fd, address, length);
     }
 
@@ -353,16 +353,16 @@ final class Posix {
         });
     }
 
-    long lseek(int fd, long offset, int whence) {
+    public long lseek(int fd, long offset, int whence) {
         return call(Call.LSEEK, fd, offset, whence);
     }
 
-    long ftruncate(int fd, long size) {
+    public long ftruncate(int fd, long size) {
         return call(Call.FTRUNCATE, fd, size);
     }
 
     /// The file handle of a file, as an NFS server keeps it: struct file_handle, with the length and type in front.
-    byte[] handle(String path) {
+    public byte[] handle(String path) {
         try (var arena = Arena.ofConfined()) {
             int room = 128;
             var buffer = arena.allocate(8 + room, 8);
@@ -375,18 +375,18 @@ final class Posix {
     }
 
     /// Opens what the handle means on the file system of an open file.
-    long openByHandle(int mountFd, byte[] handle, int flags) {
+    public long openByHandle(int mountFd, byte[] handle, int flags) {
         try (var arena = Arena.ofConfined()) {
             var buffer = arena.allocate(handle.length, 8).copyFrom(MemorySegment.ofArray(handle));
             return call(Call.OPEN_BY_HANDLE_AT, mountFd, buffer.address(), flags);
         }
     }
 
-    long fallocate(int fd, int mode, long offset, long length) {
+    public long fallocate(int fd, int mode, long offset, long length) {
         return call(Call.FALLOCATE, fd, mode, offset, length);
     }
 
-    long fsync(int fd) {
+    public long fsync(int fd) {
         return call(Call.FSYNC, fd);
     }
 
@@ -394,7 +394,7 @@ final class Posix {
         return call(Call.FDATASYNC, fd);
     }
 
-    long copyFileRange(int from, long fromAt, int to, long toAt, long length) {
+    public long copyFileRange(int from, long fromAt, int to, long toAt, long length) {
         try (var arena = Arena.ofConfined()) {
             var offsets = arena.allocateFrom(ValueLayout.JAVA_LONG, fromAt, toAt);
             return call(Call.COPY_FILE_RANGE, from, offsets.address(), to, offsets.address() + 8, length, 0);
@@ -402,23 +402,23 @@ final class Posix {
     }
 
     /// A mapping of the file, or null when the kernel refuses it. It goes with [#munmap].
-    MemorySegment mmap(int fd, long offset, long length, int protection, int flags) {
+    public MemorySegment mmap(int fd, long offset, long length, int protection, int flags) {
         long at = call(Call.MMAP, 0, length, protection, flags, fd, offset);
         return at < 0 && at > -4096 ? null : MemorySegment.ofAddress(at).reinterpret(length);
     }
 
-    long msync(MemorySegment mapping) {
+    public long msync(MemorySegment mapping) {
         return call(Call.MSYNC, mapping.address(), mapping.byteSize(), Linux.MS_SYNC);
     }
 
-    long munmap(MemorySegment mapping) {
+    public long munmap(MemorySegment mapping) {
         return call(Call.MUNMAP, mapping.address(), mapping.byteSize());
     }
 
     // --- directories
 
     /// The names that one getdents64 into `room` bytes gives from the descriptor's position on: empty at the end.
-    List<Entry> getdents(int fd, int room) {
+    public List<Entry> getdents(int fd, int room) {
         try (var arena = Arena.ofConfined()) {
             var buffer = arena.allocate(room, 8);
             long length = call(Call.GETDENTS64, fd, buffer.address(), room);
@@ -433,7 +433,7 @@ final class Posix {
 
     // --- extended attributes
 
-    long setxattr(String path, String name, byte[] value, int flags) {
+    public long setxattr(String path, String name, byte[] value, int flags) {
         return setxattr(Call.SETXATTR, path, name, value, flags);
     }
 
@@ -446,14 +446,14 @@ final class Posix {
     }
 
     /// The value, or null where [#getxattr(String, String, int)] would fail.
-    byte[] getxattr(String path, String name) {
+    public byte[] getxattr(String path, String name) {
         try (var arena = Arena.ofConfined()) {
             var buffer = arena.allocate(65536);
             return taken(buffer, onPaths(path, name, (a, b) -> call(Call.LGETXATTR, a, b, buffer.address(), 65536)));
         }
     }
 
-    long getxattr(String path, String name, int room) {
+    public long getxattr(String path, String name, int room) {
         try (var arena = Arena.ofConfined()) {
             var buffer = arena.allocate(Math.max(1, room));
             return onPaths(path, name, (a, b) -> call(Call.LGETXATTR, a, b, buffer.address(), room));
@@ -483,7 +483,7 @@ final class Posix {
 
     // --- locks
 
-    long flock(int fd, int operation) {
+    public long flock(int fd, int operation) {
         return call(Call.FLOCK, fd, operation);
     }
 
@@ -492,7 +492,7 @@ final class Posix {
     }
 
     /// A record lock on `[from, from + length)`; `command` is F_SETLK, or F_OFD_SETLK, which also meets this process's own.
-    long lock(int fd, int command, int type, long from, long length) {
+    public long lock(int fd, int command, int type, long from, long length) {
         try (var arena = Arena.ofConfined()) {
             return call(Call.FCNTL, fd, command, range(arena, type, from, length).address());
         }
@@ -514,6 +514,13 @@ final class Posix {
         range.set(ValueLayout.JAVA_LONG, 8, from);
         range.set(ValueLayout.JAVA_LONG, 16, length);
         return range;
+    }
+
+    // --- processes
+
+    /// Starting kill(1) instead would close copies of this process's descriptors, which waits for a stopped node.
+    public long kill(long pid, int signal) {
+        return call(Call.KILL, pid, signal);
     }
 
     // --- the call itself

@@ -5,7 +5,7 @@ import java.lang.foreign.ValueLayout;
 import java.time.Instant;
 
 /// What statx answers about one inode.
-record Stat(int mode, int nlink, int uid, int gid, long ino, long size, long blocks, int blockSize, Instant atime,
+public record Stat(int mode, int nlink, int uid, int gid, long ino, long size, long blocks, int blockSize, Instant atime,
             Instant mtime, Instant ctime, Instant btime, int rdevMajor, int rdevMinor, int devMajor, int devMinor) {
     static final int BYTES = 256;
 
@@ -19,7 +19,7 @@ record Stat(int mode, int nlink, int uid, int gid, long ino, long size, long blo
         return mode & Linux.S_IFMT;
     }
 
-    int permissions() {
+    public int permissions() {
         return mode & 07777;
     }
 
