@@ -10,7 +10,7 @@ import java.util.stream.LongStream;
 import org.agrona.collections.LongArrayList;
 
 /// What the kernel knows: how often each inode was given to it (nlookup), what it may have cached of each, and which of them
-/// have lost their last name. Without OPEN, the kernel's knowledge of an inode is the only sign that somebody may have it open.
+/// have lost their last name. The kernel's knowledge of an inode keeps it alive: O_PATH and working directories send no OPEN.
 ///
 /// An unlinked inode is deleted by whoever takes its last knowledge away: exactly one of [#unlinked] and [#forget]
 /// answers true. Safe for all threads; striped by inode number, because every LOOKUP and FORGET passes here.

@@ -5,6 +5,7 @@ import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Preallocation;
 import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.fuse.cache.Coherence;
+import dev.cairn.fuse.cache.FileHandles;
 import dev.cairn.fuse.cache.Growth;
 import dev.cairn.fuse.cache.KnownInodes;
 import dev.cairn.fuse.cache.Listings;
@@ -16,7 +17,6 @@ import dev.cairn.fuse.transport.ReplyLine;
 import dev.cairn.fuse.transport.RequestHandler;
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.fuse.wire.CachePolicy;
-import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.ServerReply;
@@ -66,6 +66,7 @@ public final class Calls implements RequestHandler {
     public final KernelCache kernelCache;
     final FuseMetrics metrics;
     public final KnownInodes known = new KnownInodes();
+    public final FileHandles handles = new FileHandles(known);
     final Listings listings = new Listings(Libc.pageBytes());
     /// Guarded by itself.
     final LockOwners lockOwners = new LockOwners();
@@ -178,21 +179,6 @@ public final class Calls implements RequestHandler {
 
     boolean has(long capability) {
         return settings.negotiated().has(capability);
-    }
-
-    /// FOPEN_… for a file that is opened with these flags. Direct writes are parallel only for who opened the file so, and
-    /// while nobody has it open through the page cache: the kernel sees to that.
-    ///
-    /// What is offline in part is read past the cache: the kernel would read ahead, and wait for what nobody has asked for.
-    int openedAs(int flags, boolean offline) {
-        if (settings.parallelDirectWrites() && (flags & FuseProtocol.O_DIRECT) != 0)
-            return FuseProtocol.FOPEN_DIRECT_IO | FuseProtocol.FOPEN_PARALLEL_DIRECT_WRITES;
-        return offline && has(FuseProtocol.DIRECT_IO_ALLOW_MMAP) ? FuseProtocol.FOPEN_DIRECT_IO : FuseProtocol.FOPEN_KEEP_CACHE;
-    }
-
-    /// A file is opened (1) or released (-1) with these flags.
-    void countOpen(long ino, int flags, int more) {
-        if (has(FuseProtocol.POSIX_LOCKS) && (flags & FuseProtocol.O_ACCMODE) != FuseProtocol.O_WRONLY) known.addReaders(ino, more);
     }
 
     /// @param isAwaited somebody waits for the reply

@@ -23,13 +23,9 @@ final class Dispatch {
             case FuseProtocol.FSYNC, FuseProtocol.FSYNCDIR, FuseProtocol.SYNCFS -> () -> sync(request);
             case FuseProtocol.GETLK, FuseProtocol.SETLK, FuseProtocol.SETLKW -> LockCall.lock(request);
             case FuseProtocol.FLUSH -> LockCall.flush(request);
-            case FuseProtocol.RELEASE -> calls.has(FuseProtocol.POSIX_LOCKS) ? LockCall.release(request) : NOTHING;
+            case FuseProtocol.RELEASE -> OpenCall.release(request);
             case FuseProtocol.IOCTL -> Ioctls.isAdmin(buffer) ? calls.admin.apply(request) : new PlainCall(request);
-            case FuseProtocol.OPEN -> {
-                // The first ENOSYS decides for the life of the mount, and spares a round trip on each open and close.
-                if (calls.settings.negotiated().zeroMessageOpen()) throw Errno.ENOSYS.failure();
-                yield new PlainCall(request);
-            }
+            case FuseProtocol.OPEN -> new OpenCall(request, buffer.node());
             case FuseProtocol.OPENDIR -> () -> ListingCall.open(buffer);
             case FuseProtocol.READDIR, FuseProtocol.READDIRPLUS -> new ListingCall(request);
             case FuseProtocol.RELEASEDIR -> () -> ListingCall.release(request);

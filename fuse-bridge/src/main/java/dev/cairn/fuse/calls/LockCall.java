@@ -44,7 +44,6 @@ record LockCall(Request request, CompletableFuture<FileLockAnswer> answered, Fil
 
     static Call release(Request request) {
         var buffer = arguments(request, CLOSE_BYTES);
-        request.calls.countOpen(buffer.node(), buffer.argU32(RELEASE_OPEN_FLAGS), -1);
         synchronized (request.calls.lockOwners) {
             return unlock(request, request.calls.lockOwners.released(buffer.node(), buffer.argU64(CLOSE_HANDLE)));
         }

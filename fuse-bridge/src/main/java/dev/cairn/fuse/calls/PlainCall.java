@@ -12,6 +12,7 @@ import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.SetAttr;
 import dev.cairn.filesystem.values.Time;
+import dev.cairn.fuse.cache.FileHandles.OpenFile;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
@@ -34,6 +35,7 @@ final class PlainCall implements Call {
     /// A name that was looked up is not there.
     private boolean absent;
     private boolean created;
+    private OpenFile opened;
     /// The inodes in the reply are counted as known to the kernel.
     private boolean counted;
 
@@ -78,7 +80,7 @@ final class PlainCall implements Call {
     private static OperationKind kindOf(RequestBuffer request) {
         return switch (request.opcode()) {
             case LOOKUP -> OperationKind.LOOKUP;
-            case GETATTR, STATX, OPEN -> OperationKind.GETATTR;
+            case GETATTR, STATX -> OperationKind.GETATTR;
             case SETATTR -> request.has(4) && (request.argU32(SETATTR_VALID) & FATTR_SIZE) != 0
                     ? OperationKind.TRUNCATE : OperationKind.SETATTR;
             case READLINK -> OperationKind.READLINK;
@@ -119,10 +121,6 @@ final class PlainCall implements Call {
             }
             case GETATTR -> buffer.replyAttributes(Attributes.get(tx, node), false);
             case STATX -> buffer.replyStatx(Attributes.get(tx, node));
-            case OPEN -> {
-                buffer.need(OPEN_BYTES);
-                buffer.replyOpened(calls.openedAs(buffer.argU32(OPEN_FLAGS), Attributes.get(tx, node).offlineBlocks > 0));
-            }
             case SETATTR -> setattr(tx);
             case READLINK -> buffer.replyBytes(Namespace.readlink(tx, node));
             case SYMLINK -> {
@@ -147,7 +145,7 @@ final class PlainCall implements Call {
                 unlinked = inode.ino;
                 created = true;
                 buffer.replyEntry(inode);
-                buffer.replyOpened(calls.openedAs(buffer.argU32(CREATE_FLAGS), false));
+                opened = OpenCall.reply(request, tx, inode.ino, inode, buffer.argU32(CREATE_FLAGS));
             }
             case LINK -> {
                 buffer.need(LINK_BYTES);
@@ -193,7 +191,7 @@ final class PlainCall implements Call {
             if (outcome == Outcome.AGAIN) return;
             buffer.replyEntryOfOld(inode);
         }
-        buffer.replyOpened(calls.openedAs(buffer.argU32(CREATE_FLAGS), inode.offlineBlocks > 0));
+        opened = OpenCall.reply(request, tx, inode.ino, inode, buffer.argU32(CREATE_FLAGS));
     }
 
     /// Another machine has made the name since the kernel looked it up. The kernel neither checks permissions nor truncates after a
@@ -286,11 +284,10 @@ final class PlainCall implements Call {
                 calls.known.truncated(buffer.node(), buffer.sizeGiven(0));
                 if (kind == OperationKind.TRUNCATE && buffer.sizeGiven(0) > 0) request.grew(buffer.node(), buffer.sizeGiven(0));
             }
-            case OPEN -> calls.countOpen(buffer.node(), buffer.argU32(OPEN_FLAGS), 1);
             case CREATE, TMPFILE -> {
                 if (outcome == Outcome.AGAIN) break;
                 calls.known.namesGiven(buffer.node());
-                calls.countOpen(buffer.given().getLong(0), buffer.argU32(CREATE_FLAGS), 1);
+                calls.handles.opened(buffer.unique(), opened);
             }
             case LOOKUP, SYMLINK, MKNOD, MKDIR, LINK -> calls.known.namesGiven(buffer.node());
             case UNLINK, RMDIR -> {
@@ -311,6 +308,7 @@ final class PlainCall implements Call {
 
     @Override
     public void takeBack() {
+        if (opened != null) calls.handles.released(buffer.unique());
         if (counted) request.takeBackInodes();
     }
 }

@@ -31,10 +31,6 @@ import static dev.cairn.fuse.wire.FuseProtocol.MKNOD;
 import static dev.cairn.fuse.wire.FuseProtocol.NOTIFY_REPLY;
 import static dev.cairn.fuse.wire.FuseProtocol.OPEN;
 import static dev.cairn.fuse.wire.FuseProtocol.OPENDIR;
-import static dev.cairn.fuse.wire.FuseProtocol.OPEN_BYTES;
-import static dev.cairn.fuse.wire.FuseProtocol.OPEN_FLAGS;
-import static dev.cairn.fuse.wire.FuseProtocol.O_ACCMODE;
-import static dev.cairn.fuse.wire.FuseProtocol.O_RDONLY;
 import static dev.cairn.fuse.wire.FuseProtocol.READ;
 import static dev.cairn.fuse.wire.FuseProtocol.READDIR;
 import static dev.cairn.fuse.wire.FuseProtocol.READDIRPLUS;
@@ -114,10 +110,7 @@ final class SnapshotCall implements Call {
     @Override
     public void serve() {
         switch (buffer.opcode()) {
-            case OPEN -> {
-                if (calls.settings.negotiated().zeroMessageOpen()) throw Errno.ENOSYS.failure();
-            }
-            case LOOKUP, GETATTR, STATX, READLINK, STATFS, GETXATTR, LISTXATTR, READDIR, READDIRPLUS, READ, LSEEK, IOCTL -> {}
+            case OPEN, LOOKUP, GETATTR, STATX, READLINK, STATFS, GETXATTR, LISTXATTR, READDIR, READDIRPLUS, READ, LSEEK, IOCTL -> {}
             // After EXDEV the kernel copies by reading and writing.
             case LINK, COPY_FILE_RANGE, COPY_FILE_RANGE_64 -> throw Errno.EXDEV.failure();
             case SETATTR, SYMLINK, MKNOD, MKDIR, UNLINK, RMDIR, RENAME, RENAME2, CREATE, TMPFILE, WRITE, FALLOCATE, SETXATTR,
@@ -128,6 +121,11 @@ final class SnapshotCall implements Call {
         if (!SnapshotNodes.isInSnapshot(node)) buffer.replyEntry(directory(true));
         else if (SnapshotNodes.nr(node) == 0) serveDirectory();
         else serveFile(SnapshotNodes.nr(node));
+    }
+
+    @Override
+    public void takeBack() {
+        if (buffer.opcode() == OPEN) calls.handles.released(buffer.unique());
     }
 
     // ---- the directory of snapshots. No lock says when it changes, so the kernel may cache neither its names nor its attributes.
@@ -196,11 +194,7 @@ final class SnapshotCall implements Call {
                 buffer.need(LSEEK_BYTES);
                 buffer.replyNumber(FileData.lseek(view, buffer.node(), buffer.argU64(LSEEK_OFFSET), buffer.argU32(LSEEK_WHENCE)));
             }
-            case OPEN -> {
-                buffer.need(OPEN_BYTES);
-                if ((buffer.argU32(OPEN_FLAGS) & O_ACCMODE) != O_RDONLY) throw Errno.EROFS.failure();
-                new PlainCall(request).serve();
-            }
+            case OPEN -> new OpenCall(request, node).serve();
             default -> (Ioctls.isAdmin(buffer) ? calls.admin.apply(request) : new PlainCall(request)).serve();
         }
     }

@@ -270,7 +270,7 @@ public final class FuseSession {
             IOException refused = null;
             try {
                 negotiated = InitNegotiation.of(in, IN_HEADER_BYTES, n - IN_HEADER_BYTES, settings.cache(), settings.mount().acl(),
-                        settings.mount().parallelDirectWrites(), !settings.exclusive() && !settings.mount().localLocks(), rings);
+                        !settings.exclusive() && !settings.mount().localLocks(), rings);
                 body = negotiated.write(out, OUT_HEADER_BYTES);
             } catch (IOException e) {
                 refused = e;

@@ -15,10 +15,9 @@ import java.util.stream.Stream;
 /// @param allowOther others than the mounting user may use it. Root's mounts always should; an ordinary user's need
 ///                   `user_allow_other` in /etc/fuse.conf
 /// @param acl        the kernel checks POSIX ACLs and lets them be set; otherwise only modes count and new ACLs are refused
-/// @param parallelDirectWrites several direct writes of one file at the same time, also by programs that wait for each: then
-///                   opening a file is a message to the node
-/// @param localLocks fcntl(2) and flock(2) hold on this machine only. Otherwise, where others share the volume, opening and closing a file are
-///                   messages to the node
+/// @param parallelDirectWrites several direct writes of one file at the same time, also by programs that wait for each
+/// @param localLocks fcntl(2) and flock(2) hold on this machine only. Otherwise, where others share the volume, closing a file
+///                   waits for the node
 public record MountOptions(String source, boolean allowOther, boolean readOnly, boolean acl, boolean parallelDirectWrites, boolean localLocks,
                            Set<MountFlag> flags, Preallocation preallocation) {
     public MountOptions {

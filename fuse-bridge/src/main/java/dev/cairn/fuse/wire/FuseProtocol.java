@@ -77,7 +77,7 @@ public final class FuseProtocol {
 
     public static final long ASYNC_READ = 1L, POSIX_LOCKS = 1L << 1, ATOMIC_O_TRUNC = 1L << 3, EXPORT_SUPPORT = 1L << 4, BIG_WRITES = 1L << 5,
             DONT_MASK = 1L << 6, FLOCK_LOCKS = 1L << 10, AUTO_INVAL_DATA = 1L << 12, DO_READDIRPLUS = 1L << 13, READDIRPLUS_AUTO = 1L << 14,
-            ASYNC_DIO = 1L << 15, WRITEBACK_CACHE = 1L << 16, NO_OPEN_SUPPORT = 1L << 17, PARALLEL_DIROPS = 1L << 18,
+            ASYNC_DIO = 1L << 15, WRITEBACK_CACHE = 1L << 16, PARALLEL_DIROPS = 1L << 18,
             POSIX_ACL = 1L << 20, ABORT_ERROR = 1L << 21, MAX_PAGES = 1L << 22, CACHE_SYMLINKS = 1L << 23,
             EXPLICIT_INVAL_DATA = 1L << 25, HANDLE_KILLPRIV_V2 = 1L << 28,
             SETXATTR_EXT = 1L << 29, INIT_EXT = 1L << 30, DIRECT_IO_ALLOW_MMAP = 1L << 36, OVER_IO_URING = 1L << 41;
@@ -118,7 +118,8 @@ public final class FuseProtocol {
     public static final int CREATE_FLAGS = 0, CREATE_MODE = 4, CREATE_UMASK = 8, CREATE_BYTES = 16;
     // struct fuse_open_out { u64 fh; u32 open_flags; i32 backing_id; }, after the entry in the reply to CREATE
     public static final int OPEN_OUT_FLAGS = 8, OPEN_OUT_BYTES = 16;
-    public static final int FOPEN_DIRECT_IO = 1, FOPEN_KEEP_CACHE = 1 << 1, FOPEN_CACHE_DIR = 1 << 3, FOPEN_PARALLEL_DIRECT_WRITES = 1 << 6;
+    public static final int FOPEN_DIRECT_IO = 1, FOPEN_KEEP_CACHE = 1 << 1, FOPEN_CACHE_DIR = 1 << 3, FOPEN_NOFLUSH = 1 << 5,
+            FOPEN_PARALLEL_DIRECT_WRITES = 1 << 6;
     // struct fuse_open_in { u32 flags, open_flags; }
     public static final int OPEN_FLAGS = 0, OPEN_BYTES = 8;
     public static final int O_DIRECT = System.getProperty("os.arch").equals("aarch64") ? 0200000 : 040000;
@@ -138,8 +139,8 @@ public final class FuseProtocol {
     // struct fuse_lk_out { struct fuse_file_lock; }
     public static final int LOCK_OUT_END = 8, LOCK_OUT_TYPE = 16, LOCK_OUT_PID = 20, LOCK_OUT_BYTES = 24;
     // struct fuse_release_in { u64 fh; u32 flags, release_flags; u64 lock_owner; }, and fuse_flush_in with padding instead of flags
-    public static final int CLOSE_HANDLE = 0, RELEASE_OPEN_FLAGS = 8, CLOSE_LOCK_OWNER = 16, CLOSE_BYTES = 24;
-    public static final int O_ACCMODE = 3, O_RDONLY = 0, O_WRONLY = 1;
+    public static final int CLOSE_HANDLE = 0, CLOSE_LOCK_OWNER = 16, CLOSE_BYTES = 24;
+    public static final int O_ACCMODE = 3, O_RDONLY = 0, O_WRONLY = 1, O_RDWR = 2;
     // struct fuse_interrupt_in { u64 unique; }
     public static final int INTERRUPT_BYTES = 8;
     public static final int SETXATTR_SIZE = 0, SETXATTR_FLAGS = 4, SETXATTR_EXT_FLAGS = 8, SETXATTR_BYTES = 16,

@@ -26,7 +26,8 @@ public record InitNegotiation(int minor, long flags, int maxReadahead) {
     /// * READDIRPLUS_AUTO: who lists first and asks then (find -printf, du) would cost one LOOKUP for each file, eight times
     ///   as long as the whole with READDIRPLUS; a plain listing saves at the most a third by it.
     /// * WRITEBACK_CACHE: the kernel would own size and mtime; remote appends stay invisible, and write errors come late.
-    /// * ATOMIC_O_TRUNC: needs OPEN, which NO_OPEN removes; truncation arrives as SETATTR.
+    /// * ATOMIC_O_TRUNC: every truncation arrives as SETATTR.
+    /// * NO_OPEN_SUPPORT: a file that must not change could be opened and mapped for writing.
     /// * SPLICE_*: they say what libfuse may do, and change nothing in the kernel.
     /// * SECURITY_CTX, SUBMOUNTS, DAX, PASSTHROUGH: nothing here uses them.
     private static final long WANTED =
@@ -35,6 +36,7 @@ public record InitNegotiation(int minor, long flags, int maxReadahead) {
             | EXPORT_SUPPORT            // name_to_handle_at and NFS: LOOKUP of "." by inode number
             | DO_READDIRPLUS            // attributes with every listing
             | ASYNC_DIO
+            | DIRECT_IO_ALLOW_MMAP      // a file that is opened past the cache can still be mapped
             | PARALLEL_DIROPS           // lookups in one directory at the same time
             | ABORT_ERROR               // tells an abort from an unmount
             | CACHE_SYMLINKS            // targets never change
@@ -44,13 +46,10 @@ public record InitNegotiation(int minor, long flags, int maxReadahead) {
 
     /// @param posixAcl whether the file system stores ACLs and applies default ACLs itself; the umask is then its
     ///                 business too (DONT_MASK), because a default ACL replaces it
-    /// @param parallelDirectWrites the kernel is told which files it may write so when it opens them. Otherwise there is no
-    ///                 OPEN and no RELEASE, and the page cache is kept across opens (NO_OPEN)
-    /// @param fileLocks fcntl(2) and flock(2) are to hold between machines. The kernel then has to say when a file is closed, which it does
-    ///                 only where it is told of opens as well. Otherwise it keeps them itself
+    /// @param fileLocks fcntl(2) and flock(2) are to hold between machines. Otherwise the kernel keeps them itself
     /// @param rings    whether requests are to come by rings: the kernel then waits with all requests until they are registered
     public static InitNegotiation of(MemorySegment in, long at, long bytes, CachePolicy cache, boolean posixAcl,
-            boolean parallelDirectWrites, boolean fileLocks, boolean rings)
+            boolean fileLocks, boolean rings)
             throws IOException {
         if (bytes < INIT_IN_BYTES_MIN) throw new IOException("INIT of " + bytes + " bytes");
         int major = in.get(U32, at + INIT_IN_MAJOR), minor = in.get(U32, at + INIT_IN_MINOR);
@@ -60,9 +59,7 @@ public record InitNegotiation(int minor, long flags, int maxReadahead) {
         long offered = Integer.toUnsignedLong(in.get(U32, at + INIT_IN_FLAGS));
         if ((offered & INIT_EXT) != 0 && bytes >= INIT_IN_BYTES_WITH_FLAGS2)
             offered |= Integer.toUnsignedLong(in.get(U32, at + INIT_IN_FLAGS2)) << 32;
-        // What is written in parallel, or partly offline, is opened for direct I/O.
-        long opens = !parallelDirectWrites && !fileLocks ? NO_OPEN_SUPPORT : DIRECT_IO_ALLOW_MMAP | (fileLocks ? POSIX_LOCKS | FLOCK_LOCKS : 0);
-        long wanted = WANTED | opens | (cache.shared() ? AUTO_INVAL_DATA : EXPLICIT_INVAL_DATA)
+        long wanted = WANTED | (fileLocks ? POSIX_LOCKS | FLOCK_LOCKS : 0) | (cache.shared() ? AUTO_INVAL_DATA : EXPLICIT_INVAL_DATA)
                 | (posixAcl ? POSIX_ACL | DONT_MASK : 0) | (rings ? OVER_IO_URING : 0);
         int readahead = in.get(U32, at + INIT_IN_MAX_READAHEAD);
         return new InitNegotiation(Math.min(minor, MINOR_NEWEST), wanted & offered,
@@ -71,11 +68,6 @@ public record InitNegotiation(int minor, long flags, int maxReadahead) {
 
     public boolean has(long flag) {
         return (flags & flag) != 0;
-    }
-
-    /// Without zero-message open, OPEN has to be answered.
-    public boolean zeroMessageOpen() {
-        return has(NO_OPEN_SUPPORT);
     }
 
     /// @return the reply's length

@@ -24,6 +24,7 @@ import org.junit.jupiter.api.Test;
 ///
 /// * GETATTR of a directory after each change of it: the kernel checks permissions (`default_permissions`) by attributes
 ///   that it dropped itself, and no reply can bring them along.
+/// * OPEN of a file: only a refused open keeps a mapping from changing a retained file.
 /// * LOOKUP before CREATE, RENAME and MKDIR: a name that must not be there the kernel asks for even if it knows.
 /// * GETXATTR of `security.capability` at the first write or truncation since the kernel was last told the file's attributes.
 /// * GETATTR after the first READ or READDIR, for atime, when somebody asks stat.
@@ -59,9 +60,9 @@ class RequestCountTest extends PosixTest {
         requests(Map.of(), () -> root.stat(file));
         requests(Map.of(), () -> root.lstat(at("s")));
         requests(Map.of(), () -> root.stat(at("d")));
-        requests(Map.of(), () -> assertThat(content(file)).isEqualTo("some content"));
+        requests(Map.of("open", 1L), () -> assertThat(content(file)).isEqualTo("some content"));
         requests(Map.of(), () -> assertThat(root.readlink(at("s"))).isEqualTo("f"));
-        requests(Map.of(), () -> assertThat(content(at("s"))).isEqualTo("some content"));
+        requests(Map.of("open", 1L), () -> assertThat(content(at("s"))).isEqualTo("some content"));
         requests(Map.of(), () -> refused(ENOENT, root.statAnswer(at("nothing"), 0)));
         requests(Map.of(), () -> refused(ENOENT, root.open(at("nothing"), O_RDONLY, 0)));
         requests(Map.of(), () -> ok(root.access(file, R_OK | W_OK)));

@@ -1,0 +1,55 @@
+package dev.cairn.fuse.cache;
+
+import dev.cairn.fuse.wire.FuseProtocol;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
+
+/// The regular files that the kernel has open, by file handle: from the reply to OPEN, CREATE or TMPFILE until RELEASE.
+/// Handles are never reused. Safe for all threads.
+public final class FileHandles {
+    /// One open file description. All descriptors that dup(2) and fork(2) make of it share it.
+    public static final class OpenFile {
+        /// As the kernel names the inode, so with the prefix of its snapshot.
+        public final long ino;
+        /// The kernel reads and writes past its page cache.
+        public final boolean directIo;
+        private final int accessMode;
+
+        /// @param flags    of open(2)
+        /// @param openedAs the FOPEN_ flags of the reply
+        public OpenFile(long ino, int flags, int openedAs) {
+            this.ino = ino;
+            accessMode = flags & FuseProtocol.O_ACCMODE;
+            directIo = (openedAs & FuseProtocol.FOPEN_DIRECT_IO) != 0;
+        }
+    }
+
+    private final KnownInodes known;
+    private final Map<Long, OpenFile> files = new ConcurrentHashMap<>();
+
+    public FileHandles(KnownInodes known) {
+        this.known = known;
+    }
+
+    /// Call it before the reply is sent, and while the operation holds the file's lock.
+    public void opened(long handle, OpenFile file) {
+        files.put(handle, file);
+        if (file.accessMode != FuseProtocol.O_WRONLY) known.addReaders(file.ino, 1);
+    }
+
+    /// The last descriptor and mapping of the handle are gone, or the kernel has refused the reply that named the handle.
+    public void released(long handle) {
+        OpenFile file = files.remove(handle);
+        if (file != null && file.accessMode != FuseProtocol.O_WRONLY) known.addReaders(file.ino, -1);
+    }
+
+    /// Returns null for a handle that is not of an open file, such as a directory's.
+    public OpenFile get(long handle) {
+        return files.get(handle);
+    }
+
+    /// Whether a program on this machine can store into the file's cached pages through a shared mapping. Looks at all open files.
+    public boolean mayBeMappedForWriting(long ino) {
+        return files.values().stream().anyMatch(file -> file.ino == ino && file.accessMode == FuseProtocol.O_RDWR);
+    }
+}

@@ -1,0 +1,89 @@
+package dev.cairn.fuse.calls;
+
+import static dev.cairn.fuse.wire.FuseProtocol.CLOSE_BYTES;
+import static dev.cairn.fuse.wire.FuseProtocol.CLOSE_HANDLE;
+import static dev.cairn.fuse.wire.FuseProtocol.DIRECT_IO_ALLOW_MMAP;
+import static dev.cairn.fuse.wire.FuseProtocol.FOPEN_DIRECT_IO;
+import static dev.cairn.fuse.wire.FuseProtocol.FOPEN_KEEP_CACHE;
+import static dev.cairn.fuse.wire.FuseProtocol.FOPEN_NOFLUSH;
+import static dev.cairn.fuse.wire.FuseProtocol.FOPEN_PARALLEL_DIRECT_WRITES;
+import static dev.cairn.fuse.wire.FuseProtocol.OPEN_BYTES;
+import static dev.cairn.fuse.wire.FuseProtocol.OPEN_FLAGS;
+import static dev.cairn.fuse.wire.FuseProtocol.O_ACCMODE;
+import static dev.cairn.fuse.wire.FuseProtocol.O_DIRECT;
+import static dev.cairn.fuse.wire.FuseProtocol.O_RDONLY;
+import static dev.cairn.fuse.wire.FuseProtocol.POSIX_LOCKS;
+
+import dev.cairn.filesystem.Attributes;
+import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.Retention;
+import dev.cairn.fuse.cache.FileHandles.OpenFile;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.Tx;
+
+/// Serves OPEN and RELEASE. It decides for OPEN, CREATE and TMPFILE whether a file may be opened, and how the kernel caches it.
+///
+/// Only a refused open keeps a program from changing the kernel's pages: FUSE does not report a store through a mapping.
+final class OpenCall implements Call {
+    private final Request request;
+    private final long node;
+    private final int flags;
+
+    /// @param node as the kernel names the inode
+    OpenCall(Request request, long node) {
+        this.request = request;
+        this.node = node;
+        request.buffer.need(OPEN_BYTES);
+        flags = request.buffer.argU32(OPEN_FLAGS);
+    }
+
+    @Override
+    public void serve() {
+        if (request.isInSnapshot()) opened(request.run(OperationKind.GETATTR, this::attempt));
+        else request.run(OperationKind.GETATTR, this::attempt, this::opened);
+    }
+
+    private OpenFile attempt(Tx tx) {
+        request.buffer.clearReply();
+        return reply(request, tx, node, Attributes.get(tx, request.buffer.node()), flags);
+    }
+
+    private void opened(OpenFile file) {
+        request.calls.handles.opened(request.buffer.unique(), file);
+    }
+
+    @Override
+    public void takeBack() {
+        request.calls.handles.released(request.buffer.unique());
+    }
+
+    /// Adds the handle to the reply, or throws the reason why the file cannot be opened with these flags.
+    static OpenFile reply(Request request, Tx tx, long node, Inode inode, int flags) {
+        Calls calls = request.calls;
+        boolean writes = (flags & O_ACCMODE) != O_RDONLY;
+        if (writes && request.isInSnapshot()) throw Errno.EROFS.failure();
+        boolean retained = !request.isInSnapshot() && Retention.holds(tx, inode);
+        if (writes && retained) throw Errno.EPERM.failure();
+        int openedAs = directIo(calls, inode, flags);
+        // A mapping that is older than the retention may have changed cached pages. The kernel drops them when it opens the file.
+        if (!retained || !calls.handles.mayBeMappedForWriting(node)) openedAs |= FOPEN_KEEP_CACHE;
+        // Otherwise a reader's close(2) would take the error of a failed write-back away from the writer.
+        if (!writes && !calls.has(POSIX_LOCKS)) openedAs |= FOPEN_NOFLUSH;
+        request.buffer.replyOpened(openedAs);
+        return new OpenFile(node, flags, openedAs);
+    }
+
+    private static int directIo(Calls calls, Inode inode, int flags) {
+        // The kernel writes in parallel only while nobody has the file open through the page cache.
+        if (calls.settings.parallelDirectWrites() && (flags & O_DIRECT) != 0) return FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES;
+        // Read-ahead would recall offline blocks that nobody has asked for.
+        return inode.offlineBlocks > 0 && calls.has(DIRECT_IO_ALLOW_MMAP) ? FOPEN_DIRECT_IO : 0;
+    }
+
+    static Call release(Request request) {
+        request.buffer.need(CLOSE_BYTES);
+        request.calls.handles.released(request.buffer.argU64(CLOSE_HANDLE));
+        return request.calls.has(POSIX_LOCKS) ? LockCall.release(request) : () -> {};
+    }
+}
