@@ -125,7 +125,7 @@ public final class Inode {
 
     /// For st_blocks, in the 512 bytes that stat counts in.
     public long sectors() {
-        return (onlineBlocks + offlineBlocks) * (Sizes.BLOCK_BYTES / 512);
+        return (onlineBlocks + offlineBlocks + unwrittenBlocks) * (Sizes.BLOCK_BYTES / 512);
     }
 
     public void atime(Time to) {

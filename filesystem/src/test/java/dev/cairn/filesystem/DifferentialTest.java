@@ -393,7 +393,7 @@ class DifferentialTest {
         unchanged(before);
         if (offset != 0 || length < node.contents.length) return;
         assertEquals(0, volume.inode(node.ino).onlineBlocks);
-        assertEquals(before.sectors(), volume.inode(node.ino).sectors());
+        assertEquals(before.onlineBlocks + before.offlineBlocks, volume.inode(node.ino).offlineBlocks);
     }
 
     /// Somebody needs it: exactly that is brought back, or more.

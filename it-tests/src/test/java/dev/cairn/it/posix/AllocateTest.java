@@ -38,13 +38,13 @@ class AllocateTest extends PosixTest {
         assertThat(root.pread(fd, 10, 99_990)).isEqualTo(new byte[10]);
     }
 
-    // st_blocks does not tell: whether it counts what is allocated and not yet written differs between file systems.
     @Test
     void what_is_allocated_is_taken_from_the_free_space_and_comes_back() {
         aloneHere();
         int size = 32 << 20;
         long before = settled();
         ok(root.fallocate(fd, 0, 0, size));
+        assertThat(root.fstat(fd).blocks()).isGreaterThanOrEqualTo(size / 512);
         ok(root.fsync(fd));
         assertThat(before - settled()).isGreaterThan(size * 9L / 10);
         ok(root.fallocate(fd, PUNCH_HOLE | KEEP_SIZE, 0, size));
