@@ -95,8 +95,8 @@ class WriteOnceTest {
         flip(BLOCK + 7);
         assertArrayEquals(Arrays.copyOf(model, BLOCK), volume.read(file, 0, BLOCK));
         assertThatThrownBy(() -> write(BLOCK + 50, 1, () -> {})).hasCauseInstanceOf(ChecksumException.class);
-        write(BLOCK + 100, 100, () -> {});
-        assertThatThrownBy(() -> volume.read(file, BLOCK + 150, 1)).hasCauseInstanceOf(ChecksumException.class);
+        assertThatThrownBy(() -> write(BLOCK + 100, 100, () -> {})).hasCauseInstanceOf(ChecksumException.class);
+        assertThat(volume.inode(file).size).isEqualTo(BLOCK + 100);
         write(BLOCK, 200, () -> {});
         assertArrayEquals(model, volume.read(file, 0, FILE_BYTES));
         Checker.check(volume);

@@ -53,9 +53,15 @@ for block in range(0, 256, 3): os.pwrite(fd, os.pread(fd, 4096, block * 4096), b
     says 0 '^cairn_data_checksum_errors_total [1-9]' get /metrics
     says 0 data-damaged get /health
 
+    local latin=$'caf\351'
+    put "$latin" 5000
+    flip data "$work/$latin" 10
     says 1 '^unread at offset 1998848: .*no tier has' cairn scrub start --wait "$mount"
+    LC_ALL=C also "^$latin at offset 0"
     also '^read at offset 8192'
     also defragmented
+    says 1 '"path_base64": "Y2Fm6Q=="' cairn scrub status --json "$mount"
+    rm "$mount/$latin"
     reads_as "$mount/database" "$work/database"
     [ "$(stat -c '%y %z' "$mount/database")" = "$times" ]
     says 0 '"read":false' cairn sum --json "$mount/tree/sparse"
@@ -66,6 +72,9 @@ for block in range(0, 256, 3): os.pwrite(fd, os.pread(fd, 4096, block * 4096), b
     cairn snapshot create then "$mount"
     rm "$mount/unread" "$mount/tree/sparse"
     dd if="$work/read" of="$mount/read" bs=1M conv=notrunc status=none
+    # Nobody has read the snapshot, and it is newer than the scrub.
+    soon says 0 'damaged snapshots: then' get /health
+    soon says 1 '^.snapshots/then/unread at offset 1998848' cairn scrub status "$mount"
     says 1 'Input/output error' direct "$mount/.snapshots/then/read"
     soon grep -q '.snapshots/then/read at offset 8192' "$state/node.log"
     says 1 '^.snapshots/then/unread at offset 1998848' cairn scrub start --wait "$mount"
@@ -78,7 +87,9 @@ for block in range(0, 256, 3): os.pwrite(fd, os.pread(fd, 4096, block * 4096), b
     head -c 60000 /dev/urandom > "$work/value"
     python3 -c 'import os, sys; os.setxattr(sys.argv[1], "user.x", open(sys.argv[2], "rb").read())' "$mount/read" "$work/value"
     sync "$mount/read"
+    cairn snapshot create last "$mount"
     soon metadata_is_found
+    also '^metadata of snapshot last: '
 }
 
 metadata_is_found() {
@@ -91,6 +102,29 @@ repaired() {
     flip data "$work/large" 9000000
     says 0 '^large at offset 8998912: .*repaired from tier cold' cairn scrub start --wait "$mount"
     reads_as "$mount/large" "$work/large"
+
+    # A repair serves the snapshots that share the block, and an older copy serves a block that has not changed since.
+    cairn snapshot create one "$mount"
+    cairn snapshot create two "$mount"
+    cp "$work/large" "$work/then"
+    echo x | tee -a "$work/large" >> "$mount/large"
+    flip data "$work/large" 5000
+    says 0 '^large at offset 4096: .*repaired from tier cold' cairn scrub start --wait "$mount"
+    reads_as "$mount/large" "$work/large"
+    # An older copy does not serve a block that has changed. The snapshots have their own, which only the tier can replace.
+    head -c 4096 /dev/urandom > "$work/block"
+    dd if="$work/block" of="$mount/large" bs=4096 seek=5 conv=notrunc,fsync status=none
+    flip data "$work/block" 0
+    flip data "$work/then" 20480
+    says 1 '^large at offset 20480: .*not repaired: tier cold: its copy is older' cairn scrub start --wait "$mount"
+    also '^.snapshots/one/large at offset 20480: .*readers get it from tier cold'
+    also '^.snapshots/two/large at offset 20480'
+    rm "$mount/large"
+    soon says 0 finished cairn scrub status "$mount"
+    "$launcher" tier run cold "$mount" > "$work/agent" 2>&1 &
+    trap "kill $!" EXIT
+    reads_as "$mount/.snapshots/one/large" "$work/then"
+
     # A reader's error starts the repair too, also with a policy that an older version took and that Windows saved.
     local policy=$mount/.cairn/tiers/cold/policy.conf
     { cat "$policy"; echo 'deleted.keep = 90'; } | iconv -t UTF-16 > "$work/policy"

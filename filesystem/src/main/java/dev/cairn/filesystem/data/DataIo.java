@@ -14,7 +14,6 @@ import java.util.zip.CRC32C;
 /// verifies them. For many threads at once, one plan each; blocks on the disk.
 public final class DataIo {
     private static final int BLOCK = Sizes.BLOCK_BYTES;
-    private static final int CRC_OF_ZEROS = crc(ByteBuffer.allocate(BLOCK), 0);
     /// For a block of which the caller's buffer has only a part.
     private static final ThreadLocal<MemorySegment> SCRATCH = ThreadLocal.withInitial(() -> Arena.ofAuto().allocate(BLOCK, BLOCK));
 
@@ -105,24 +104,33 @@ public final class DataIo {
     private static long merge(DataPlan plan, DataPlan.Edge edge, MemorySegment from, long place) throws DeviceException {
         var block = SCRATCH.get();
         long start = edge.block() * BLOCK;
-        if (edge.keptBytes() > 0 && (plan.offset > start || plan.end() < start + edge.keptBytes())) {
-            plan.device().read(edge.place() * BLOCK, block);
-            verify(plan, edge.block(), edge.place(), block, new long[] {edge.sum()}, 0);
-        }
+        if (edge.keptBytes() > 0 && (plan.offset > start || plan.end() < start + edge.keptBytes())) readEdge(plan, edge, block);
         zero(block, edge.keptBytes(), BLOCK);
         int written = Math.max(edge.keptBytes(), overlay(plan, start, from, block));
         plan.device().write(place * BLOCK, block);
         return Checksums.sum(written, crc(block.asByteBuffer(), 0));
     }
 
-    /// Writes behind the bytes that a block has, and returns its sum. That needs no read: for inputs of equal length,
-    /// crc(a ^ b) = crc(a) ^ crc(b) ^ crc(zeros).
+    /// Writes behind the bytes that a block has, and returns its sum. One sum covers old and new bytes, so the old ones are verified:
+    /// bytes that are appended to a damaged block could never be read.
     private static long append(DataPlan plan, DataPlan.Edge edge, MemorySegment from) throws DeviceException {
-        var block = SCRATCH.get().fill((byte) 0);
+        var block = SCRATCH.get();
+        if (edge.sum() == Checksums.NONE) block.fill((byte) 0);
+        else readEdge(plan, edge, block);
         int written = overlay(plan, edge.block() * BLOCK, from, block);
         plan.device().write(edge.place() * BLOCK + edge.keptBytes(), block.asSlice(edge.keptBytes(), written - edge.keptBytes()));
-        if (edge.sum() == Checksums.NONE) return Checksums.NONE;
-        return Checksums.sum(written, Checksums.crc(edge.sum()) ^ crc(block.asByteBuffer(), 0) ^ CRC_OF_ZEROS);
+        return edge.sum() == Checksums.NONE ? Checksums.NONE : Checksums.sum(written, crc(block.asByteBuffer(), 0));
+    }
+
+    private static void readEdge(DataPlan plan, DataPlan.Edge edge, MemorySegment block) throws DeviceException {
+        plan.device().read(edge.place() * BLOCK, block);
+        verify(plan, edge.block(), edge.place(), block, new long[] {edge.sum()}, 0);
+    }
+
+    /// Writes the bytes that the one block of a read should have over the damaged ones. The plan's pin keeps the block the file's.
+    public static void restore(DataPlan read, MemorySegment block) throws DeviceException {
+        if (!Scrubbing.proves(read, block)) throw new DeviceException("the bytes do not match the block's checksum");
+        read.device().write(read.stored.getFirst().place() * BLOCK, block.asSlice(0, Checksums.writtenBytes(read.sums[0])));
     }
 
     /// Puts the plan's bytes into the block that begins at `start` of the file. Returns where they end in it; 0 when it has none.

@@ -14,6 +14,7 @@ import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Items;
 import java.lang.foreign.MemorySegment;
+import java.util.Comparator;
 import java.util.List;
 
 /// The operations of a scrub. None of them changes a file's contents, version or times.
@@ -89,9 +90,21 @@ public final class Scrubbing {
         long sum = read.sums[0];
         long visible = read.zeroFrom > read.offset ? Math.min(read.bytes, read.zeroFrom - read.offset) : read.bytes;
         if (sum == Checksums.NONE || Checksums.writtenBytes(sum) > visible) return false;
+        return !proves(read, block);
+    }
+
+    /// Whether `block` begins with the bytes that the checksum of a read of one block covers.
+    public static boolean proves(DataPlan read, MemorySegment block) {
+        if (read.stored.isEmpty() || read.sums[0] == Checksums.NONE) return false;
+        var written = MemorySegment.ofArray(new byte[Sizes.BLOCK_BYTES]).copyFrom(block.asSlice(0, Checksums.writtenBytes(read.sums[0])));
         var found = new long[1];
-        DataIo.sum(block, found, 0);
-        return Checksums.crc(found[0]) != Checksums.crc(sum);
+        DataIo.sum(written, found, 0);
+        return Checksums.crc(found[0]) == Checksums.crc(read.sums[0]);
+    }
+
+    /// Whether two reads of one block have found it in the same place, of the same version of the file.
+    public static boolean isSameBlock(DataPlan read, DataPlan again) {
+        return read.dataVersion == again.dataVersion && read.stored.equals(again.stored);
     }
 
     /// Plans to write the range of a released read to fresh blocks. It is finished like any write. ESTALE when the file has changed.
@@ -99,11 +112,11 @@ public final class Scrubbing {
         Writes.planRewrite(tx, read.ino, read.dataVersion, read.offset, read.bytes, write);
     }
 
-    /// The attributes `cairn.hide.copy.TIER` that describe this version of a file.
+    /// The attributes `cairn.hide.copy.TIER` of a file, the newest copy first.
     public static List<Xattrs.Note> copies(Tx tx, Inode inode) {
         tx.lockInode(inode.ino, LockMode.READ);
-        var wanted = new CopyNote(inode.dataVersion, inode.size);
-        return Xattrs.notes(tx, inode).stream().filter(note -> CopyNote.isNamed(note.name()) && wanted.equals(CopyNote.of(note.value())))
+        return Xattrs.notes(tx, inode).stream().filter(note -> CopyNote.isNamed(note.name()) && CopyNote.of(note.value()) != null)
+                .sorted(Comparator.comparingLong(note -> -CopyNote.of(note.value()).version()))
                 .map(note -> new Xattrs.Note(note.name(), note.value())).toList();
     }
 }

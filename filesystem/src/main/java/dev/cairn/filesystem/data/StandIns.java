@@ -1,6 +1,7 @@
 package dev.cairn.filesystem.data;
 
 import dev.cairn.filesystem.CopyNote;
+import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Xattrs;
@@ -18,11 +19,24 @@ import java.util.List;
 public final class StandIns {
     private StandIns() {}
 
-    /// Whether the live volume still has this file of a snapshot, with the same contents.
-    public static boolean isUnchanged(Tx live, Inode then) {
+    /// Whether the live volume still has this file of a snapshot under some name, with the same contents in these blocks.
+    public static boolean isUnchanged(Tx live, Inode then, long first, long end) {
         live.lockInode(then.ino, LockMode.READ);
         var now = Inodes.loadOrNull(live, then.ino);
-        return now != null && now.nlink > 0 && now.dataVersion == then.dataVersion;
+        return now != null && now.nlink > 0 && hasContents(live, now, then, first, end);
+    }
+
+    /// Whether a live file has the contents that these blocks had in a snapshot. An equal version is not enough: [Archive#punch] and
+    /// [Archive#stage] can turn offline blocks into holes without a new one.
+    public static boolean hasContents(Tx live, Inode now, Inode then, long first, long end) {
+        if (now.dataVersion != then.dataVersion) return false;
+        var walk = new Extents.Walk(live, now, first);
+        for (long at = first; at < end; ) {
+            var mapping = walk.next();
+            if (mapping == null || mapping.first() > at || mapping.unwritten()) return false;
+            at = mapping.end();
+        }
+        return true;
     }
 
     /// The contents of one version of a file, and the notes that say where tiers have them.

@@ -43,9 +43,9 @@ final class RecallFiles {
         this.delete = delete;
     }
 
-    /// `file` is of the snapshot `view`, and has offline blocks of `version`. [#close] must follow.
-    synchronized Source open(Tx view, Inode file, long version) {
-        if (snapshots.operate(Hold.READ, tx -> StandIns.isUnchanged(tx, file))) return new Source(file.ino, file.dataVersion);
+    /// `file` is of the snapshot `view`, and its blocks from `first` up to `end` have contents of `version`. [#close] must follow.
+    synchronized Source open(Tx view, Inode file, long version, long first, long end) {
+        if (snapshots.operate(Hold.READ, tx -> StandIns.isUnchanged(tx, file, first, end))) return new Source(file.ino, file.dataVersion);
         var contents = StandIns.contents(view, file, version);
         for (var standIn : standIns.values())
             if (standIn.original == file.ino && standIn.source.dataVersion == contents.version()) {

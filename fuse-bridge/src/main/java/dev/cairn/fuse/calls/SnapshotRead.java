@@ -11,6 +11,7 @@ import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.data.DataIo;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.FileData;
+import dev.cairn.filesystem.data.StandIns;
 import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.filesystem.values.Offline;
 import dev.cairn.filesystem.values.Sizes;
@@ -22,7 +23,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// One read of a file in a snapshot. Online parts come from the device. A snapshot cannot take staged blocks, so an offline part is read
-/// from a live file with the same contents ([RecallFiles]), and waits there like any other reader.
+/// from a live file with the same contents ([RecallFiles]), and waits there like any other reader. So is a damaged block.
 final class SnapshotRead {
     private static final Logger log = LoggerFactory.getLogger(SnapshotRead.class);
     private static final int BLOCK = Sizes.BLOCK_BYTES;
@@ -40,6 +41,8 @@ final class SnapshotRead {
     private final long end;
     private long position;
     private int sourcesLost;
+    /// After a failed transfer the blocks are read one by one.
+    private boolean damaged;
 
     SnapshotRead(Request request, int nr, Tx view) {
         var buffer = request.buffer;
@@ -59,26 +62,46 @@ final class SnapshotRead {
     /// Fills the payload, and returns its bytes.
     long read() {
         while (position < end) {
+            long until = damaged ? Math.min(end, (position / BLOCK + 1) * BLOCK) : end;
             try {
-                FileData.planRead(view, inode.ino, position, end - position, plan);
+                FileData.planRead(view, inode.ino, position, until - position, plan);
             } catch (Offline offline) {
                 if (offline.block * BLOCK <= position) {
-                    recall(offline.version, Math.min(end, (offline.block + offline.count) * BLOCK));
+                    recall(offline.version, Math.min(until, (offline.block + offline.count) * BLOCK));
                     continue;
                 }
                 FileData.planRead(view, inode.ino, position, offline.block * BLOCK - position, plan);
             }
-            transfer();
+            try {
+                transfer();
+            } catch (DeviceException e) {
+                if (damaged) recallDamaged(e, until);
+                damaged = true;
+            }
         }
         calls.snapshots.require(nr, false);
         return end - offset;
     }
 
+    private void recallDamaged(DeviceException why, long blockEnd) {
+        report(why, SnapshotNodes.prefix(nr) | inode.ino);
+        try {
+            recall(inode.dataVersion, blockEnd);
+        } catch (Errno.Failure e) {
+            throw e.errno() == Errno.EINTR ? e : Errno.EIO.failure();
+        }
+    }
+
     private void recall(long version, long offlineEnd) {
-        var source = calls.recallFiles.open(view, inode, version);
+        long firstBlock = position / BLOCK;
+        long endBlock = Math.ceilDiv(offlineEnd, BLOCK);
+        var source = calls.recallFiles.open(view, inode, version, firstBlock, endBlock);
         try {
             request.runLive(OperationKind.READ, null, live -> {
-                if (Attributes.get(live, source.ino()).dataVersion != source.dataVersion()) throw Errno.ESTALE.failure();
+                var now = Attributes.get(live, source.ino());
+                boolean same = now.ino == inode.ino ? StandIns.hasContents(live, now, inode, firstBlock, endBlock)
+                        : now.dataVersion == source.dataVersion();
+                if (!same) throw Errno.ESTALE.failure();
                 FileData.planRead(live, source.ino(), position, offlineEnd - position, plan);
                 return plan;
             }, _ -> {});
@@ -92,7 +115,14 @@ final class SnapshotRead {
         if (plan.bytes() == 0) {
             zero(position, offlineEnd);
             position = offlineEnd;
-        } else transfer();
+        } else {
+            try {
+                transfer();
+            } catch (DeviceException e) {
+                report(e, source.ino());
+                throw Errno.EIO.failure();
+            }
+        }
         zero(Math.max(offset, inode.zeroFrom), Math.min(position, Math.ceilDiv(inode.zeroFrom, BLOCK) * BLOCK));
     }
 
@@ -100,21 +130,20 @@ final class SnapshotRead {
         if (from < to) into.asSlice(from - offset, to - from).fill((byte) 0);
     }
 
-    private void transfer() {
+    private void transfer() throws DeviceException {
         try {
             DataIo.read(plan, into.asSlice(position - offset));
             position += plan.bytes();
-        } catch (DeviceException e) {
-            boolean ofSnapshot = view.equals(plan.pin());
-            plan.release();
-            // The blocks of a deleted snapshot are not damaged, they are another file's.
-            var name = calls.snapshots.require(nr, false).getSnapshots(0).getName();
-            log.error("snapshot {}, inode {}: cannot read at {}: {}", name, inode.ino, position, e.getMessage());
-            if (e instanceof ChecksumException damage)
-                calls.damaged(ofSnapshot ? damage.inFile(SnapshotNodes.prefix(nr) | inode.ino) : damage);
-            throw Errno.EIO.failure();
         } finally {
             plan.release();
         }
+    }
+
+    /// @param node the file whose block could not be read
+    private void report(DeviceException why, long node) {
+        // The blocks of a deleted snapshot are not damaged, they are another file's.
+        var name = calls.snapshots.require(nr, false).getSnapshots(0).getName();
+        log.error("snapshot {}, inode {}: cannot read at {}: {}", name, inode.ino, position, why.getMessage());
+        if (why instanceof ChecksumException damage) calls.damaged(damage.inFile(node));
     }
 }

@@ -1,5 +1,6 @@
 package dev.cairn.node.scrub;
 
+import com.google.protobuf.ByteString;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.FencedException;
 import dev.cairn.filesystem.data.DataIo;
@@ -11,6 +12,9 @@ import dev.cairn.filesystem.values.Offline;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.calls.Snapshots;
+import dev.cairn.proto.Damage;
+import dev.cairn.proto.GetSnapshots;
+import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
@@ -18,7 +22,7 @@ import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.client.MountClient;
 import dev.cairn.transaction.mount.Operation.Hold;
 import java.lang.foreign.MemorySegment;
-import java.nio.charset.StandardCharsets;
+import java.util.List;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
@@ -34,6 +38,7 @@ final class BlockingMount {
     private final MountClient mount;
     private final AtomicBoolean closed;
     private final Tx snapshot;
+    private final long openedByRid;
 
     BlockingMount(MountClient mount, boolean readOnly) {
         this.mount = mount;
@@ -45,6 +50,7 @@ final class BlockingMount {
         });
         snapshotNr = 0;
         snapshot = null;
+        openedByRid = 0;
     }
 
     private BlockingMount(BlockingMount live, int nr) {
@@ -53,6 +59,7 @@ final class BlockingMount {
         closed = live.closed;
         snapshots = live.snapshots;
         snapshotNr = nr;
+        openedByRid = rid();
         snapshot = snapshots.open(nr);
     }
 
@@ -61,14 +68,39 @@ final class BlockingMount {
         return nr == 0 ? this : new BlockingMount(this, nr);
     }
 
-    /// Whether this is a snapshot that has been deleted. Its blocks are then not damaged, they are another file's.
-    boolean isDeleted() {
-        return snapshotNr != 0 && directory().isEmpty();
+    /// The numbers of all snapshots, the oldest first.
+    List<Integer> snapshotNrs() {
+        return snapshots.all().stream().map(SnapshotInfo::getNr).toList();
     }
 
-    private String directory() {
-        return snapshotNr == 0 ? "" : snapshots.all().stream().filter(one -> one.getNr() == snapshotNr)
-                .map(one -> ".snapshots/" + one.getName() + "/").findFirst().orElse("");
+    /// It changes when the mount has been given up and has registered again. Reads that were planned before fail on sound blocks.
+    long rid() {
+        return mount.status().rid();
+    }
+
+    /// Whether this snapshot has to be opened again, because its device belongs to a mount that was given up.
+    boolean isOutdated() {
+        return snapshotNr != 0 && openedByRid != rid();
+    }
+
+    /// As [#in], but null when the snapshot has been deleted.
+    BlockingMount inOrNull(int nr) {
+        try {
+            return in(nr);
+        } catch (Errno.Failure e) {
+            if (e.errno() != Errno.ESTALE) throw e;
+            return null;
+        }
+    }
+
+    /// Whether this is a snapshot that has been deleted. Its blocks are then not damaged, they are another file's.
+    boolean isDeleted() {
+        return snapshotNr != 0 && snapshotName().isEmpty();
+    }
+
+    private String snapshotName() {
+        return snapshotNr == 0 ? "" : snapshots.list(GetSnapshots.newBuilder().setNr(snapshotNr)).getSnapshotsList().stream()
+                .map(SnapshotInfo::getName).findFirst().orElse("");
     }
 
     private void requireOpen() {
@@ -155,13 +187,20 @@ final class BlockingMount {
         }
     }
 
-    /// Empty when the file has no name, or its directories cannot be read.
-    String path(long ino) {
+    /// Begins the report of damage here. The path is empty when the file has no name, or its directories cannot be read.
+    ///
+    /// @param ino 0: no file in particular
+    Damage.Builder damage(Damage.Kind kind, long ino, String what) {
+        var name = snapshotName();
+        var damage = Damage.newBuilder().setKind(kind).setIno(ino).setWhat(what).setSnapshot(snapshotNr).setSnapshotName(name);
         try {
-            var path = get(tx -> Indexes.path(tx, ino, 0, 0));
-            return path == null ? "" : directory() + new String(path.bytes(), StandardCharsets.UTF_8);
+            var below = ino == 0 ? null : get(tx -> Indexes.path(tx, ino, 0, 0));
+            if (below == null) return damage;
+            var path = ByteString.copyFromUtf8(name.isEmpty() ? "" : ".snapshots/" + name + "/").concat(ByteString.copyFrom(below.bytes()));
+            if (!path.isValidUtf8()) damage.setPathBase64(path);
+            return damage.setPath(path.toStringUtf8());
         } catch (Errno.Failure e) {
-            return "";
+            return damage;
         }
     }
 

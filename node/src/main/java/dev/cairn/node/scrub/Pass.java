@@ -11,7 +11,6 @@ import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.node.client.FileDigest;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.ScrubProgress;
-import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
@@ -21,6 +20,7 @@ import java.lang.foreign.MemorySegment;
 import java.security.MessageDigest;
 import java.util.HexFormat;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 
 /// One pass over a volume: every block of every run, then every online block of every file. A step reads at most 1 MiB, and nothing is
 /// locked or pinned between two steps. The snapshots follow, from the newest on, each with the blocks that the one before lacks.
@@ -51,9 +51,7 @@ final class Pass {
     Pass(BlockingMount live, Repair repair, ScrubProgress from, Consumer<Damage> found) {
         this.live = live;
         this.repair = repair;
-        this.found = damage -> {
-            if (!mount.isDeleted()) found.accept(damage);
-        };
+        this.found = found;
         progress = from.toBuilder();
     }
 
@@ -63,9 +61,10 @@ final class Pass {
 
     /// Returns false when the pass is complete.
     boolean step() throws DeviceException {
-        if (mount == null) {
-            mount = open(progress.getSnapshot());
-            newer = open(progress.getNewerSnapshot());
+        if (mount == null || mount.isOutdated()) {
+            mount = live.inOrNull(progress.getSnapshot());
+            newer = live.inOrNull(progress.getNewerSnapshot());
+            file = null;
             if (mount == null) return nextSnapshot();
         } else if (progress.getHorizon() == 0) {
             begin();
@@ -79,7 +78,7 @@ final class Pass {
             } catch (Errno.Failure e) {
                 if (e.errno() != Errno.ESTALE) {
                     mount.requireWorking();
-                    found.accept(damage(Damage.Kind.METADATA, "its metadata cannot be read (" + e.errno() + ")"));
+                    report(mount, Damage.Kind.METADATA, file, "its metadata cannot be read (" + e.errno() + ")");
                 }
                 leaveFile();
             }
@@ -87,18 +86,8 @@ final class Pass {
         return true;
     }
 
-    /// Null when the snapshot has been deleted.
-    private BlockingMount open(int snapshot) {
-        try {
-            return live.in(snapshot);
-        } catch (Errno.Failure e) {
-            if (e.errno() != Errno.ESTALE) throw e;
-            return null;
-        }
-    }
-
     private int newestSnapshot(int nrMax) {
-        return live.snapshots.all().stream().mapToInt(SnapshotInfo::getNr).filter(nr -> nr <= nrMax).max().orElse(0);
+        return live.snapshotNrs().stream().filter(nr -> nr <= nrMax).max(Integer::compare).orElse(0);
     }
 
     private boolean nextSnapshot() {
@@ -151,13 +140,16 @@ final class Pass {
             if (block.damage() != null) {
                 // A merge may have freed the block. It is damaged only if a later manifest still has it.
                 runs = newest().scrub();
-                var again = runs.verifyNext(block.run(), block.ordinal(), buffer);
-                if (again != null && again.run() == block.run() && again.ordinal() == block.ordinal()) {
-                    found.accept(Damage.newBuilder().setKind(Damage.Kind.METADATA).setWhat(block.damage()).build());
-                }
+                if (has(runs, block)) report(mount, Damage.Kind.METADATA, null, block.damage());
+                reportInSnapshots(Damage.Kind.METADATA, null, block.damage(), tx -> has(tx.committed().scrub(), block));
             }
             progress.setRun(block.run()).setRunBlock(block.ordinal() + 1).setDoneBytes(progress.getDoneBytes() + RunScrub.BLOCK_BYTES);
         }
+    }
+
+    private boolean has(RunScrub runs, RunScrub.Verified block) {
+        var again = runs.verifyNext(block.run(), block.ordinal(), buffer);
+        return again != null && again.run() == block.run() && again.ordinal() == block.ordinal();
     }
 
     private boolean findFile() {
@@ -169,7 +161,7 @@ final class Pass {
             if (mount.isDeleted()) return false;
             if (skippedInos == 0) {
                 var what = "files from inode %d on were skipped: %s".formatted(progress.getIno(), e.getMessage());
-                found.accept(Damage.newBuilder().setKind(Damage.Kind.METADATA).setWhat(what).build());
+                report(mount, Damage.Kind.METADATA, null, what);
             }
             // Nothing tells where the damaged block's inodes end.
             skippedInos += 1 + skippedInos / 8;
@@ -223,12 +215,14 @@ final class Pass {
         } else if (mount.isDeleted()) {
             leaveFile();
             return;
+        } else if (mount.isOutdated()) {
+            return;
         } else if (plan.bytes() > BLOCK) {
             suspectEnd = plan.offset() + plan.bytes();
             return;
         } else {
             sha256 = null;
-            repair.examine(mount.snapshotNr, file.ino, plan.offset()).ifPresent(found);
+            repair.examine(file.ino, plan.offset()).forEach(found);
         }
         progress.setOffset(plan.offset() + plan.bytes());
         if (!shared) progress.setDoneBytes(progress.getDoneBytes() + Math.ceilDiv(plan.bytes(), BLOCK) * BLOCK);
@@ -264,12 +258,28 @@ final class Pass {
             mount.tryChange(tx -> Digests.record(tx, file.ino, file.dataVersion, computed));
         } else if (!MessageDigest.isEqual(known, computed)) {
             var hex = HexFormat.of();
-            found.accept(damage(Damage.Kind.SHA256, "its SHA-256 is " + hex.formatHex(computed) + " instead of " + hex.formatHex(known)));
+            var what = "its SHA-256 is " + hex.formatHex(computed) + " instead of " + hex.formatHex(known);
+            report(mount, Damage.Kind.SHA256, file, what);
+            reportInSnapshots(Damage.Kind.SHA256, file, what,
+                    tx -> Scrubbing.shares(tx, plan) && Attributes.get(tx, file.ino).dataVersion == file.dataVersion);
         }
     }
 
-    private Damage damage(Damage.Kind kind, String what) {
-        return Damage.newBuilder().setKind(kind).setIno(file.ino).setPath(mount.path(file.ino)).setDataVersion(file.dataVersion)
-                .setSnapshot(mount.snapshotNr).setWhat(what).build();
+    /// @param of null: no file in particular
+    private void report(BlockingMount in, Damage.Kind kind, Inode of, String what) {
+        var damage = in.damage(kind, of == null ? 0 : of.ino, what).setDataVersion(of == null ? 0 : of.dataVersion);
+        if (!in.isDeleted()) found.accept(damage.build());
+    }
+
+    /// The pass reads shared blocks once, so it names here every snapshot that has the damaged ones.
+    private void reportInSnapshots(Damage.Kind kind, Inode of, String what, Predicate<Tx> shares) {
+        for (int nr : live.snapshotNrs()) {
+            var view = live.inOrNull(nr);
+            try {
+                if (view != null && view.get(shares::test)) report(view, kind, of, what);
+            } catch (Errno.Failure e) {
+                report(view, Damage.Kind.METADATA, of, "its metadata cannot be read (" + e.errno() + ")");
+            }
+        }
     }
 }

@@ -2,8 +2,12 @@ package dev.cairn.node.scrub;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
+import dev.cairn.block.DeviceException;
 import dev.cairn.filesystem.Attributes;
+import dev.cairn.filesystem.CopyNote;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.Xattrs;
+import dev.cairn.filesystem.data.DataIo;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.data.Scrubbing;
@@ -21,10 +25,16 @@ import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
-/// Confirms that a block of a file is damaged, and replaces it from a tier. The damaged block stays until verified bytes are in hand.
+/// Confirms that a block of a file is damaged, in the live volume and in every snapshot, and repairs it from a tier. The damaged block
+/// stays until verified bytes are in hand.
+///
+/// A block of a live file is restored in its place while there are snapshots, which serves all that share it. A block that only
+/// snapshots have is never written: a deletion could give it to another file at any moment. Its readers get the tier's copy instead.
 final class Repair {
+    private static final Logger log = LoggerFactory.getLogger(Repair.class);
     private static final int BLOCK = Sizes.BLOCK_BYTES;
     private static final int POLICY_BYTES_MAX = 1 << 20;
 
@@ -37,13 +47,25 @@ final class Repair {
         this.mount = mount;
     }
 
-    /// Empty when the block is sound, or no longer on the device.
-    Optional<Damage> examine(int snapshot, long ino, long offset) {
+    /// One entry for the live file and for each snapshot in which the block is on the device and is damaged.
+    List<Damage> examine(long ino, long offset) {
+        while (true) {
+            long rid = mount.rid();
+            var found = new ArrayList<Damage>();
+            examine(mount, ino, offset, found);
+            for (int nr : mount.snapshotNrs()) {
+                var view = mount.inOrNull(nr);
+                if (view != null) examine(view, ino, offset, found);
+            }
+            if (rid == mount.rid()) return found;
+        }
+    }
+
+    private void examine(BlockingMount view, long ino, long offset, List<Damage> found) {
         try {
-            var view = mount.in(snapshot);
             var inode = view.get(tx -> Scrubbing.planNext(tx, ino, offset, BLOCK, plan));
             var what = mount.read(plan, block);
-            if (plan.offset() != offset) return Optional.empty();
+            if (plan.offset() != offset) return;
             if (what == null) {
                 // Readers get the page cache's copy, which may be the damaged one.
                 inode = view.get(tx -> {
@@ -53,16 +75,23 @@ final class Repair {
                 });
                 what = mount.read(plan, block);
             }
-            if (what == null || view.isDeleted()) return Optional.empty();
-            var damage = Damage.newBuilder().setIno(ino).setOffset(offset).setDataVersion(inode.dataVersion).setWhat(what);
-            damage.setSnapshot(snapshot).setPath(view.path(ino));
-            if (snapshot == 0) repair(inode, damage);
-            else damage.setNotRepairedBecause("a snapshot cannot be changed");
-            return Optional.of(damage.build());
+            if (what == null || view.isDeleted()) return;
+            var damage = view.damage(Damage.Kind.DATA_BLOCK, ino, what).setOffset(offset).setDataVersion(inode.dataVersion);
+            if (isDamagedLive(found, inode)) damage.setNotRepairedBecause("the live file, which has the same contents, is not repaired");
+            else repair(view, inode, damage);
+            found.add(damage.build());
         } catch (Errno.Failure e) {
-            if (e.errno() != Errno.ESTALE && e.errno() != Errno.ENODATA) throw e;
-            return Optional.empty();
+            if (e.errno() == Errno.ESTALE || e.errno() == Errno.ENODATA) return;
+            if (view.snapshotNr == 0 || e.errno() != Errno.EIO) throw e;
+            mount.requireWorking();
+            if (!view.isDeleted()) found.add(view.damage(Damage.Kind.METADATA, ino, "its metadata cannot be read (EIO)").build());
         }
+    }
+
+    /// A reader of a snapshot turns to the live file first, as long as that is unchanged.
+    private static boolean isDamagedLive(List<Damage> found, Inode inode) {
+        return found.stream()
+                .anyMatch(one -> one.getSnapshot() == 0 && one.getRepairedFrom().isEmpty() && one.getDataVersion() == inode.dataVersion);
     }
 
     /// Drops what was fetched from tiers, and their errors.
@@ -70,21 +99,64 @@ final class Repair {
         copies.clear();
     }
 
-    private void repair(Inode inode, Damage.Builder damage) {
+    private void repair(BlockingMount view, Inode inode, Damage.Builder damage) {
         var reasons = new ArrayList<String>();
-        for (var note : mount.get(tx -> Scrubbing.copies(tx, inode))) {
+        boolean live = view.snapshotNr == 0;
+        for (var note : view.get(tx -> Scrubbing.copies(tx, inode))) {
             var tier = new String(note.name(), UTF_8).substring(TierCopy.attribute("").length());
+            boolean current = CopyNote.of(note.value()).equals(new CopyNote(inode.dataVersion, inode.size));
+            if (!current && !live) continue;
             try {
-                copies.read(policy(tier), new String(note.value(), UTF_8), plan.offset(), block.fill((byte) 0).asSlice(0, plan.bytes()));
-                if (Scrubbing.contradicts(plan, block)) throw new IOException("its copy does not match the block's checksum");
-                if (!mount.rewrite(plan, block, 1)) throw new IOException("the file has changed, or the volume is full or read-only");
+                var policy = policy(tier);
+                fetch(policy, note, plan.offset(), block);
+                if (!current) requireProof(policy, note);
+                else if (Scrubbing.contradicts(plan, block)) throw new IOException("its copy does not match the block's checksum");
+                if (live && !restore() && !mount.rewrite(plan, block, 1)) {
+                    throw new IOException("the file has changed, or the volume is full or read-only");
+                }
                 damage.setRepairedFrom(tier);
                 return;
             } catch (IOException e) {
                 reasons.add("tier " + tier + ": " + e.getMessage());
             }
         }
-        damage.setNotRepairedBecause(reasons.isEmpty() ? "no tier has this version of the file" : String.join("; ", reasons));
+        var none = live ? "no tier has this version of the file" : "no tier had this version of the file when the snapshot was made";
+        damage.setNotRepairedBecause(reasons.isEmpty() ? none : String.join("; ", reasons));
+    }
+
+    /// One block of a copy, with zeros behind the copy's end.
+    private void fetch(String policy, Xattrs.Note note, long offset, MemorySegment into) throws IOException {
+        long bytes = Math.min(BLOCK, CopyNote.of(note.value()).size() - offset);
+        into.fill((byte) 0);
+        if (bytes > 0) copies.read(policy, new String(note.value(), UTF_8), offset, into.asSlice(0, bytes));
+    }
+
+    /// Only the checksum says that a block of an older copy is still the file's. It says nothing about pages that end with their own
+    /// CRC32C, since all of those have the same checksum: then the neighbouring block has other bytes and matches too.
+    private void requireProof(String policy, Xattrs.Note note) throws IOException {
+        if (!Scrubbing.proves(plan, block)) throw new IOException("its copy is older, and does not match the block's checksum");
+        var neighbour = MemorySegment.ofArray(new byte[BLOCK]);
+        fetch(policy, note, plan.offset() ^ BLOCK, neighbour);
+        if (neighbour.mismatch(block) >= 0 && Scrubbing.proves(plan, neighbour)) {
+            throw new IOException("its copy is older, and the checksum cannot tell this file's blocks apart");
+        }
+    }
+
+    /// Writes the block in its place if snapshots may share it. False when it is not sound afterwards.
+    private boolean restore() {
+        if (mount.readOnly || !Scrubbing.proves(plan, block) || mount.snapshotNrs().isEmpty()) return false;
+        var again = new DataPlan();
+        mount.get(tx -> Scrubbing.planNext(tx, plan.ino(), plan.offset(), BLOCK, again));
+        try (var arena = Arena.ofConfined()) {
+            if (!Scrubbing.isSameBlock(plan, again)) return false;
+            DataIo.restore(again, block);
+            return mount.read(again, arena.allocate(BLOCK, BLOCK)) == null;
+        } catch (DeviceException e) {
+            log.warn("inode {}: cannot restore the block at {} in its place: {}", plan.ino(), plan.offset(), e.getMessage());
+            return false;
+        } finally {
+            again.release();
+        }
     }
 
     private String policy(String tier) throws IOException {

@@ -1,6 +1,7 @@
 package dev.cairn.node.scrub;
 
 import dev.cairn.filesystem.Attributes;
+import dev.cairn.linux.FileNames;
 import dev.cairn.node.text.Json;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.ScrubProgress;
@@ -31,6 +32,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
 
 /// Runs the scrub of one mount at a bounded rate, and keeps the list of the damage that the scrub and readers have found.
 ///
@@ -59,6 +61,13 @@ public final class Scrubber implements AutoCloseable {
         }
     }
 
+    /// A block of a file, in the live volume and in all snapshots.
+    private record Suspect(long ino, long offset) {
+        static Suspect of(Damage damage) {
+            return new Suspect(damage.getIno(), damage.getOffset());
+        }
+    }
+
     private final BlockingMount mount;
     private final Repair repair;
     private final Path stateFile;
@@ -68,12 +77,14 @@ public final class Scrubber implements AutoCloseable {
     private final Object saving = new Object();
     private ScrubReport saved;
     private volatile boolean closed;
+    /// The damaged blocks have been looked for in the snapshots up to this one. Only the thread uses it.
+    private int examinedSnapshot;
 
     // Guarded by this.
     private final ScrubReport.Builder report;
     private final Map<Place, Damage> damage = new LinkedHashMap<>();
     /// Data blocks that wait to be examined.
-    private final SequencedSet<Place> suspects = new LinkedHashSet<>();
+    private final SequencedSet<Suspect> suspects = new LinkedHashSet<>();
     private Pass pass;
     private long stepDueNanos;
     private long countedNanos;
@@ -152,7 +163,9 @@ public final class Scrubber implements AutoCloseable {
         var place = SnapshotNodes.isInSnapshot(ino) ? new Place(SnapshotNodes.nr(ino), SnapshotNodes.ino(ino), offset, "")
                 : new Place(0, ino, offset, "");
         var known = damage.get(place);
-        if ((known == null || isRepaired(known)) && suspects.size() < LISTED_MAX) suspects.add(place);
+        // In a snapshot a repair leaves the block as it is, so every read meets it again.
+        boolean isNew = known == null || (isRepaired(known) && place.snapshot == 0);
+        if (isNew && suspects.size() < LISTED_MAX) suspects.add(new Suspect(place.ino, offset));
         LockSupport.unpark(thread);
     }
 
@@ -161,8 +174,12 @@ public final class Scrubber implements AutoCloseable {
         var status = status();
         long count = unrepaired(status);
         if (count == 0) return Optional.empty();
-        return status.getDamageList().stream().filter(one -> !isRepaired(one)).findFirst()
-                .map(first -> describe(first) + (count == 1 ? "" : " (and %d more)".formatted(count - 1)))
+        var left = status.getDamageList().stream().filter(one -> !isRepaired(one)).toList();
+        var snapshots = left.stream().map(Damage::getSnapshotName).filter(name -> !name.isEmpty()).distinct().toList();
+        return left.stream().findFirst()
+                .map(first -> describe(first.toBuilder().clearPathBase64().build())
+                        + (count == 1 ? "" : " (and %d more)".formatted(count - 1))
+                        + (snapshots.isEmpty() ? "" : "; damaged snapshots: " + String.join(", ", snapshots)))
                 .or(() -> Optional.of(count + " damaged places are not listed; scrub again"));
     }
 
@@ -175,10 +192,15 @@ public final class Scrubber implements AutoCloseable {
     }
 
     public static String describe(Damage damage) {
-        var file = damage.getIno() == 0 ? "metadata" : damage.getPath().isEmpty() ? "inode " + damage.getIno() : damage.getPath();
+        var file = damage.hasPathBase64() ? FileNames.text(damage.getPathBase64().toByteArray()) : damage.getPath();
+        if (file.isEmpty()) {
+            file = (damage.getIno() == 0 ? "metadata" : "inode " + damage.getIno())
+                    + (damage.getSnapshotName().isEmpty() ? "" : " of snapshot " + damage.getSnapshotName());
+        }
         if (damage.getKind() != Damage.Kind.DATA_BLOCK) return file + ": " + damage.getWhat();
-        return "%s at offset %d: %s; %s".formatted(file, damage.getOffset(), damage.getWhat(),
-                isRepaired(damage) ? "repaired from tier " + damage.getRepairedFrom() : "not repaired: " + damage.getNotRepairedBecause());
+        var outcome = !isRepaired(damage) ? "not repaired: " + damage.getNotRepairedBecause()
+                : (damage.getSnapshot() == 0 ? "repaired from tier " : "readers get it from tier ") + damage.getRepairedFrom();
+        return "%s at offset %d: %s; %s".formatted(file, damage.getOffset(), damage.getWhat(), outcome);
     }
 
     @Override
@@ -262,60 +284,79 @@ public final class Scrubber implements AutoCloseable {
     }
 
     private synchronized void retryRepairs() {
-        damage.forEach((place, one) -> {
-            if (one.getKind() == Damage.Kind.DATA_BLOCK && !isRepaired(one)) suspects.add(place);
-        });
+        for (var one : damage.values()) {
+            if (one.getKind() == Damage.Kind.DATA_BLOCK && !isRepaired(one)) suspects.add(Suspect.of(one));
+        }
     }
 
     private void examineSuspects() {
-        List<Place> places;
+        List<Suspect> blocks;
         synchronized (this) {
-            places = new ArrayList<>(suspects);
+            blocks = new ArrayList<>(suspects);
             suspects.clear();
         }
-        if (places.isEmpty()) return;
-        for (var place : places) {
-            repair.examine(place.snapshot, place.ino, place.offset).ifPresentOrElse(this::found, () -> cleared(place));
-        }
+        if (blocks.isEmpty()) return;
+        for (var block : blocks) examined(block, repair.examine(block.ino, block.offset));
         repair.forgetCopies();
         save();
     }
 
-    /// Deleting or overwriting a damaged file ends the condition.
+    /// One step for those who ask: the condition does not end between a deleted file and the snapshots that still have its block.
+    private synchronized void examined(Suspect block, List<Damage> left) {
+        var places = left.stream().map(Place::of).toList();
+        damage.values().removeIf(one -> one.getKind() == Damage.Kind.DATA_BLOCK && !isRepaired(one) && Suspect.of(one).equals(block)
+                && !places.contains(Place.of(one)));
+        left.forEach(this::found);
+    }
+
+    /// Deleting or overwriting a damaged file ends its entry, and so does deleting a snapshot. A new snapshot has the live file's damage.
     private void reviewChangedFiles() {
-        for (var one : status().getDamageList()) {
-            if (one.getIno() == 0 || one.getKind() == Damage.Kind.METADATA || isRepaired(one) || !hasChanged(one)) continue;
+        var listed = status().getDamageList();
+        if (listed.isEmpty()) return;
+        var snapshots = mount.snapshotNrs();
+        if (!snapshots.isEmpty() && snapshots.getLast() > examinedSnapshot) {
+            examinedSnapshot = snapshots.getLast();
+            retryRepairs();
+        }
+        for (var one : listed) {
+            if (one.getSnapshot() != 0 ? snapshots.contains(one.getSnapshot()) : !hasChanged(one)) continue;
             synchronized (this) {
-                if (one.getKind() == Damage.Kind.DATA_BLOCK) suspects.add(Place.of(one));
-                else cleared(Place.of(one));
+                // A snapshot that is newer than the list above may have the block.
+                if (one.getKind() == Damage.Kind.DATA_BLOCK && !isRepaired(one)) suspects.add(Suspect.of(one));
+                else damage.remove(Place.of(one));
             }
         }
     }
 
-    private boolean hasChanged(Damage one) {
+    private boolean hasChanged(Damage live) {
+        if (live.getIno() == 0 || live.getKind() == Damage.Kind.METADATA || isRepaired(live)) return false;
         try {
-            return mount.in(one.getSnapshot()).get(tx -> Attributes.get(tx, one.getIno())).dataVersion != one.getDataVersion();
+            return mount.get(tx -> Attributes.get(tx, live.getIno())).dataVersion != live.getDataVersion();
         } catch (Errno.Failure e) {
             return e.errno() == Errno.ESTALE;
         }
     }
 
-    private synchronized void cleared(Place place) {
-        damage.computeIfPresent(place, (_, one) -> isRepaired(one) ? one : null);
-    }
-
     private synchronized void found(Damage one) {
         var place = Place.of(one);
         var known = damage.get(place);
-        if (isRepaired(one)) {
+        boolean isNew = known == null || isRepaired(known) != isRepaired(one);
+        if (isRepaired(one) && one.getSnapshot() == 0) {
             repaired.increment();
             log.warn("{}", describe(one));
-        } else if (known == null || isRepaired(known)) {
-            log.error("{}", describe(one));
+        } else if (isNew) {
+            log.atLevel(isRepaired(one) ? Level.WARN : Level.ERROR).log("{}", describe(one));
         }
-        if (known == null && damage.size() == LISTED_MAX && !isRepaired(one)) damage.values().removeIf(Scrubber::isRepaired);
-        if (known != null || damage.size() < LISTED_MAX) damage.put(place, one);
+        if (known == null && !isRepaired(one) && !hasRoomFor(one)) damage.values().removeIf(Scrubber::isRepaired);
+        if (known != null || hasRoomFor(one)) damage.put(place, one);
         else if (!isRepaired(one)) report.setDamageUnlisted(report.getDamageUnlisted() + 1);
+    }
+
+    /// Many snapshots of one damaged file do not crowd out the live files, and every damaged snapshot is named.
+    private boolean hasRoomFor(Damage one) {
+        boolean live = one.getSnapshot() == 0;
+        return damage.values().stream().filter(other -> (other.getSnapshot() == 0) == live).count() < LISTED_MAX
+                || damage.values().stream().noneMatch(other -> other.getSnapshot() == one.getSnapshot());
     }
 
     // ---- the saved state
