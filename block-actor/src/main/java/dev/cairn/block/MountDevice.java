@@ -23,6 +23,9 @@ final class MountDevice extends ForwardingDevice {
         int slot = calls.enter(caller, what, byteOffset, bytes);
         try {
             return work.run();
+        } catch (FencedException | WritesLostException e) {
+            // The device is sound, and the mount reports what it has lost.
+            throw e;
         } catch (DeviceException e) {
             // The inner one has counted it.
             if (!(device instanceof MountDevice)) calls.failed(e);

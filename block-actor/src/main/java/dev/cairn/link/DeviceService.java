@@ -14,7 +14,9 @@ import dev.cairn.proto.DeviceReply;
 import dev.cairn.proto.DeviceRequest;
 import dev.cairn.proto.DeviceSession;
 import dev.cairn.proto.FindMount;
+import dev.cairn.proto.VerifyWrites;
 import io.netty.buffer.ByteBuf;
+import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.security.SecureRandom;
 import java.util.Map;
@@ -49,7 +51,7 @@ public final class DeviceService implements LinkService {
     /// @param io     threads that may block on the devices: they bound how much goes on at once
     public DeviceService(DeviceGate metadata, DeviceGate data, Optional<DeviceSession> shared, Admission admission, Executor io,
             LinkBudget budget) {
-        incarnation = shared.isPresent() ? 0 : new SecureRandom().nextLong();
+        incarnation = shared.isPresent() ? UnflushedWrites.SHARED : new SecureRandom().nextLong();
         this.shared = shared;
         this.budget = budget;
         devices = Map.of(DeviceLabel.Role.METADATA, metadata, DeviceLabel.Role.DATA, data);
@@ -117,7 +119,8 @@ public final class DeviceService implements LinkService {
             request.reply(failed(DeviceFailure.Kind.NOT_OPEN, "the device is not open on this link"));
             return;
         }
-        long bytes = request.frame().bulkBytes() + (long) Math.clamp(asked.getRead().getBytes(), 0, Frame.BULK_MAX);
+        long bytes = request.frame().bulkBytes()
+                + (long) (asked.hasVerify() ? Frame.BULK_MAX : Math.clamp(asked.getRead().getBytes(), 0, Frame.BULK_MAX));
         if (!budget.take(bytes, session.hasOneCall())) {
             session.leave();
             // A mount of an older version opens the device again, which waits for its other calls.
@@ -186,6 +189,9 @@ public final class DeviceService implements LinkService {
                 case READ -> {
                     return read(device, asked, request);
                 }
+                case VERIFY -> {
+                    return request.frame(reply(device).setIntact(isIntact(device, asked.getVerify())).build(), 0);
+                }
                 case WRITE -> device.write(asked.getWrite().getByteOffset(), MemorySegment.ofBuffer(request.frame().bulk()));
                 case FLUSH -> device.flush();
                 case START_WRITE_BACK -> device.startWriteBack();
@@ -216,6 +222,21 @@ public final class DeviceService implements LinkService {
             frame.release();
             throw e;
         }
+    }
+
+    /// Reads past the page cache, which keeps showing pages whose write-back has failed.
+    private static boolean isIntact(BlockDevice device, VerifyWrites asked) throws DeviceException {
+        int block = device.blockBytes();
+        try (var arena = Arena.ofConfined()) {
+            var buffer = arena.allocate(Frame.BULK_MAX + 2L * block, block);
+            for (var range : asked.getRangesList()) {
+                long offset = range.getByteOffset();
+                long lead = Math.floorMod(offset, block);
+                device.readUncached(offset - lead, buffer.asSlice(0, Math.ceilDiv(lead + range.getBytes(), block) * block));
+                if (!UnflushedWrites.range(offset, buffer.asSlice(lead, range.getBytes())).equals(range)) return false;
+            }
+        }
+        return true;
     }
 
     private DeviceReply.Builder reply(BlockDevice device) {

@@ -7,6 +7,8 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Extent;
 import dev.cairn.block.FencedException;
+import dev.cairn.block.UnreachableException;
+import dev.cairn.block.WritesLostException;
 import dev.cairn.proto.DeviceFailure;
 import dev.cairn.proto.DeviceLabel;
 import dev.cairn.proto.DeviceReply;
@@ -15,6 +17,7 @@ import dev.cairn.proto.FlushDevice;
 import dev.cairn.proto.OpenDevice;
 import dev.cairn.proto.ReadBytes;
 import dev.cairn.proto.StartWriteBack;
+import dev.cairn.proto.VerifyWrites;
 import dev.cairn.proto.WriteBytes;
 import java.lang.foreign.MemorySegment;
 import java.security.SecureRandom;
@@ -26,11 +29,13 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
+import java.util.concurrent.locks.ReentrantReadWriteLock;
 
 /// A device of another node, for one mount. When the link is lost, a call goes on over the next one: everything may be done
 /// twice. It waits for a link only so long, and for the device without end, as at a local one.
 public final class RemoteDevice implements BlockDevice {
     private static final long BUSY_NANOS_MIN = 2_000_000, BUSY_NANOS_MAX = 200_000_000;
+    private static final int VERIFIED_AT_ONCE = 256;
 
     /// The device as it is open over one link.
     private static final class Session {
@@ -57,6 +62,10 @@ public final class RemoteDevice implements BlockDevice {
     private final Duration patience;
     private final long opener = new SecureRandom().nextLong();
     private final UnflushedWrites unflushed = new UnflushedWrites();
+    /// Writes share it. A verification takes it alone, so that no write changes the bytes that it compares.
+    private final ReentrantReadWriteLock verifying = new ReentrantReadWriteLock();
+    /// Fails every later flush, because nothing tells whose writes are gone.
+    private volatile String lost;
     private volatile Session session;
     private volatile long blocks;
 
@@ -109,19 +118,43 @@ public final class RemoteDevice implements BlockDevice {
 
     @Override
     public void write(long byteOffset, MemorySegment from) throws DeviceException {
-        for (long at = 0; at < from.byteSize(); at += Frame.BULK_MAX) {
-            var part = from.asSlice(at, Math.min(Frame.BULK_MAX, from.byteSize() - at));
-            var reply = call(DeviceRequest.newBuilder().setWrite(WriteBytes.newBuilder().setByteOffset(byteOffset + at)), part, MemorySegment.NULL);
-            unflushed.acknowledged(reply.getIncarnation());
+        verifying.readLock().lock();
+        try {
+            for (long at = 0; at < from.byteSize(); at += Frame.BULK_MAX) {
+                var part = from.asSlice(at, Math.min(Frame.BULK_MAX, from.byteSize() - at));
+                var write = DeviceRequest.newBuilder().setWrite(WriteBytes.newBuilder().setByteOffset(byteOffset + at));
+                unflushed.acknowledged(call(write, part, MemorySegment.NULL).getIncarnation(), byteOffset + at, part);
+            }
+        } finally {
+            verifying.readLock().unlock();
         }
     }
 
     @Override
     public void flush() throws DeviceException {
-        long begun = unflushed.flushBegins();
-        var reply = call(DeviceRequest.newBuilder().setFlush(FlushDevice.getDefaultInstance()));
-        if (!unflushed.flushed(reply.getIncarnation(), begun)) throw new DeviceException(name()
-                + ": its node has restarted since the last flush, so writes before that may be lost; nothing is promised until the device is opened again");
+        long mark = unflushed.flushBegins();
+        long incarnation = call(DeviceRequest.newBuilder().setFlush(FlushDevice.getDefaultInstance())).getIncarnation();
+        if (!unflushed.vouches(incarnation, mark)) verify(incarnation, mark);
+        unflushed.forget(mark);
+        if (lost != null) throw new WritesLostException(name() + ": its node has restarted since the last flush, and " + lost);
+    }
+
+    /// Follows a flush: an earlier incarnation's writes that the device has now are durable.
+    private void verify(long incarnation, long mark) throws DeviceException {
+        verifying.writeLock().lock();
+        try {
+            var ranges = unflushed.inDoubt(incarnation, mark);
+            for (int at = 0; at < ranges.size() && lost == null; at += VERIFIED_AT_ONCE) {
+                var some = VerifyWrites.newBuilder().addAllRanges(ranges.subList(at, Math.min(ranges.size(), at + VERIFIED_AT_ONCE)));
+                if (!call(DeviceRequest.newBuilder().setVerify(some)).getIntact()) lost = "earlier writes are not on the device";
+            }
+        } catch (FencedException | UnreachableException e) {
+            throw e;
+        } catch (DeviceException e) {
+            lost = "earlier writes cannot be verified (" + e.getMessage() + ")";
+        } finally {
+            verifying.writeLock().unlock();
+        }
     }
 
     @Override
@@ -171,7 +204,7 @@ public final class RemoteDevice implements BlockDevice {
                 if (reply.getFailure().getKind() != DeviceFailure.Kind.NOT_OPEN || overdue) return checked(reply);
                 open.closed = true;
             } catch (LinkException e) {
-                if (!link.ended().toCompletableFuture().isDone()) throw new DeviceException(name() + ": " + e.getMessage(), e);
+                if (!link.ended().toCompletableFuture().isDone()) throw new UnreachableException(name() + ": " + e.getMessage(), e);
             }
             if (lostNanos == 0) lostNanos = System.nanoTime();
         }
@@ -181,12 +214,12 @@ public final class RemoteDevice implements BlockDevice {
         try {
             return client.link().toCompletableFuture().get(Math.max(0, waitNanos), TimeUnit.NANOSECONDS);
         } catch (TimeoutException e) {
-            throw new DeviceException("%s: cannot be reached for %d s: %s".formatted(name(), patience.toSeconds(), client.trouble().orElse("the link comes and goes")), e);
+            throw new UnreachableException("%s: cannot be reached for %d s: %s".formatted(name(), patience.toSeconds(), client.trouble().orElse("the link comes and goes")), e);
         } catch (ExecutionException e) {
-            throw new DeviceException(name() + ": " + e.getCause().getMessage(), e);
+            throw new UnreachableException(name() + ": " + e.getCause().getMessage(), e);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
-            throw new DeviceException(name() + ": interrupted while waiting for a link", e);
+            throw new UnreachableException(name() + ": interrupted while waiting for a link", e);
         }
     }
 
@@ -233,7 +266,11 @@ public final class RemoteDevice implements BlockDevice {
     private DeviceReply checked(DeviceReply reply) throws DeviceException {
         if (reply.hasFailure()) {
             var why = client.addresses() + ": " + reply.getFailure().getWhy();
-            throw reply.getFailure().getKind() == DeviceFailure.Kind.FENCED ? new FencedException(why) : new DeviceException(why);
+            throw switch (reply.getFailure().getKind()) {
+                case FENCED -> new FencedException(why);
+                case NOT_OPEN -> new UnreachableException(why, null);
+                case DEVICE, UNRECOGNIZED -> new DeviceException(why);
+            };
         }
         blocks = reply.getBlocks();
         return reply;

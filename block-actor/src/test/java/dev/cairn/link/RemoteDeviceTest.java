@@ -13,6 +13,7 @@ import dev.cairn.block.Extent;
 import dev.cairn.block.FencedException;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.ShutOutException;
+import dev.cairn.block.WritesLostException;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.proto.DeviceSession;
 import dev.cairn.proto.FindMount;
@@ -262,16 +263,45 @@ class RemoteDeviceTest {
     }
 
     @Test
-    void a_flush_across_a_new_start_of_the_node_fails() throws Exception {
+    void a_new_start_of_the_node_loses_nothing_that_its_machine_has_kept() throws Exception {
         var device = open();
-        var careful = open(new DeviceUser(2, 1), Duration.ofSeconds(20));
-        device.write(0, filled(1, 1));
-        careful.write(BLOCK, filled(1, 1));
-        careful.flush();
+        device.write(0, filled(700, 1));
+        var last = filled(1, 0);
+        last.asSlice(0, 10).fill((byte) 2);
+        device.write(700 * BLOCK, last);
+        device.write(700 * BLOCK + 10, filled(1, 3).asSlice(0, 20));
         server.close();
         serve();
-        assertThatThrownBy(device::flush).isInstanceOf(DeviceException.class).hasMessageContaining("has restarted");
-        assertThatThrownBy(device::flush).isInstanceOf(DeviceException.class);
+        device.write(700 * BLOCK + 30, filled(1, 4).asSlice(0, 20));
+        device.flush();
+        assertThat(medium.flushes()).isEqualTo(1);
+    }
+
+    @Test
+    void a_flush_fails_when_the_page_cache_shows_writes_that_the_device_lacks() throws Exception {
+        var device = open();
+        device.write(0, filled(1, 1));
+        server.close();
+        serve(DeviceGate.start(KIT.system(), new ForwardingDevice(medium) {
+            @Override
+            public void readUncached(long byteOffset, MemorySegment into) {
+                into.fill((byte) 0);
+            }
+        }), false, io);
+        assertThatThrownBy(device::flush).isInstanceOf(WritesLostException.class);
+    }
+
+    @Test
+    void a_flush_across_a_power_loss_of_the_node_fails() throws Exception {
+        var device = open();
+        var careful = open(new DeviceUser(2, 1), Duration.ofSeconds(20));
+        careful.write(BLOCK, filled(1, 1));
+        careful.flush();
+        device.write(0, filled(1, 1));
+        server.close();
+        serve(DeviceGate.start(KIT.system(), medium.flushedOnly(medium.recording().now())), false, io);
+        assertThatThrownBy(device::flush).isInstanceOf(WritesLostException.class).hasMessageContaining("has restarted");
+        assertThatThrownBy(device::flush).isInstanceOf(WritesLostException.class);
         careful.write(BLOCK, filled(1, 2));
         careful.flush();
     }

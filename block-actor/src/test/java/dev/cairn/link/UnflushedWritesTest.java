@@ -1,87 +1,79 @@
 package dev.cairn.link;
 
-import java.util.ArrayList;
-import java.util.List;
-import java.util.SplittableRandom;
-import org.junit.jupiter.api.RepeatedTest;
-import org.junit.jupiter.api.RepetitionInfo;
-import org.junit.jupiter.api.Test;
-
 import static org.assertj.core.api.Assertions.assertThat;
 
-class UnflushedWritesTest {
-    private final UnflushedWrites writes = new UnflushedWrites();
+import java.lang.foreign.MemorySegment;
+import java.util.Arrays;
+import java.util.SplittableRandom;
+import org.junit.jupiter.api.Test;
 
-    private boolean flush(long by) {
-        return writes.flushed(by, writes.flushBegins());
+class UnflushedWritesTest {
+    private static final int BLOCK = 4096;
+    private static final int BLOCKS = 16;
+
+    private UnflushedWrites writes = new UnflushedWrites();
+    private byte[] device = new byte[BLOCKS * BLOCK];
+
+    private void write(long incarnation, int offset, byte... bytes) {
+        System.arraycopy(bytes, 0, device, offset, bytes.length);
+        writes.acknowledged(incarnation, offset, MemorySegment.ofArray(bytes));
+    }
+
+    private boolean isIntact(long incarnation) {
+        return writes.inDoubt(incarnation, writes.flushBegins()).stream().allMatch(range -> range.equals(UnflushedWrites.range(
+                range.getByteOffset(), MemorySegment.ofArray(device).asSlice(range.getByteOffset(), range.getBytes()))));
     }
 
     @Test
-    void a_flush_fails_when_the_node_has_started_anew_since_a_write() {
-        writes.acknowledged(1);
-        assertThat(flush(2)).isFalse();
-        assertThat(flush(2)).as("the next one, too").isFalse();
+    void a_flush_vouches_only_for_the_writes_of_its_own_incarnation() {
+        write(1, 0, (byte) 1);
+        assertThat(writes.vouches(1, writes.flushBegins())).isTrue();
+        write(2, 1, (byte) 1);
+        assertThat(writes.vouches(2, writes.flushBegins())).isFalse();
     }
 
     @Test
     void a_new_start_harms_nobody_whose_writes_were_flushed() {
-        writes.acknowledged(1);
-        assertThat(flush(1)).isTrue();
-        assertThat(flush(2)).isTrue();
-        writes.acknowledged(2);
-        assertThat(flush(2)).isTrue();
+        write(1, 0, (byte) 1);
+        writes.forget(writes.flushBegins());
+        write(2, 1, (byte) 1);
+        assertThat(writes.vouches(2, writes.flushBegins())).isTrue();
     }
 
     @Test
     void a_write_during_the_flush_waits_for_the_next_one() {
-        long begun = writes.flushBegins();
-        writes.acknowledged(1);
-        assertThat(writes.flushed(1, begun)).isTrue();
-        assertThat(flush(2)).isFalse();
+        long mark = writes.flushBegins();
+        write(1, 0, (byte) 1);
+        writes.forget(mark);
+        assertThat(writes.vouches(2, writes.flushBegins())).isFalse();
     }
 
-    /// Replies of several threads arrive in any order. Each start of the node loses what it has not flushed by then. No flush may
-    /// succeed whose writes are lost.
-    @RepeatedTest(2000)
-    void no_flush_promises_what_a_new_start_has_lost(RepetitionInfo run) {
-        var random = new SplittableRandom(run.getCurrentRepetition());
-        record Write(long by, boolean[] durable, boolean[] lost) {}
-        record Flush(long by, long begun, List<Write> covers) {}
-        var written = new ArrayList<Write>();
-        var heard = new ArrayList<Write>();
-        var replies = new ArrayList<Object>();
-        long now = 1;
-        for (int step = 0; step < 40; step++) {
-            switch (random.nextInt(6)) {
-                case 0, 1 -> {
-                    var write = new Write(now, new boolean[1], new boolean[1]);
-                    written.add(write);
-                    replies.add(write);
-                }
-                case 2 -> {
-                    var flush = new Flush(now, writes.flushBegins(), List.copyOf(heard));
-                    written.forEach(write -> write.durable[0] |= !write.lost[0]);
-                    replies.add(flush);
-                }
-                case 3 -> {
-                    if (random.nextInt(4) > 0) break;
-                    now++;
-                    written.forEach(write -> write.lost[0] |= !write.durable[0]);
-                }
-                default -> {
-                    if (replies.isEmpty()) break;
-                    switch (replies.remove(random.nextInt(replies.size()))) {
-                        case Write write -> {
-                            writes.acknowledged(write.by);
-                            heard.add(write);
-                        }
-                        case Flush flush -> {
-                            if (writes.flushed(flush.by, flush.begun)) assertThat(flush.covers).noneMatch(write -> write.lost[0]);
-                        }
-                        default -> throw new AssertionError();
-                    }
+    /// Files get whole blocks, and appends into the zeros of their last block.
+    @Test
+    void verification_passes_when_all_bytes_survived_and_fails_when_any_byte_did_not() {
+        for (int seed = 0; seed < 100; seed++) {
+            var random = new SplittableRandom(seed);
+            writes = new UnflushedWrites();
+            device = new byte[BLOCKS * BLOCK];
+            for (int block = 0; block < BLOCKS; block++) {
+                int used = random.nextInt(BLOCK + 1);
+                write(1, block * BLOCK, Arrays.copyOf(bytes(random, used), BLOCK));
+                while (used < BLOCK && random.nextBoolean()) {
+                    var more = bytes(random, 1 + random.nextInt(BLOCK - used));
+                    write(1, block * BLOCK + used, more);
+                    used += more.length;
                 }
             }
+            assertThat(isIntact(2)).as("seed %d", seed).isTrue();
+            device[random.nextInt(device.length)] ^= 1;
+            assertThat(isIntact(2)).as("seed %d", seed).isFalse();
         }
+    }
+
+    /// Half of the bytes are zero, so that contents can look like padding.
+    private static byte[] bytes(SplittableRandom random, int count) {
+        var bytes = new byte[count];
+        for (int i = 0; i < count; i++) bytes[i] = (byte) random.nextInt(2);
+        return bytes;
     }
 }
