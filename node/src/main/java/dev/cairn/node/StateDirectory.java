@@ -2,11 +2,13 @@ package dev.cairn.node;
 
 import dev.cairn.node.text.Json;
 import dev.cairn.proto.RunningNode;
+import dev.cairn.quorum.journal.FileTree;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.channels.FileChannel;
 import java.nio.channels.FileLock;
 import java.nio.channels.OverlappingFileLockException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
@@ -57,7 +59,7 @@ public record StateDirectory(Path dir) {
 
     /// Replaces `node.conf`, whole or not at all.
     public void configure(NodeConfig config) throws IOException {
-        Files.move(Files.writeString(dir.resolve("node.conf.new"), config.toHocon()), config(), StandardCopyOption.ATOMIC_MOVE);
+        FileTree.replace(config(), "node.conf.new", config.toHocon().getBytes(StandardCharsets.UTF_8));
     }
 
     // ---- the node's side

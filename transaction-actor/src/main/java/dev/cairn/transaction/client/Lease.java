@@ -23,8 +23,12 @@ final class Lease {
         over = true;
     }
 
+    private boolean holds() {
+        return !over && System.nanoTime() - endNanos < 0;
+    }
+
     private void await(BlockDevice device) throws DeviceException {
-        while (over || System.nanoTime() - endNanos >= 0) {
+        while (!holds()) {
             if (over) throw new DeviceException(device.name() + ": the mount has ended, or was given up");
             LockSupport.parkNanos(LOOK_AGAIN_NANOS);
         }
@@ -48,8 +52,7 @@ final class Lease {
 
         @Override
         public boolean readWithoutWaiting(long byteOffset, MemorySegment into) throws DeviceException {
-            await(device);
-            return super.readWithoutWaiting(byteOffset, into);
+            return holds() && super.readWithoutWaiting(byteOffset, into);
         }
 
         @Override

@@ -1,0 +1,25 @@
+package dev.cairn.transaction.client;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.simulated.SimulatedDevice;
+import java.lang.foreign.Arena;
+import java.time.Duration;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+
+class LeaseTest {
+    @Test
+    @Timeout(value = 60, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+    void a_read_that_must_not_wait_does_not_wait_for_the_lease() throws DeviceException {
+        var lease = new Lease();
+        var device = lease.guard(SimulatedDevice.create("data", 4096, 1));
+        try (var arena = Arena.ofConfined()) {
+            var block = arena.allocate(4096, 4096);
+            assertThat(device.readWithoutWaiting(0, block)).isFalse();
+            lease.until(System.nanoTime() + Duration.ofHours(1).toNanos());
+            assertThat(device.readWithoutWaiting(0, block)).isTrue();
+        }
+    }
+}
