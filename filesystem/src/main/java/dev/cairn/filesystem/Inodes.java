@@ -146,6 +146,12 @@ public final class Inodes {
         storeDataSeq(tx, inode);
     }
 
+    /// The operation tells its caller the file's data_version, so it is answered only when that version is committed. After a crash the
+    /// count goes on from the committed version, and would give an uncommitted one to other contents. Version 0 is always an empty file.
+    public static void publishVersion(Tx tx, Inode inode) {
+        if (inode.dataVersion > 0) tx.answerAfterCommit(inode.dataSeq);
+    }
+
     /// Says "look at the contents again" without a new version: a truncation to the size the file has already.
     public static void storeDataSeq(Tx tx, Inode inode) {
         long seq = tx.seq();

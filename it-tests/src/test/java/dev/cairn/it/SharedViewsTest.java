@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.filesystem.Keys;
+import dev.cairn.transaction.mount.Loss;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -139,7 +140,7 @@ class SharedViewsTest extends OnTwoMounts {
         var file = Files.writeString(a.resolve("file"), "x");
         long ino = (Long) Files.getAttribute(file, "unix:ino");
         try (var open = FileChannel.open(file, StandardOpenOption.WRITE)) {
-            mounts.a.lost(List.of(Keys.inode(ino)));
+            mounts.a.lost(new Loss("a test", List.of(Keys.inode(ino)), List.of()));
             assertThatThrownBy(() -> open.force(true)).isInstanceOf(IOException.class);
             open.force(true);
         }

@@ -29,7 +29,7 @@ import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.client.MountClient;
-import dev.cairn.transaction.items.Key;
+import dev.cairn.transaction.mount.Loss;
 import dev.cairn.transaction.mount.MountEvent;
 import dev.cairn.transaction.mount.MountListener;
 import dev.cairn.transaction.mount.Operation;
@@ -113,7 +113,7 @@ final class SimulatedVolume implements AutoCloseable {
             public void leaseOver() {}
 
             @Override
-            public void lost(Iterable<Key> items) {}
+            public void lost(Loss loss) {}
 
             @Override
             public long[] inUse(long[] inos) {

@@ -49,6 +49,10 @@ public interface Tx extends Items {
     /// The seq of the open transaction. meta_seq and data_seq of what is changed now.
     long seq();
 
+    /// Holds the operation's answer back until the transaction with this seq is committed; the answer is EIO if that fails. It is for
+    /// results that a crash must not take back. A view without uncommitted changes has nothing to wait for.
+    default void answerAfterCommit(long seq) {}
+
     /// The horizon of walk-inodes: whatever was done before the operation began has at most this seq and is committed, on every
     /// mount, and nothing will be written at or below it any more.
     long horizon();

@@ -65,6 +65,8 @@ public final class Archive {
         var inode = Inodes.loadRegular(tx, ino);
         if (!endsWell(inode, offset + length)) throw EINVAL.failure();
         if (version != inode.dataVersion) throw ESTALE.failure();
+        // The caller may have counted its own writes instead of asking for the version.
+        Inodes.publishVersion(tx, inode);
         if (inode.truncating()) {
             Attributes.step(tx, inode);
             return 0;

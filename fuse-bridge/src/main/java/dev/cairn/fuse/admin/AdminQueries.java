@@ -5,6 +5,7 @@ import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.MessageLite;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Digests;
+import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.Retention;
 import dev.cairn.filesystem.Xattrs;
@@ -154,6 +155,7 @@ final class AdminQueries {
 
     private static StatMoreReply stat(AdminCall call, Tx tx) {
         var inode = Attributes.get(tx, call.ino());
+        Inodes.publishVersion(tx, inode);
         var stat = StatMoreReply.newBuilder().setIno(inode.ino).setMetaSeq(inode.metaSeq)
                 .setDataSeq(inode.dataSeq).setDataVersion(inode.dataVersion).setOnlineBlocks(inode.onlineBlocks)
                 .setOfflineBlocks(inode.offlineBlocks).setCrtimeSec(inode.crtimeSec).setCrtimeNsec(inode.crtimeNsec)

@@ -2,7 +2,7 @@ package dev.cairn.fuse.cache;
 
 import dev.cairn.filesystem.Keys;
 import dev.cairn.fuse.transport.KernelCache;
-import dev.cairn.transaction.items.Key;
+import dev.cairn.transaction.mount.Loss;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.HashMap;
@@ -92,8 +92,8 @@ public final class Coherence {
         });
     }
 
-    public void lost(Iterable<Key> items) {
-        for (var item : items) {
+    public void lost(Loss loss) {
+        for (var item : loss.items()) {
             long ino = Keys.inodeOf(item);
             if (ino != 0) lost.add(ino);
         }

@@ -1,7 +1,7 @@
 package dev.cairn.fuse.mount;
 
 import dev.cairn.fuse.cache.Coherence;
-import dev.cairn.transaction.items.Key;
+import dev.cairn.transaction.mount.Loss;
 import dev.cairn.transaction.mount.MountListener;
 import java.util.function.Consumer;
 
@@ -24,8 +24,8 @@ public abstract class KernelListener implements MountListener {
     }
 
     @Override
-    public final void lost(Iterable<Key> items) {
-        if (kernel != null) kernel.lost(items);
+    public final void lost(Loss loss) {
+        if (kernel != null) kernel.lost(loss);
     }
 
     @Override

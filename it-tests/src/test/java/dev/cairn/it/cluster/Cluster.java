@@ -152,7 +152,7 @@ final class Cluster {
     void fault() {
         if (calm) return;
         var machine = machines.get(random.nextInt(machines.size()));
-        switch (random.nextInt(15)) {
+        switch (random.nextInt(16)) {
             case 0 -> {
                 say("the server dies");
                 endServer();
@@ -187,6 +187,7 @@ final class Cluster {
                 twins.computeIfAbsent(twins.size() + 1L, rid -> new Twin(this, machine, rid));
             }
             case 13 -> journalFullUntil = now + random.nextLong(10 * SECOND);
+            case 14 -> machine.loseWrites();
             default -> machine.reconnect();
         }
     }

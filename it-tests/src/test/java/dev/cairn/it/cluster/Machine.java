@@ -1,7 +1,9 @@
 package dev.cairn.it.cluster;
 
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.FencedException;
 import dev.cairn.block.ForwardingDevice;
+import dev.cairn.block.WritesLostException;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Directories;
@@ -19,9 +21,9 @@ import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
-import dev.cairn.transaction.items.Key;
 import dev.cairn.transaction.mount.CommitWriter;
 import dev.cairn.transaction.mount.CoordinatorMeters;
+import dev.cairn.transaction.mount.Loss;
 import dev.cairn.transaction.mount.MergeWorker;
 import dev.cairn.transaction.mount.MountCore;
 import dev.cairn.transaction.mount.MountEffect;
@@ -60,6 +62,8 @@ final class Machine extends Cluster.Process implements MountListener {
     /// That the last call was part of.
     long transaction;
     private boolean failed;
+    /// The rid of the mount whose unflushed writes are gone.
+    private long writesLostOf;
     boolean stopping;
     private int connection;
     private boolean connected;
@@ -84,6 +88,7 @@ final class Machine extends Cluster.Process implements MountListener {
         programs = new Programs(this, cluster, kernel);
         background = 0;
         mount();
+        take(new MountEvent.Start(0));
         reconnect();
         tick(process);
         cluster.say("machine %d starts as %x".formatted(nr, rid));
@@ -104,7 +109,6 @@ final class Machine extends Cluster.Process implements MountListener {
                 new TrackedDevice(new Fenced(cluster.data, rid), task -> onIo(of, task)), until -> leaseEndNanos = until, () -> {},
                 new BlockCache(new Fenced(cluster.metadata, 0), Cluster.FSID, 1 << 20, new SimpleMeterRegistry(), Tags.empty()),
                 task -> onIo(of, task), task -> onIo(of, task), 1 << 20, Duration.ofSeconds(5), 3, new CoordinatorMeters(new SimpleMeterRegistry()), this));
-        take(new MountEvent.Start(0));
     }
 
     void take(MountEvent event) {
@@ -161,6 +165,12 @@ final class Machine extends Cluster.Process implements MountListener {
         var server = cluster.server;
         if (Link.End.BROKEN.provesExit()) cluster.soon(server, MILLI, () -> server.processEnded("node" + nr, of));
         cutOff(time);
+    }
+
+    /// The machine that serves the devices has lost power.
+    void loseWrites() {
+        cluster.say("mount %x loses its unflushed writes".formatted(rid));
+        writesLostOf = rid;
     }
 
     void cutOff(long time) {
@@ -232,11 +242,14 @@ final class Machine extends Cluster.Process implements MountListener {
                 case MountEffect.Discard(var blocks) -> onIo(its, () -> later(new MountEvent.Discarded(blocks)));
                 case MountEffect.ForgoDiscard _, MountEffect.DeferDiscards _ -> {}
                 case MountEffect.EndDiscards(var then) -> later(then);
-                case MountEffect.MountAgain(var operations) -> {
+                case MountEffect.MountAgain(var operations, var leaseLeft) -> {
                     cluster.say("mount %x was given up".formatted(rid));
+                    cluster.fenced.add(rid);
                     rid += 1 << 16;
                     mount();
-                    operations.forEach(mount::take);
+                    var next = mount;
+                    operations.forEach(next::take);
+                    cluster.at(cluster.now + leaseLeft.toNanos(), its, () -> next.take(new MountEvent.Start(settings.rid())));
                 }
             }
         }
@@ -274,7 +287,14 @@ final class Machine extends Cluster.Process implements MountListener {
         }
 
         private void admit() throws DeviceException {
-            if (cluster.fenced.contains(of)) throw new DeviceException("mount %x is fenced".formatted(of));
+            if (cluster.fenced.contains(of)) throw new FencedException("mount %x is fenced".formatted(of));
+        }
+
+        @Override
+        public void flush() throws DeviceException {
+            admit();
+            if (of == writesLostOf && !cluster.calm) throw new WritesLostException("the node that serves the device has restarted");
+            super.flush();
         }
 
         @Override
@@ -302,7 +322,8 @@ final class Machine extends Cluster.Process implements MountListener {
 
     @Override
     public void failed(String why) {
-        if (why.contains("invariant")) throw new AssertionError(why);
+        // No device fails here, so a mount survives whatever happens to its flushes.
+        if (why.contains("invariant") || why.contains("flush")) throw new AssertionError(why);
         cluster.say("mount %x: %s".formatted(rid, why));
         failed = true;
         // As an operator would: mount again.
@@ -332,7 +353,7 @@ final class Machine extends Cluster.Process implements MountListener {
     }
 
     @Override
-    public void lost(Iterable<Key> items) {
+    public void lost(Loss loss) {
         kernel.unprotected.addAll(kernel.all());
         kernel.attributes.clear();
     }

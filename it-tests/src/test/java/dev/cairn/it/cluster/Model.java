@@ -4,7 +4,9 @@ import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Errno;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.TreeMap;
 import java.util.TreeSet;
 
@@ -50,6 +52,8 @@ final class Model {
 
     private TreeMap<Long, Node> nodes = new TreeMap<>();
     private final List<Done> history = new ArrayList<>();
+    /// The contents, by inode number and data_version.
+    private final Map<List<Long>, List<Long>> versions = new HashMap<>();
 
     Model() {
         clear();
@@ -81,6 +85,13 @@ final class Model {
                 throw new AssertionError("%s by %x in %d was answered %s, which only what %x had not committed explains: without it, %s"
                         .formatted(done.what, done.rid, done.transaction, done.answer, rid, now));
         }
+    }
+
+    /// A program has been told a file's data_version. No loss takes that back.
+    void versionSeen(long ino, long version, List<Long> contents) {
+        var before = versions.putIfAbsent(List.of(ino, version), contents);
+        if (before != null && !before.equals(contents))
+            throw new AssertionError("data_version %d of inode %d named %s, and now names %s".formatted(version, ino, before, contents));
     }
 
     // ---- what calls do

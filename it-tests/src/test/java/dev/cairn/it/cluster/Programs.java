@@ -4,6 +4,7 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Directories;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.data.DataIo;
 import dev.cairn.filesystem.data.DataPlan;
@@ -78,7 +79,7 @@ final class Programs {
         long dir = any(true), otherDir = any(true), file = any(false);
         var name = "n" + random.nextInt(NAMES);
         var otherName = "n" + random.nextInt(NAMES);
-        switch (cluster.heavy && program == 0 ? 19 : random.nextInt(22)) {
+        switch (cluster.heavy && program == 0 ? 19 : random.nextInt(23)) {
             case 0, 1, 2 -> make(program, dir, name, random.nextInt(4) == 0);
             case 3 -> remove(program, dir, name, false);
             case 4 -> remove(program, dir, name, true);
@@ -114,6 +115,10 @@ final class Programs {
             }
             case 18 -> sync(program);
             case 19, 20 -> tag(program, random.nextBoolean() && file != 0 ? file : dir, random.nextInt(3) > 0);
+            case 21 -> {
+                if (file != 0) version(program, file);
+                else work(program);
+            }
             default -> {
                 long ino = random.nextBoolean() ? file : dir;
                 if (ino != 0 && ino != Inode.ROOT_INO && !dataInUse.contains(ino)
@@ -217,6 +222,26 @@ final class Programs {
             var inode = Attributes.get(tx, ino);
             return inode.isDirectory() ? "directory of " + inode.entries : "%d links, %d bytes".formatted(inode.nlink, inode.size);
         }, Model.attributes(ino), answer -> kernel.attributes.put(ino, answer));
+    }
+
+    /// As `cairn stat`.
+    private void version(int program, long ino) {
+        var what = "version of " + ino;
+        begin(program, what);
+        var contents = new ArrayList<Long>();
+        machine.call(what, Operation.Hold.READ, tx -> {
+            var inode = Attributes.get(tx, ino);
+            Inodes.publishVersion(tx, inode);
+            contents.clear();
+            contents.addAll(cluster.model.contents(ino));
+            return String.valueOf(inode.dataVersion);
+        }, version -> {
+            cluster.model.versionSeen(ino, Long.parseLong(version), contents);
+            end(program);
+        }, errno -> {
+            if (!excused(errno) && !isStale(program, errno)) throw new AssertionError("%s by %x: %s".formatted(what, machine.rid, errno));
+            end(program);
+        });
     }
 
     /// Large values fill a machine.transaction within a few calls, and close it for everybody until it has passed.

@@ -150,10 +150,13 @@ public final class TreeWriter implements AutoCloseable {
         for (var xattr : inode.getXattrsList())
             check(TreeCalls.setXattr(path, Catalogue.bytes(xattr.getName()), xattr.getValue().toByteArray()), "set " + xattr.getName() + " of", name);
         var contents = Restore.newBuilder();
-        if (TreeReader.isFile(inode.getMode()) && inode.getDataVersion() > 0 && volume.look(ino).getDataVersion() == 0)
+        var file = TreeReader.isFile(inode.getMode()) ? volume.look(ino) : null;
+        if (file != null && inode.getDataVersion() > 0 && file.getDataVersion() == 0) {
             ask(ino, AdminRequest.newBuilder().setRestore(contents.setDataVersion(inode.getDataVersion()).setSize(inode.getSize()).setOffline(inode.getSize() > 0)), name);
-        if (inode.getSize() > 0) {
-            var file = volume.look(ino);
+            // Another look would commit the new version, once for each file.
+            file = file.toBuilder().setDataVersion(inode.getDataVersion()).setSize(inode.getSize()).build();
+        }
+        if (file != null && inode.getSize() > 0) {
             volume.note(file, inode.getCopy().isEmpty() ? tier.restoredWithoutCopy(file) : tier.restored(file, TierCopy.parse(inode.getCopy())), 0);
         }
         check(TreeCalls.times(path, inode.getAtimeSec(), inode.getAtimeNsec(), inode.getMtimeSec(), inode.getMtimeNsec()), "set the times of", name);

@@ -12,6 +12,7 @@ import dev.cairn.transaction.mount.MountSettings;
 import dev.cairn.transaction.mount.MountStatus;
 import java.security.SecureRandom;
 import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -144,13 +145,15 @@ final class Coordinator {
                 case MountEffect.ForgoDiscard _ -> options.data().forgoDiscard(caller);
                 case MountEffect.DeferDiscards _ -> options.data().fsynced();
                 case MountEffect.EndDiscards(var then) -> options.data().endDiscards(caller, () -> later(then));
-                case MountEffect.MountAgain(var operations) -> {
+                case MountEffect.MountAgain(var operations, var leaseLeft) -> {
                     var next = mount = new Mount();
                     operations.forEach(next::take);
+                    var leaseEnded = new CompletableFuture<Void>().completeOnTimeout(null, leaseLeft.toNanos(), TimeUnit.NANOSECONDS);
                     // The server takes the next registration as the proof that nothing of this mount is written any more.
                     options.metadata().fence(caller.rid(), Long.MAX_VALUE).thenCombine(options.data().fence(caller.rid(), Long.MAX_VALUE),
                             (_, _) -> caller)
-                            .thenCompose(_ -> options.letIn().get()).thenRun(() -> next.later(new MountEvent.Start(caller.rid())));
+                            .thenCompose(_ -> options.letIn().get()).thenAcceptBoth(leaseEnded,
+                                    (_, _) -> next.later(new MountEvent.Start(caller.rid())));
                 }
             }
         }

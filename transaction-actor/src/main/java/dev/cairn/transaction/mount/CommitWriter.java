@@ -1,7 +1,9 @@
 package dev.cairn.transaction.mount;
 
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.FencedException;
 import dev.cairn.block.ShutOutException;
+import dev.cairn.block.UnreachableException;
 import dev.cairn.transaction.mount.MountEffect.WriteCommit;
 import dev.cairn.transaction.mount.MountEvent.CommitWritten;
 import dev.cairn.transaction.run.InlineRun;
@@ -31,8 +33,11 @@ public final class CommitWriter {
     }
 
     private static CommitWritten both(Exception dataError, CommitWritten run) {
-        // A node that is shut out has lost nothing in a cache. Its mount is given up, and the next one has to work.
-        return dataError == null ? run : new CommitWritten(null, dataError, !(dataError instanceof ShutOutException));
+        if (dataError == null) return run;
+        // Such a flush has not reached the device, so the commit is tried again until the mount hears that it was given up.
+        boolean keptOut = dataError instanceof ShutOutException || dataError instanceof FencedException
+                || dataError instanceof UnreachableException;
+        return new CommitWritten(null, dataError, !keptOut);
     }
 
     /// @return what went wrong, or null

@@ -19,7 +19,7 @@ import java.util.function.ToLongFunction;
 
 /// What an operator would ask about a mount's transactions.
 public final class CoordinatorMeters {
-    final Counter commitFailures, restarts, slowed, damaged, refills, leaseLapses;
+    final Counter commitFailures, restarts, slowed, damaged, refills, leaseLapses, recoveries;
     final Timer revokes;
     private final Timer commits;
     private final Counter committedItems;
@@ -39,6 +39,7 @@ public final class CoordinatorMeters {
         refills = counter("cairn.refills", "Times that this mount asked the server for blocks, beside those that commits bring");
         revokes = timer("cairn.lock.revokes", "Locks given back because another mount wants them, from the request on");
         leaseLapses = counter("cairn.lease.lapses", "Times that operations had to stop because no server renewed the lease");
+        recoveries = counter("cairn.mount.recoveries", "Times that the mount dropped its uncommitted changes and registered again");
         gauge("cairn.dirty.items", "Items not yet committed", Transactions::dirtyItems);
         gauge("cairn.dirty.bytes", "Memory that uncommitted items take", Transactions::dirtyHeapBytes);
         gauge("cairn.locks.held", "Cluster locks that this mount holds", mount -> mount.locks.heldCount());

@@ -1,6 +1,7 @@
 package dev.cairn.transaction.mount;
 
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.WritesLostException;
 import dev.cairn.proto.AbandonMerge;
 import dev.cairn.proto.MergeJob;
 import dev.cairn.proto.ServerRequest;
@@ -17,16 +18,19 @@ public final class MergeWorker {
 
     /// @param then called once, on the background thread
     public static void start(MountSettings settings, MergeJob job, Consumer<MountEvent> then) {
-        settings.background().execute(() -> then.accept(new MountEvent.MergeEnded(merge(settings, job))));
+        settings.background().execute(() -> then.accept(merge(settings, job)));
     }
 
-    private static ServerRequest.Builder merge(MountSettings settings, MergeJob job) {
+    private static MountEvent merge(MountSettings settings, MergeJob job) {
         try {
-            return ServerRequest.newBuilder().setCompleteMerge(MergeRun.merge(job, settings.metadata(), settings.fsid()));
+            var done = MergeRun.merge(job, settings.metadata(), settings.fsid());
+            return new MountEvent.MergeEnded(ServerRequest.newBuilder().setCompleteMerge(done));
+        } catch (WritesLostException e) {
+            return new MountEvent.WritesLost(e);
         } catch (DeviceException | RuntimeException e) {
             log.error("merge job {} is abandoned; its inputs stay as they are: {}", job.getJobId(), e.toString());
-            return ServerRequest.newBuilder().setAbandonMerge(
-                    AbandonMerge.newBuilder().setJobId(job.getJobId()).setWhy(e.toString()));
+            return new MountEvent.MergeEnded(ServerRequest.newBuilder().setAbandonMerge(
+                    AbandonMerge.newBuilder().setJobId(job.getJobId()).setWhy(e.toString())));
         }
     }
 }

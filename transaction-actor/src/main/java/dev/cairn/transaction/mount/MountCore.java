@@ -1,6 +1,7 @@
 package dev.cairn.transaction.mount;
 
 import dev.cairn.allocator.MountShare;
+import dev.cairn.block.WritesLostException;
 import dev.cairn.proto.Farewell;
 import dev.cairn.proto.Refused;
 import dev.cairn.proto.ServerMessage;
@@ -27,7 +28,8 @@ import org.slf4j.LoggerFactory;
 /// This class says which parts hear of an event, and in which order. A part calls only those that stand before it in the list of fields.
 ///
 ///     waiting for a server --registered--> serving --[lease over]--> waiting --[renewed]--> serving
-///                                             '--[fenced, or data lost in a flush]--> failed: every operation gets EIO
+///                                             |--[given up, or a restarted node lost writes]--> a new core takes over
+///                                             '--[the device failed a flush]--> failed: every operation gets EIO
 ///
 /// **The order of waiting.** Whoever waits for something in this list holds only what stands before it, so nothing waits in a
 /// circle:
@@ -113,6 +115,8 @@ public final class MountCore {
             case MountEvent.Connected _ -> session.resend(Duration.ZERO);
             case MountEvent.Heard(var message) -> heard(message);
             case MountEvent.Tick _ -> tick();
+            case MountEvent.WritesLost(var cause) -> mountAgain(cause.getMessage());
+            case MountEvent.CommitWritten(_, WritesLostException cause, _) -> mountAgain(cause.getMessage());
             case MountEvent.CommitWritten written -> {
                 commits.written(written);
                 // The kernel drops what it could not write: a later flush would succeed and mean nothing.
@@ -204,6 +208,7 @@ public final class MountCore {
                 var told = asked.request.getRegisterMount();
                 if (told.getAgain()) registration.registeredAgain(told, reply.getRegistered(), asked.atNanos);
                 else {
+                    session.registered();
                     registration.registered(reply.getRegistered(), asked.atNanos);
                     limits.follow(reply.getRegistered().getLimitsNr());
                 }
@@ -260,7 +265,7 @@ public final class MountCore {
         // The server may have given the job up meanwhile: then its inputs are as they were, and nothing is lost.
         if (request.hasCompleteMerge() || request.hasAbandonMerge())
             log.warn("the server takes no report of a merge job: {}", refused.getWhy());
-        else if (refused.getKind() == Refused.Kind.UNKNOWN_MOUNT) givenUp();
+        else if (refused.getKind() == Refused.Kind.UNKNOWN_MOUNT) mountAgain("the mount was silent for too long");
         else fail("the server refuses this mount (" + refused.getKind() + ": " + refused.getWhy() + "); unmount and mount again");
     }
 
@@ -295,20 +300,22 @@ public final class MountCore {
         settings.listener().failed(why);
     }
 
-    /// The server has given this mount up. Its locks may be others' already, and its I/O is refused.
-    private void givenUp() {
+    /// The uncommitted changes cannot become durable: the server has given the mount up, or the blocks that they refer to are lost.
+    private void mountAgain(String why) {
         if (failure != null) return;
         var again = new ArrayList<Operation>();
-        for (var operation : close("the server has given this mount up"))
+        for (var operation : close(why))
             if (operation.pin() == null) again.add(operation);
             else operation.failed(Errno.EIO);
         var lost = new ArrayList<Key>();
         for (var transaction : Arrays.asList(transactions.frozen, transactions.open))
             if (transaction != null) for (var item : transaction.items.inOrder()) lost.add(item.key());
-        log.warn("mount {} was silent for too long and has been given up; {} changed items that were not committed are lost. It mounts again by itself",
-                "%016x".formatted(settings.rid()), lost.size());
-        settings.listener().lost(lost);
-        effects.add(new MountEffect.MountAgain(again));
+        var fileLocks = openFiles.locks.all();
+        log.warn("mount {} has been given up: {}; {} changed items that were not committed and {} file locks are lost. "
+                + "It mounts again by itself", "%016x".formatted(settings.rid()), why, lost.size(), fileLocks.size());
+        settings.meters().recoveries.increment();
+        settings.listener().lost(new Loss(why, lost, fileLocks));
+        effects.add(new MountEffect.MountAgain(again, Duration.ofNanos(Math.max(0, registration.leaseEndNanos() - effects.nowNanos))));
     }
 
     /// @return the operations that were waiting

@@ -42,6 +42,9 @@ public sealed interface MountEffect {
     /// `then` comes when no discard is going on and none will begin.
     record EndDiscards(MountEvent then) implements MountEffect {}
 
-    /// The server has given this mount up. A new core takes these operations over; what is still under way here ends with EIO.
-    record MountAgain(List<Operation> operations) implements MountEffect {}
+    /// This mount cannot go on. A new core takes these operations over; what is still under way here ends with EIO.
+    ///
+    /// @param leaseLeft the new core registers only after this time. Its registration frees this mount's locks, and the kernel may answer
+    ///                  from its cache until the lease ends
+    record MountAgain(List<Operation> operations, Duration leaseLeft) implements MountEffect {}
 }

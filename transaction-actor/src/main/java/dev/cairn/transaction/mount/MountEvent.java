@@ -1,6 +1,7 @@
 package dev.cairn.transaction.mount;
 
 import dev.cairn.block.Extent;
+import dev.cairn.block.WritesLostException;
 import dev.cairn.proto.FileLockAnswer;
 import dev.cairn.proto.LockFile;
 import dev.cairn.proto.RunRef;
@@ -15,7 +16,7 @@ import java.util.function.Consumer;
 /// and the end of what a [MountEffect] has begun.
 public sealed interface MountEvent permits Operation, MountEvent.Commit, MountEvent.FindUsers, MountEvent.FileLocking, MountEvent.Ask,
         MountEvent.StopWaiting, MountEvent.Cancel, MountEvent.Stop, MountEvent.Start, MountEvent.Connected, MountEvent.Heard,
-        MountEvent.Tick, MountEvent.CommitWritten, MountEvent.MergeEnded, MountEvent.Discarded, MountEvent.Resume, MountEvent.Broken {
+        MountEvent.Tick, MountEvent.CommitWritten, MountEvent.WritesLost, MountEvent.MergeEnded, MountEvent.Discarded, MountEvent.Resume, MountEvent.Broken {
     /// Commits everything done so far (fsync, sync, umount). `done` is called once, with null or the error, when all of it is durable.
     record Commit(Consumer<Errno> done) implements MountEvent {}
 
@@ -53,8 +54,11 @@ public sealed interface MountEvent permits Operation, MountEvent.Commit, MountEv
     record Tick() implements MountEvent {}
 
     /// @param run      null when the transaction has no items, or after an error
-    /// @param dataLost the error was one of file data
+    /// @param dataLost the error was one of file data, and another try would not bring that back
     record CommitWritten(RunRef run, Exception error, boolean dataLost) implements MountEvent {}
+
+    /// A device has lost writes of this mount, and refuses all its flushes from now on.
+    record WritesLost(WritesLostException cause) implements MountEvent {}
 
     /// @param report what the server has to be told
     record MergeEnded(ServerRequest.Builder report) implements MountEvent {}

@@ -1,6 +1,5 @@
 package dev.cairn.transaction.mount;
 
-import dev.cairn.transaction.items.Key;
 import java.util.function.Consumer;
 
 /// Told by a mount, on its thread: must not block.
@@ -17,8 +16,8 @@ public interface MountListener {
     /// @param then to be run when it has been, on any thread: only then the lock goes
     void revoked(long first, long last, boolean keepsReading, Runnable then);
 
-    /// The server has given the mount up, and it goes on as a new one. The changes of these items were not committed and are lost.
-    void lost(Iterable<Key> items);
+    /// The mount goes on as a new one, without what it had not committed. No operation runs on the new mount before this returns.
+    void lost(Loss loss);
 
     /// The lease is over: others may get this mount's locks, so nothing that the kernel caches is true any more.
     void leaseOver();

@@ -135,6 +135,7 @@ final class Operations {
             admit(operation, lacking);
             admitted = true;
             operation.run(attempt);
+            if (attempt.awaitsCommit() && operation.isNonBlocking()) throw Errno.EAGAIN.failure();
         } catch (NotReady _) {
             attempt.undo();
             return false;
@@ -162,12 +163,21 @@ final class Operations {
         }
         boolean read = operation.hold() == Operation.Hold.READ;
         // From here on the object may be another operation on another thread.
-        operation.done();
+        if (attempt.awaitsCommit()) answerAfterCommit(operation);
+        else operation.done();
         // Only now: done() notes what the kernel will cache, and a revoke has to find that.
         giveBack(lacking);
         if (!read) grown();
         openFiles.tellContentsCame();
         return true;
+    }
+
+    // The operation does not run again after the commit: beside a busy writer it would never find its file committed.
+    private void answerAfterCommit(Operation operation) {
+        commits.ask(error -> {
+            if (error == null) operation.done();
+            else operation.failed(error);
+        });
     }
 
     // May the operation start in the open transaction? Section 6: allocating ones not while metadata is low.

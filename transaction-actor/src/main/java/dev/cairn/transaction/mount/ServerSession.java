@@ -40,6 +40,7 @@ final class ServerSession {
     private final Set<Consumer<ServerReply>> awaiting = new LinkedHashSet<>();
     private long lastNumber;
     private long term;
+    private boolean registered;
     private boolean ended;
 
     ServerSession(long fsid, long rid, Effects effects) {
@@ -58,8 +59,19 @@ final class ServerSession {
     long ask(ServerRequest.Builder body, Consumer<ServerReply> asker) {
         var request = body.setProtocol(PROTOCOL).setFsid(fsid).setRid(rid).setRequestNr(++lastNumber).build();
         asked.put(lastNumber, new Asked(request, asker, effects.nowNanos));
-        effects.add(new MountEffect.Send(request));
+        transmit(request);
         return lastNumber;
+    }
+
+    /// Before the registration the server would refuse anything else, and the mount would take that for having been given up.
+    private void transmit(ServerRequest request) {
+        if (registered || request.hasRegisterMount()) effects.add(new MountEffect.Send(request));
+    }
+
+    /// The server knows the mount: sends the requests that were held back.
+    void registered() {
+        registered = true;
+        resend(Duration.ZERO);
     }
 
     /// As [#ask], but `asker` gets null when the mount ends before there is an answer.
@@ -90,7 +102,7 @@ final class ServerSession {
             one.sentAtNanos = effects.nowNanos;
             // Everything else waits for these two.
             if (!one.request.hasRenewLease() && !one.request.hasRegisterMount()) one.sent++;
-            effects.add(new MountEffect.Send(one.request));
+            transmit(one.request);
         }
     }
 

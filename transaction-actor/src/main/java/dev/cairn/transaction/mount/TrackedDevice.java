@@ -3,7 +3,6 @@ package dev.cairn.transaction.mount;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.ForwardingDevice;
-import dev.cairn.block.ShutOutException;
 import java.lang.foreign.MemorySegment;
 import java.util.concurrent.Executor;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -34,8 +33,12 @@ public final class TrackedDevice extends ForwardingDevice {
 
     @Override
     public void write(long byteOffset, MemorySegment from) throws DeviceException {
-        super.write(byteOffset, from);
-        written(from.byteSize());
+        try {
+            super.write(byteOffset, from);
+        } finally {
+            // A write that fails may have been done in part.
+            written(from.byteSize());
+        }
     }
 
     private void written(long bytes) {
@@ -61,7 +64,7 @@ public final class TrackedDevice extends ForwardingDevice {
         if (!written.getAndSet(false)) return false;
         try {
             flush();
-        } catch (ShutOutException e) {
+        } catch (DeviceException e) {
             written.set(true);
             throw e;
         }

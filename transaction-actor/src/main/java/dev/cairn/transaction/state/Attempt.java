@@ -44,6 +44,7 @@ public final class Attempt implements Tx {
 
     private final List<Added> added = new ArrayList<>();
     private boolean lowSeen;
+    private boolean awaitsCommit;
     /// How many of the reserved blocks are replacements.
     private long replacements;
     /// The reservation that found no block had to leave so many in hand; -1 when none has failed.
@@ -73,6 +74,7 @@ public final class Attempt implements Tx {
         lacking.kind = Kind.BLOCKS;
         lacking.needs.begin();
         lowSeen = false;
+        awaitsCommit = false;
         replacements = 0;
         failedAtFloor = -1;
         locks.clear();
@@ -224,6 +226,16 @@ public final class Attempt implements Tx {
     @Override
     public long seq() {
         return mount.open.seq;
+    }
+
+    @Override
+    public void answerAfterCommit(long transactionSeq) {
+        awaitsCommit |= transactionSeq == mount.open.seq || (mount.frozen != null && transactionSeq == mount.frozen.seq);
+    }
+
+    /// Whether the attempt's answer has to wait: see [Tx#answerAfterCommit].
+    public boolean awaitsCommit() {
+        return awaitsCommit;
     }
 
     @Override

@@ -2,6 +2,7 @@ package dev.cairn.transaction.mount;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.block.WritesLostException;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.proto.Extent;
 import dev.cairn.proto.LeaseRenewed;
@@ -171,7 +172,25 @@ class MountCoreTest {
     @Test
     void a_mount_that_is_given_up_hands_its_waiting_operations_to_the_next() {
         var stat = stat(false);
-        assertThat(on(refusal(sentOn(stat), Refused.Kind.UNKNOWN_MOUNT))).containsExactly(new MountEffect.MountAgain(List.of(stat)));
+        assertThat(on(refusal(sentOn(stat), Refused.Kind.UNKNOWN_MOUNT)))
+                .containsExactly(new MountEffect.MountAgain(List.of(stat), Duration.ofSeconds(5)));
         assertThat(answers).isEmpty();
+    }
+
+    @Test
+    void a_mount_whose_writes_a_restarted_node_has_lost_begins_again_when_its_lease_has_ended() {
+        nowNanos = 2 * SECOND;
+        assertThat(on(new MountEvent.CommitWritten(null, new WritesLostException("restarted"), true)))
+                .containsExactly(new MountEffect.MountAgain(List.of(), Duration.ofSeconds(3)));
+    }
+
+    @Test
+    void a_new_mount_asks_the_server_nothing_before_it_is_registered() {
+        var next = new MountCore(settings(), _ -> {}, 0);
+        assertThat(next.on(new MountEvent.FindUsers(new long[] {5}, _ -> {}), 0)).isEmpty();
+        var request = ((MountEffect.Send) next.on(new MountEvent.Start(6), 0).getFirst()).request();
+        var registered = MountRegistered.newBuilder().setLeaseMillis(5000).setFirstSeq(10).setSecondSeq(11);
+        assertThat(next.on(answer(request, ServerReply.newBuilder().setRegistered(registered)), 0)).singleElement()
+                .matches(effect -> ((MountEffect.Send) effect).request().hasFindUsers());
     }
 }

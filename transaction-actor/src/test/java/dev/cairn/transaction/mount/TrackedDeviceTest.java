@@ -3,8 +3,11 @@ package dev.cairn.transaction.mount;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.FencedException;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.ShutOutException;
+import dev.cairn.block.UnreachableException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.reflect.Proxy;
@@ -33,11 +36,17 @@ class TrackedDeviceTest {
     }
 
     @Test
-    void a_flush_that_was_shut_out_fails_the_commit_but_not_the_mount_and_is_still_owed() throws Exception {
+    void a_flush_that_did_not_reach_the_device_fails_the_commit_but_not_the_mount_and_is_still_owed() throws Exception {
+        assertTriedAgain(new ShutOutException("reservation conflict"));
+        assertTriedAgain(new FencedException("the server does not know the mount"));
+        assertTriedAgain(new UnreachableException("no link", null));
+    }
+
+    private void assertTriedAgain(DeviceException refusal) throws Exception {
         var shutOut = new TrackedDevice(new ForwardingDevice(device) {
             @Override
-            public void flush() throws ShutOutException {
-                throw new ShutOutException("reservation conflict");
+            public void flush() throws DeviceException {
+                throw refusal;
             }
         }, Runnable::run);
         shutOut.write(0, MemorySegment.NULL);
