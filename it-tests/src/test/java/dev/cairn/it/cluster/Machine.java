@@ -92,13 +92,19 @@ final class Machine extends Cluster.Process implements MountListener {
         reconnect();
         tick(process);
         cluster.say("machine %d starts as %x".formatted(nr, rid));
+        format();
+    }
+
+    /// As `VolumeClient`: programs begin when the root directory is committed.
+    private void format() {
         call("format", Operation.Hold.MODIFY, tx -> {
             Namespace.makeRoot(tx, time(), 0, 0);
+            tx.answerAfterCommit(tx.seq());
             return "";
         }, _ -> {
             kernel.given(Inode.ROOT_INO, true);
             programs.start();
-        }, _ -> {});
+        }, _ -> cluster.soon(process, SECOND, this::format));
     }
 
     private void mount() {

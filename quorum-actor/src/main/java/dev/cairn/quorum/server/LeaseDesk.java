@@ -34,6 +34,8 @@ final class LeaseDesk {
     private final Map<Long, Map<Long, Boolean>> challenged = new HashMap<>();
     /// Mounts that were given up before their lease ended. Their kernels answer from their caches until it does.
     private final Set<Long> shutOut = new HashSet<>();
+    /// Every rid that this server has had fenced, also of mounts that are gone. The gates refuse them for good.
+    private final Set<Long> fenced = new HashSet<>();
     private long termStarted, lastTick;
     /// When a network returns, its mounts return one by one. The first must not cost the others their locks.
     private long reprieveEnds;
@@ -130,6 +132,7 @@ final class LeaseDesk {
     }
 
     private void fence(DecisionDraft draft, long rid) {
+        fenced.add(rid);
         var mount = state.mounts().get(rid);
         draft.fence(new Fencing.Mount(rid, mount.nodeId, mount.nodeIncarnation, mount.served, givenUp.get(rid) != Cause.LEASE_ENDED));
     }
@@ -163,6 +166,10 @@ final class LeaseDesk {
             return "mount %016x is silent, but nobody waits for it: 'cairn status' says when it is in the way".formatted(rid);
         if (!state.mounts().containsKey(rid)) return "no mount %016x is registered".formatted(rid);
         return lives(rid) ? "mount %016x works: it is in nobody's way".formatted(rid) : "mount %016x is being fenced; try again in some seconds".formatted(rid);
+    }
+
+    boolean wasFenced(long rid) {
+        return fenced.contains(rid);
     }
 
     /// Why it was given up; null when it was not, or is gone.

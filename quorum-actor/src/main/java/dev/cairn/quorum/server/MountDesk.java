@@ -31,7 +31,8 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
             draft.invalid(request, "a mount registers with a rid, a request number and the name of its node");
             return;
         }
-        if (register.getAgain()) {     // it lived through the end of its lease; its locks may be somebody else's
+        // The mount has lived through the end of its lease, or has missed the answer to its registration for that long.
+        if (register.getAgain() || leases.wasFenced(rid)) {
             draft.refuse(request, Refused.Kind.UNKNOWN_MOUNT, "mount %016x was given up".formatted(rid));
             return;
         }

@@ -12,6 +12,7 @@ import dev.cairn.proto.GetHorizon;
 import dev.cairn.proto.LockFile;
 import dev.cairn.proto.LockMode;
 import dev.cairn.proto.LockName;
+import dev.cairn.proto.Refused;
 import dev.cairn.proto.RegisterMount;
 import dev.cairn.proto.RenewLease;
 import dev.cairn.proto.ServerMessage;
@@ -89,6 +90,16 @@ class SilenceTest {
         lock(2);
         pass(1, 2);
         assertThat(fenced()).containsExactly(1L);
+    }
+
+    /// The gates would refuse all its I/O, and nobody would ever give it up again.
+    @Test
+    void a_mount_that_was_fenced_before_it_heard_of_its_registration_does_not_get_in_by_repeating_it() {
+        lock(2);
+        pass(20, 2);
+        core.fenced(1);
+        assertThat(register(1, "a", HERE).getRefused().getKind()).isEqualTo(Refused.Kind.UNKNOWN_MOUNT);
+        assertThat(register(3, "a", HERE).hasRegistered()).isTrue();
     }
 
     @Test

@@ -34,7 +34,7 @@ public final class CommitWriter {
 
     private static CommitWritten both(Exception dataError, CommitWritten run) {
         if (dataError == null) return run;
-        // Such a flush has not reached the device, so the commit is tried again until the mount hears that it was given up.
+        // Such a flush has not reached the device, so the kernel has dropped nothing. The mount tries again, or begins anew.
         boolean keptOut = dataError instanceof ShutOutException || dataError instanceof FencedException
                 || dataError instanceof UnreachableException;
         return new CommitWritten(null, dataError, !keptOut);

@@ -1,6 +1,7 @@
 package dev.cairn.transaction.mount;
 
 import dev.cairn.allocator.MountShare;
+import dev.cairn.block.FencedException;
 import dev.cairn.block.WritesLostException;
 import dev.cairn.proto.Farewell;
 import dev.cairn.proto.Refused;
@@ -47,6 +48,7 @@ import org.slf4j.LoggerFactory;
 public final class MountCore {
     private static final Logger log = LoggerFactory.getLogger(MountCore.class);
     private static final Duration RESEND_AFTER = Duration.ofSeconds(2), FAREWELL_MAX = Duration.ofSeconds(5);
+    private static final String SILENT = "the mount was silent for too long";
 
     private final MountSettings settings;
     private final Effects effects;
@@ -117,6 +119,7 @@ public final class MountCore {
             case MountEvent.Tick _ -> tick();
             case MountEvent.WritesLost(var cause) -> mountAgain(cause.getMessage());
             case MountEvent.CommitWritten(_, WritesLostException cause, _) -> mountAgain(cause.getMessage());
+            case MountEvent.CommitWritten(_, FencedException _, _) -> mountAgain(SILENT);
             case MountEvent.CommitWritten written -> {
                 commits.written(written);
                 // The kernel drops what it could not write: a later flush would succeed and mean nothing.
@@ -265,7 +268,7 @@ public final class MountCore {
         // The server may have given the job up meanwhile: then its inputs are as they were, and nothing is lost.
         if (request.hasCompleteMerge() || request.hasAbandonMerge())
             log.warn("the server takes no report of a merge job: {}", refused.getWhy());
-        else if (refused.getKind() == Refused.Kind.UNKNOWN_MOUNT) mountAgain("the mount was silent for too long");
+        else if (refused.getKind() == Refused.Kind.UNKNOWN_MOUNT) mountAgain(SILENT);
         else fail("the server refuses this mount (" + refused.getKind() + ": " + refused.getWhy() + "); unmount and mount again");
     }
 

@@ -16,7 +16,8 @@ import java.util.function.Consumer;
 /// and the end of what a [MountEffect] has begun.
 public sealed interface MountEvent permits Operation, MountEvent.Commit, MountEvent.FindUsers, MountEvent.FileLocking, MountEvent.Ask,
         MountEvent.StopWaiting, MountEvent.Cancel, MountEvent.Stop, MountEvent.Start, MountEvent.Connected, MountEvent.Heard,
-        MountEvent.Tick, MountEvent.CommitWritten, MountEvent.WritesLost, MountEvent.MergeEnded, MountEvent.Discarded, MountEvent.Resume, MountEvent.Broken {
+        MountEvent.Tick, MountEvent.CommitWritten, MountEvent.WritesLost, MountEvent.MergeEnded, MountEvent.Discarded,
+        MountEvent.Resume, MountEvent.Broken {
     /// Commits everything done so far (fsync, sync, umount). `done` is called once, with null or the error, when all of it is durable.
     record Commit(Consumer<Errno> done) implements MountEvent {}
 

@@ -2,6 +2,7 @@ package dev.cairn.transaction.mount;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.block.FencedException;
 import dev.cairn.block.WritesLostException;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.proto.Extent;
@@ -182,6 +183,13 @@ class MountCoreTest {
         nowNanos = 2 * SECOND;
         assertThat(on(new MountEvent.CommitWritten(null, new WritesLostException("restarted"), true)))
                 .containsExactly(new MountEffect.MountAgain(List.of(), Duration.ofSeconds(3)));
+    }
+
+    @Test
+    void a_mount_whose_commit_meets_a_fence_begins_again() {
+        nowNanos = 9 * SECOND;
+        assertThat(on(new MountEvent.CommitWritten(null, new FencedException("fenced"), false)))
+                .containsExactly(new MountEffect.MountAgain(List.of(), Duration.ZERO));
     }
 
     @Test
