@@ -2,9 +2,11 @@ package dev.cairn.node;
 
 import dev.cairn.block.Formats;
 import dev.cairn.node.Condition.Name;
+import dev.cairn.node.text.Bytes;
 import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NodeReport;
+import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.quorum.QuorumStatus;
 import dev.cairn.quorum.server.ServerStatus;
@@ -101,10 +103,13 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
 
     private static void addOfServer(ServerStatus server, List<Condition> found) {
         server.problem().ifPresent(problem -> found.add(new Condition(Name.SERVER_TROUBLE, problem)));
-        if (server.metadataLow()) found.add(new Condition(Name.METADATA_LOW, "the metadata device has only its reserve left"));
+        if (server.metadataLow()) {
+            found.add(new Condition(Name.METADATA_LOW, "the metadata device has only its reserve left"
+                    + heldBySnapshots(server.space().getMetadata())));
+        }
         if (!server.scheduleTrouble().isEmpty()) found.add(new Condition(Name.SNAPSHOT_MISSED, server.scheduleTrouble()));
         if (server.dataLow()) {
-            found.add(new Condition(Name.DATA_LOW, "the data device is full"
+            found.add(new Condition(Name.DATA_LOW, "the data device is full" + heldBySnapshots(server.space().getData())
                     + (server.dataComes() ? "; a tier agent is freeing blocks, and writers wait for them" : "")));
         }
         if (!server.exceeded().isEmpty()) {
@@ -112,6 +117,11 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
                     + (server.exceeded().size() == 1 ? "" : ", and %d more".formatted(server.exceeded().size() - 1))));
         }
         found.addAll(ofArchive(server.archive().agents(), server.archive().longestWait()));
+    }
+
+    private static String heldBySnapshots(Space space) {
+        return space.getSnapshots() == 0 ? "" : "; only snapshots hold %s of it, and 'cairn snapshot list' shows what deleting each frees"
+                .formatted(Bytes.human(space.getSnapshots() * space.getBlockBytes()));
     }
 
     private static void addOfMount(LocalMount mount, List<Condition> found) {

@@ -82,6 +82,9 @@ public final class AdminCall implements Call {
         if (asked.getProtocol() != AdminIoctl.PROTOCOL)
             throw new Refusal(Errno.EPROTO, "the mount speaks protocol %d, the request is of %d: cairn's versions differ"
                     .formatted(AdminIoctl.PROTOCOL, asked.getProtocol()));
+        if (request.buffer.isAboutSnapshotsDirectory() && row.ioctl() != Ioctls.SNAPSHOTS && !asked.hasStatVolume()
+                && !asked.hasGetReplyPart())
+            throw new Refusal(Errno.EINVAL, "this directory only lists the snapshots; name one of them, or the mount");
         if (request.isInSnapshot() && row.ioctl() == Ioctls.ARCHIVE) throw new Refusal(Errno.EROFS, "a snapshot cannot be changed");
         if (row.who() == AdminTable.Who.ROOT && request.buffer.uid() != 0) throw new Refusal(Errno.EPERM, "only root may do this");
         if (row.who() == AdminTable.Who.OPERATOR || asked.getIno() != 0) requireOperator();

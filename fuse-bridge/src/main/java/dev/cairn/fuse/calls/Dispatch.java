@@ -19,6 +19,7 @@ final class Dispatch {
             case FuseProtocol.WRITE -> new WriteCall(request);
             case FuseProtocol.COPY_FILE_RANGE, FuseProtocol.COPY_FILE_RANGE_64 -> new CopyCall(request);
             case FuseProtocol.FALLOCATE -> new AllocateCall(request);
+            case FuseProtocol.RMDIR, FuseProtocol.RENAME, FuseProtocol.RENAME2 -> SnapshotCall.keepingDirectory(request);
             case FuseProtocol.LSEEK -> new SeekCall(request);
             case FuseProtocol.FSYNC, FuseProtocol.FSYNCDIR, FuseProtocol.SYNCFS -> () -> sync(request);
             case FuseProtocol.GETLK, FuseProtocol.SETLK, FuseProtocol.SETLKW -> LockCall.lock(request);

@@ -8,7 +8,10 @@ import static dev.cairn.fuse.wire.FuseProtocol.FOPEN_KEEP_CACHE;
 import static dev.cairn.fuse.wire.FuseProtocol.IO_BYTES;
 import static dev.cairn.fuse.wire.FuseProtocol.IO_HANDLE;
 import static dev.cairn.fuse.wire.FuseProtocol.IO_OFFSET;
+import static dev.cairn.fuse.wire.FuseProtocol.IO_OPEN_FLAGS;
 import static dev.cairn.fuse.wire.FuseProtocol.IO_SIZE;
+import static dev.cairn.fuse.wire.FuseProtocol.OPEN_BYTES;
+import static dev.cairn.fuse.wire.FuseProtocol.OPEN_FLAGS;
 import static dev.cairn.fuse.wire.FuseProtocol.READDIRPLUS;
 
 import dev.cairn.filesystem.Attributes;
@@ -55,8 +58,14 @@ final class ListingCall implements Call, DirectorySink {
 
     /// No lock says when the directory of snapshots changes, so the kernel does not cache its listing.
     static void open(RequestBuffer buffer) {
-        boolean listsSnapshots = SnapshotNodes.isInSnapshot(buffer.node()) && SnapshotNodes.nr(buffer.node()) == 0;
-        buffer.replyOpened(listsSnapshots ? 0 : FOPEN_KEEP_CACHE | FOPEN_CACHE_DIR);
+        boolean searches = buffer.has(OPEN_BYTES) && searchesRoot(buffer, buffer.argU32(OPEN_FLAGS));
+        buffer.replyOpened(buffer.isAboutSnapshotsDirectory() ? 0 : FOPEN_KEEP_CACHE | (searches ? 0 : FOPEN_CACHE_DIR));
+    }
+
+    /// To open the file handle of a directory, the kernel looks for its name in a listing of its parent. So this listing of the root
+    /// needs `.snapshots`, and must not be cached. It alone has no flags: programs have O_LARGEFILE or O_DIRECTORY.
+    private static boolean searchesRoot(RequestBuffer buffer, int openFlags) {
+        return buffer.node() == Inode.ROOT_INO && openFlags == 0;
     }
 
     /// An abandoned listing leaves an incomplete cache, which a later listing must not complete.
@@ -91,7 +100,11 @@ final class ListingCall implements Call, DirectorySink {
     public boolean entry(long ino, int type, long cookie, byte[] name, Inode inode) {
         if (!listing.includes(cookie)) return false;
         atEnd = false;
-        if (!buffer.entry(ino, type, cookie, name, inode)) return false;
+        if (Directories.isDot(name) && !request.isInSnapshot() && searchesRoot(buffer, buffer.argU32(IO_OPEN_FLAGS))) {
+            return buffer.entry(SnapshotNodes.DIRECTORY_ST_INO, type, cookie, SnapshotCall.DIRECTORY, null);
+        }
+        boolean leavesSnapshot = request.isInSnapshot() && buffer.node() == Inode.ROOT_INO && Directories.isDotDot(name);
+        if (!buffer.entry(leavesSnapshot ? SnapshotNodes.DIRECTORY_ST_INO : ino, type, cookie, name, inode)) return false;
         listing.add(cookie, name.length);
         return true;
     }

@@ -40,6 +40,8 @@ import static dev.cairn.fuse.wire.FuseProtocol.RELEASEDIR;
 import static dev.cairn.fuse.wire.FuseProtocol.REMOVEXATTR;
 import static dev.cairn.fuse.wire.FuseProtocol.RENAME;
 import static dev.cairn.fuse.wire.FuseProtocol.RENAME2;
+import static dev.cairn.fuse.wire.FuseProtocol.RENAME2_BYTES;
+import static dev.cairn.fuse.wire.FuseProtocol.RENAME_BYTES;
 import static dev.cairn.fuse.wire.FuseProtocol.RENAME_NEW_DIR;
 import static dev.cairn.fuse.wire.FuseProtocol.RMDIR;
 import static dev.cairn.fuse.wire.FuseProtocol.SETATTR;
@@ -54,6 +56,7 @@ import static dev.cairn.fuse.wire.FuseProtocol.UNLINK;
 import static dev.cairn.fuse.wire.FuseProtocol.WRITE;
 
 import dev.cairn.filesystem.Attributes;
+import dev.cairn.filesystem.Directories;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.names.Namespace;
@@ -68,7 +71,7 @@ import java.util.Arrays;
 
 /// Every request about `.snapshots` and what is below it. Each one waits for the server.
 final class SnapshotCall implements Call {
-    private static final byte[] DIRECTORY = ".snapshots".getBytes(StandardCharsets.UTF_8);
+    static final byte[] DIRECTORY = Snapshots.DIRECTORY.getBytes(StandardCharsets.UTF_8);
     /// The cookies of `.` and `..` come before those of the snapshots.
     private static final int DOTS = 2;
 
@@ -107,6 +110,30 @@ final class SnapshotCall implements Call {
         return lookup.node() == Inode.ROOT_INO && Arrays.equals(lookup.name(0), DIRECTORY);
     }
 
+    /// Returns the call for RMDIR, RENAME or RENAME2. The live volume does not have the name of the directory of snapshots, so it
+    /// would let a rename take that name.
+    static Call keepingDirectory(Request request) {
+        var plain = new PlainCall(request);
+        return !removesDirectory(request.buffer) ? plain : () -> {
+            request.mayWait();
+            var snapshots = request.calls.snapshots;
+            if (snapshots.list(GetSnapshots.newBuilder()).getSnapshotsCount() > 0 && !snapshots.isNameTaken()) throw Errno.EROFS.failure();
+            plain.serve();
+        };
+    }
+
+    private static boolean removesDirectory(RequestBuffer request) {
+        if (request.opcode() == RMDIR) return namesDirectory(request);
+        int namesAt = request.opcode() == RENAME ? RENAME_BYTES : RENAME2_BYTES;
+        if (!request.has(namesAt)) return false;
+        boolean fromRoot = request.node() == Inode.ROOT_INO;
+        boolean toRoot = request.argU64(RENAME_NEW_DIR) == Inode.ROOT_INO;
+        if (!fromRoot && !toRoot) return false;
+        byte[] from = request.name(namesAt);
+        return (fromRoot && Arrays.equals(from, DIRECTORY))
+                || (toRoot && Arrays.equals(request.name(namesAt + from.length + 1), DIRECTORY));
+    }
+
     @Override
     public void serve() {
         switch (buffer.opcode()) {
@@ -137,9 +164,9 @@ final class SnapshotCall implements Call {
         inode.mode = Inode.S_IFDIR | 0555;
         inode.nlink = 1;
         inode.size = 0;
-        // The kernel drops its cached listing when the mtime changes.
+        // NFS clients and Samba keep a listing until the mtime changes.
         inode.mtimeNsec = (int) list.getChanges();
-        buffer.inSnapshot(0, false);
+        buffer.inSnapshot(SnapshotNodes.prefix(0), SnapshotNodes.DIRECTORY_ST_INO, false);
         return inode;
     }
 
@@ -148,20 +175,34 @@ final class SnapshotCall implements Call {
             case GETATTR -> buffer.replyAttributes(directory(false), false);
             case STATX -> buffer.replyStatx(directory(false));
             case STATFS -> buffer.replyStatfs(calls.snapshots.operate(Hold.READ, Tx::space));
-            case LOOKUP -> {
-                var found = calls.snapshots.list(GetSnapshots.newBuilder().setName(new String(buffer.name(0), StandardCharsets.UTF_8)));
-                if (found.getSnapshotsCount() == 0) throw Errno.ENOENT.failure();
-                int nr = found.getSnapshots(0).getNr();
-                buffer.inSnapshot(nr, false);
-                buffer.replyEntry(Attributes.get(calls.snapshots.open(nr), Inode.ROOT_INO));
-            }
+            case LOOKUP -> lookUp(buffer.name(0));
             case READDIR, READDIRPLUS -> list();
             case GETXATTR -> throw Errno.ENODATA.failure();
             case LISTXATTR -> {
                 buffer.need(Integer.BYTES);
                 if (buffer.argU32(0) == 0) buffer.replyNumber(0);
             }
-            default -> throw Errno.ENOTTY.failure();
+            default -> {
+                if (!Ioctls.isAdmin(buffer)) throw Errno.ENOTTY.failure();
+                buffer.inSnapshot(0, 0, false);
+                calls.admin.apply(request).serve();
+            }
+        }
+    }
+
+    /// The kernel asks for `.` and `..` when it opens a file handle.
+    private void lookUp(byte[] name) {
+        if (Directories.isDot(name)) {
+            buffer.replyEntry(directory(false));
+        } else if (Directories.isDotDot(name)) {
+            buffer.inSnapshot(0, 0, false);
+            buffer.replyEntry(calls.snapshots.operate(Hold.READ, tx -> Attributes.get(tx, Inode.ROOT_INO)));
+        } else {
+            var found = calls.snapshots.list(GetSnapshots.newBuilder().setName(new String(name, StandardCharsets.UTF_8)));
+            if (found.getSnapshotsCount() == 0) throw Errno.ENOENT.failure();
+            var info = found.getSnapshots(0);
+            buffer.inSnapshot(SnapshotNodes.prefix(info.getNr()), SnapshotNodes.stInoBits(info), false);
+            buffer.replyEntry(Attributes.get(calls.snapshots.open(info.getNr()), Inode.ROOT_INO));
         }
     }
 
@@ -169,9 +210,9 @@ final class SnapshotCall implements Call {
         buffer.need(IO_BYTES);
         long after = buffer.argU64(IO_OFFSET);
         buffer.beginListing(buffer.opcode() == READDIRPLUS, buffer.argU32(IO_SIZE));
-        boolean room = entry(after, 1, node, ".") && entry(after, DOTS, Inode.ROOT_INO, "..");
+        boolean room = entry(after, 1, SnapshotNodes.DIRECTORY_ST_INO, ".") && entry(after, DOTS, Inode.ROOT_INO, "..");
         for (var snapshot : calls.snapshots.all()) {
-            long root = SnapshotNodes.prefix(snapshot.getNr()) | Inode.ROOT_INO;
+            long root = SnapshotNodes.stInoBits(snapshot) | Inode.ROOT_INO;
             room = room && entry(after, DOTS + snapshot.getNr(), root, snapshot.getName());
         }
     }
@@ -183,12 +224,16 @@ final class SnapshotCall implements Call {
     // ---- the files of one snapshot
 
     private void serveFile(int nr) {
-        var view = calls.snapshots.open(nr);
-        buffer.inSnapshot(nr, true);
+        var opened = calls.snapshots.openWithInfo(nr);
+        var view = opened.view();
+        buffer.inSnapshot(SnapshotNodes.prefix(nr), SnapshotNodes.stInoBits(opened.info()), true);
         request.lookAt(view);
         switch (buffer.opcode()) {
             case READ -> request.replyPayload(new SnapshotRead(request, nr, view).read());
-            case LOOKUP -> buffer.replyEntry(Namespace.lookup(view, buffer.node(), buffer.name(0)));
+            case LOOKUP -> {
+                boolean leaves = buffer.node() == Inode.ROOT_INO && Directories.isDotDot(buffer.name(0));
+                buffer.replyEntry(leaves ? directory(false) : Namespace.lookup(view, buffer.node(), buffer.name(0)));
+            }
             case READDIR, READDIRPLUS -> new ListingCall(request).serve();
             case LSEEK -> {
                 buffer.need(LSEEK_BYTES);

@@ -1,6 +1,8 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.block.Formats;
+import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.transaction.mount.Submitter;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.GetSnapshots;
@@ -12,6 +14,7 @@ import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation;
 import dev.cairn.transaction.run.RunSet;
+import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -19,6 +22,8 @@ import java.util.function.Function;
 
 /// A mount's access to the volume's snapshots. Every method waits for the server, and may throw [Errno.Failure].
 public final class Snapshots {
+    /// In the volume's root.
+    public static final String DIRECTORY = ".snapshots";
     private static final int MANIFESTS_CACHED = 64;
 
     private final Submitter submitter;
@@ -44,6 +49,16 @@ public final class Snapshots {
     }
 
     public SnapshotsChanged change(ChangeSnapshots change) {
+        var changed = ask(change);
+        return changed.toBuilder().setHidden(change.hasCreate() && changed.hasSnapshot() && isNameTaken()).build();
+    }
+
+    /// Whether a live file has the name of the directory of snapshots.
+    boolean isNameTaken() {
+        return operate(Operation.Hold.READ, tx -> Namespace.find(tx, Inode.ROOT_INO, DIRECTORY.getBytes(StandardCharsets.UTF_8)) != null);
+    }
+
+    private SnapshotsChanged ask(ChangeSnapshots change) {
         return operate(Operation.Hold.READ, tx -> {
             if (tx.format() < Formats.V3)
                 return SnapshotsChanged.newBuilder().setRefused("snapshots need format 3: run 'cairn upgrade' first").build();
@@ -62,13 +77,19 @@ public final class Snapshots {
 
     /// The volume as the snapshot has it, for the calling thread.
     public Tx open(int nr) {
+        return openWithInfo(nr).view;
+    }
+
+    record Opened(Tx view, SnapshotInfo info) {}
+
+    Opened openWithInfo(int nr) {
         var cached = operate(Operation.Hold.READ, _ -> manifests.get(nr));
         var found = require(nr, cached == null);
         var runs = cached != null ? cached : RunSet.of(found.getManifest());
         return operate(Operation.Hold.READ, tx -> {
             manifests.put(nr, runs);
             if (manifests.size() > MANIFESTS_CACHED) manifests.pollFirstEntry();
-            return tx.snapshot(runs, found.getSnapshots(0).getSeq());
+            return new Opened(tx.snapshot(runs, found.getSnapshots(0).getSeq()), found.getSnapshots(0));
         });
     }
 

@@ -19,7 +19,7 @@ final class ReplyEncoder {
 
     private final CachePolicy cache;
     /// See [RequestBuffer#inSnapshot].
-    long inoPrefix;
+    long nodePrefix, inoPrefix;
     boolean cacheable = true;
     private final LongPredicate mayHaveDirtyPages;
 
@@ -30,7 +30,7 @@ final class ReplyEncoder {
 
     /// @param changed the reply is to a change of an inode that others may know: see [CachePolicy#changedAttributeNanos]
     int entry(MemorySegment out, long at, Inode inode, boolean changed) {
-        out.set(U64, at + ENTRY_NODE, inoPrefix | inode.ino);
+        out.set(U64, at + ENTRY_NODE, nodePrefix | inode.ino);
         out.set(U64, at + ENTRY_GENERATION, 0);         // inode numbers are never reused
         valid(out, at + ENTRY_VALID, at + ENTRY_VALID_NSEC, cache.nameNanos());
         valid(out, at + ENTRY_ATTR_VALID, at + ENTRY_ATTR_VALID_NSEC, changed ? cache.changedAttributeNanos() : cache.attributeNanos());

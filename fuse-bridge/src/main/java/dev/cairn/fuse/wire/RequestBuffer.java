@@ -94,7 +94,7 @@ public final class RequestBuffer implements DirectorySink {
         opcode = in.get(U32, inAt + IN_OPCODE);
         unique = in.get(U64, inAt + IN_UNIQUE);
         node = in.get(U64, inAt + IN_NODE);
-        encoder.inoPrefix = 0;
+        encoder.nodePrefix = encoder.inoPrefix = 0;
         encoder.cacheable = true;
         uid = in.get(U32, inAt + IN_UID);
         gid = in.get(U32, inAt + IN_GID);
@@ -119,11 +119,18 @@ public final class RequestBuffer implements DirectorySink {
         return node;
     }
 
-    /// From now on [#node] is a number within this snapshot, and so are the numbers that go into the reply.
-    public void inSnapshot(int nr, boolean cacheable) {
+    /// From now on [#node] is a number within its snapshot, and the reply's inodes get these bits: see [SnapshotNodes].
+    public void inSnapshot(long nodePrefix, long inoPrefix, boolean cacheable) {
         node = SnapshotNodes.ino(node);
-        encoder.inoPrefix = SnapshotNodes.prefix(nr);
+        encoder.nodePrefix = nodePrefix;
+        encoder.inoPrefix = inoPrefix;
         encoder.cacheable = cacheable;
+    }
+
+    /// Whether the request is about the directory that lists the snapshots.
+    public boolean isAboutSnapshotsDirectory() {
+        long asked = in.get(U64, inAt + IN_NODE);
+        return SnapshotNodes.isInSnapshot(asked) && SnapshotNodes.nr(asked) == 0;
     }
 
     public int uid() {

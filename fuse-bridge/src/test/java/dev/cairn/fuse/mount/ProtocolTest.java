@@ -169,6 +169,7 @@ final class ProtocolTest {
         create("a longer name");
         buffer.asSlice(0, 200).fill((byte) 0);
         buffer.set(U32, IN_HEADER_BYTES + IO_SIZE, 32 + 32 + 32);      // `.`, `..` and "a"
+        buffer.set(U32, IN_HEADER_BYTES + IO_OPEN_FLAGS, 0300000);     // O_DIRECTORY and O_LARGEFILE, as opendir(3) has them
         assertThat(call(READDIR, ROOT, IO_BYTES)).isZero();
         assertThat(buffer.get(U32, OUT_LEN)).isEqualTo(OUT_HEADER_BYTES + 96);
         long last = OUT_HEADER_BYTES + 64;

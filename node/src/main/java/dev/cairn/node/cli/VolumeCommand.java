@@ -119,7 +119,10 @@ public abstract class VolumeCommand extends Cairn.Subcommand {
             case EIO -> "input/output error, the node's log says which device and block";
             case ENOTTY -> "not on a mounted Cairn volume; 'cairn status' shows what is mounted";
             case ESTALE -> "no such inode: it never existed, or has been deleted";
-            default -> Libc.reason(errno.number()) + " (" + errno.name() + ")";
+            default -> {
+                var words = Libc.reason(errno.number());
+                yield words.endsWith(")") ? words : words + " (" + errno.name() + ")";
+            }
         };
     }
 

@@ -84,10 +84,15 @@ final class SnapshotDesk {
             return refused("a snapshot needs %d MiB more free metadata: delete a snapshot, or enlarge the device and run 'cairn resize'"
                     .formatted(Math.ceilDiv(missing * SpacePools.METADATA_BLOCK_BYTES, 1 << 20)));
         info.setNr(table.lastNr() + 1).setSeq(horizon.getAsLong()).setFiles(state.totals().inodes())
-                .setOfflineBlocks(state.totals().ofVolume(Total.OFFLINE));
+                .setOfflineBlocks(state.totals().ofVolume(Total.OFFLINE)).setInoPrefix(freePrefix(info.getName()));
         draft.emit(ServerEvent.newBuilder().setSnapshotCreated(info));
         draft.pushGrowth();
         return SnapshotsChanged.newBuilder().setSnapshot(info).build();
+    }
+
+    private int freePrefix(String name) {
+        return IntStream.rangeClosed(0, SNAPSHOTS_MAX).map(taken -> SnapshotNodes.prefixOfName(name, taken))
+                .filter(prefix -> state.snapshots().all().noneMatch(other -> other.getInoPrefix() == prefix)).findFirst().orElseThrow();
     }
 
     private SnapshotsChanged deleteNamed(DecisionDraft draft, ChangeSnapshots.Delete delete, long nowSeconds) {

@@ -6,8 +6,8 @@ import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.text.Bytes;
 import dev.cairn.proto.ChangeSnapshots;
-import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotSchedule;
+import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.proto.SpaceReport;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -33,10 +33,10 @@ final class SnapshotCommand extends Cairn.Subcommand {
                 Bytes.human(space.getMetadata().getSnapshots() * SpacePools.METADATA_BLOCK_BYTES));
     }
 
-    private static SnapshotInfo change(VolumeCommand command, Path mount, ChangeSnapshots.Builder change) {
+    private static SnapshotsChanged change(VolumeCommand command, Path mount, ChangeSnapshots.Builder change) {
         var changed = command.ask(mount, request -> request.setChangeSnapshots(change)).getSnapshotsChanged();
         if (!changed.getRefused().isEmpty()) throw new CommandFailure(changed.getRefused());
-        return changed.getSnapshot();
+        return changed;
     }
 
     private static String describe(SnapshotSchedule schedule) {
@@ -56,10 +56,15 @@ final class SnapshotCommand extends Cairn.Subcommand {
 
         @Override
         public void run() {
-            var made = change(this, mount(), ChangeSnapshots.newBuilder().setCreate(ChangeSnapshots.Create.newBuilder().setName(name)
+            var changed = change(this, mount(), ChangeSnapshots.newBuilder().setCreate(ChangeSnapshots.Create.newBuilder().setName(name)
                     .setRetainedUntil(until == null ? 0 : RetainCommand.seconds(this, until))));
-            if (json) json(made);
-            else print("made .snapshots/%s with %d files and directories", name, made.getFiles());
+            var made = changed.getSnapshot();
+            if (json) {
+                json(made);
+                return;
+            }
+            print("made .snapshots/%s with %d files and directories", name, made.getFiles());
+            if (changed.getHidden()) print("your own .snapshots in the volume's root hides the snapshots: rename it to see them");
         }
     }
 
@@ -71,7 +76,8 @@ final class SnapshotCommand extends Cairn.Subcommand {
         @Override
         public void run() {
             var deleted = change(this, mount(),
-                    ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(name).setForce(force)));
+                    ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(name).setForce(force)))
+                    .getSnapshot();
             if (json) json(deleted);
             else print("deleted snapshot %s and freed %s of data and %s of metadata", name,
                     Bytes.human(deleted.getUniqueDataBlocks() * SpacePools.DATA_BLOCK_BYTES),
