@@ -284,7 +284,7 @@ public final class Posix {
         }
     }
 
-    long readAnswer(int fd, int length) {
+    public long readAnswer(int fd, int length) {
         try (var arena = Arena.ofConfined()) {
             return call(Call.READ, fd, arena.allocate(Math.max(1, length)).address(), length);
         }

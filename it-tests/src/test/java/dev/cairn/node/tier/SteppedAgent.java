@@ -120,10 +120,15 @@ public final class SteppedAgent implements AutoCloseable {
         return volume.has(tier.damaged());
     }
 
+    /// The staging threads end soon, and close their staging files.
+    public void stopStaging() {
+        threads.forEach(Thread::interrupt);
+    }
+
     /// After the mount has ended.
     @Override
     public void close() {
-        threads.forEach(Thread::interrupt);
+        stopStaging();
         Awaitility.await().pollDelay(Duration.ZERO).atMost(Duration.ofMinutes(1)).until(() -> threads.stream().noneMatch(Thread::isAlive));
         volume.close();
     }
