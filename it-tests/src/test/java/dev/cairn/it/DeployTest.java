@@ -6,12 +6,14 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /// The launcher and the files of deploy/. Scripts stand in for Maven and the JVM, except under the service manager.
 @Timeout(180)
+@Tag("slow")
 class DeployTest {
     private static final String SOURCE_TREE = """
             mkdir -p "a tree/node/src/main" jdk/bin
@@ -58,6 +60,19 @@ class DeployTest {
     void the_cache_of_another_jar_is_not_used_even_if_it_is_newer() {
         assertThat(run(SOURCE_TREE + "./cairn build; ./cairn prepare; touch -d 2021-01-01 node/target/cairn-node.jar; ./cairn status"))
                 .contains("status").doesNotContain("AOTCache");
+    }
+
+    @Test
+    void a_cache_that_the_jvm_cannot_map_costs_no_line_of_output(@TempDir Path dir) {
+        var script = """
+                cd '%s'; cp '%s/node/target/cairn-node.jar' .
+                head -c 1M /dev/zero > cairn-node.command.aot; touch -r cairn-node.jar cairn-node.command.aot
+                CAIRN_JAR=$PWD/cairn-node.jar '%s' --version
+                """.formatted(dir, TestVolume.repositoryRoot(), TestVolume.launcher());
+        var ran = TestVolume.shell(script).orFail();
+        assertThat(ran.out()).startsWith("cairn ");
+        assertThat(ran.err()).isEmpty();
+        assertThat(TestVolume.shell("export CAIRN_DEBUG=1; " + script).orFail().err()).contains("Unable to map shared spaces");
     }
 
     @Test
