@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.Extent;
 import dev.cairn.fuse.admin.AdminIoctl;
+import dev.cairn.node.tier.SteppedAgent;
+import dev.cairn.node.tier.store.S3Store;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.MapExtents;
 import dev.cairn.proto.StatMore;
@@ -20,7 +22,6 @@ import java.util.concurrent.TimeUnit;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -108,10 +109,13 @@ class TierTest extends OnTwoMounts {
     @Test
     void who_reads_two_small_files_gets_those_behind_them() throws Exception {
         for (int i = 0; i < 40; i++) write("small/" + (10 + i), 700 * i + 1);
-        tier.policy("release.after = 0s");
-        tier.agentRuns(true);
+        // One agent has to get both waits. One that has run in this JVM would go on taking them, so this one serves no readers.
+        try (var store = new S3Store(tier.dir().policy().bucket()); var archiver = new SteppedAgent(a, "cold", store)) {
+            archiver.copy();
+            archiver.release();
+        }
         assertThat(online()).isZero();
-        tier.policy("release.after = 1 day");
+        assertThat(objects()).as("packs").isOne();
         agent();
         for (int i = 0; i < 2; i++) Files.readAllBytes(a.resolve("small/" + (10 + i)));
         Awaitility.await().atMost(30, TimeUnit.SECONDS).until(() -> online() == files.values().stream().mapToLong(bytes -> Math.ceilDiv(bytes.length, 4096)).sum());
@@ -153,7 +157,6 @@ class TierTest extends OnTwoMounts {
 
     /// Whatever an agent was doing, another one does it again.
     @Test
-    @Tag("slow")
     void agents_share_the_work_and_are_killed_at_any_moment() throws Exception {
         for (int round = 0; round < 2; round++) {
             for (int i = 0; i < 50; i++) write("small/" + i, 1000 * i + round + 1);
