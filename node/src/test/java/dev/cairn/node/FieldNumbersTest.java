@@ -12,6 +12,7 @@ import dev.cairn.proto.Format1Entry;
 import dev.cairn.proto.Handshake;
 import dev.cairn.proto.JournalEntry;
 import dev.cairn.proto.NodeRequest;
+import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.proto.SharedOut;
@@ -22,6 +23,8 @@ import java.util.Map;
 import java.util.TreeMap;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -29,11 +32,13 @@ import static org.assertj.core.api.Assertions.assertThat;
 class FieldNumbersTest {
     private static final List<FileDescriptor> ROOTS = Stream.of(AdminRequest.getDescriptor(), CatalogueHead.getDescriptor(),
             DeviceRequest.getDescriptor(), Format1Entry.getDescriptor(), Handshake.getDescriptor(), JournalEntry.getDescriptor(),
-            NodeRequest.getDescriptor(), ServerEvent.getDescriptor(), SharedOut.getDescriptor()).map(Descriptor::getFile).toList();
+            NodeRequest.getDescriptor(), ScrubReport.getDescriptor(), ServerEvent.getDescriptor(), SharedOut.getDescriptor())
+            .map(Descriptor::getFile).toList();
 
-    @Test
-    void every_field_of_format_2_is_unchanged() throws IOException {
-        var changed = released(2).entrySet();
+    @ParameterizedTest
+    @ValueSource(ints = {2, 3})
+    void every_field_of_a_release_is_unchanged(int format) throws IOException {
+        var changed = released(format).entrySet();
         changed.removeAll(present().entrySet());
         assertThat(changed).as("fields that were changed or removed").isEmpty();
     }
