@@ -12,16 +12,18 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.regex.Pattern;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/// The README's quick start on devices, word by word: only paths and the port are others.
+/// The first section of docs/devices.md, word by word: only paths and the port are others.
 @Timeout(300)
+@Tag("slow")
 class QuickStartTest {
     private record Row(long index, long major, long minor, long ino) {}
 
     @Test
-    void every_command_of_the_readme_does_what_it_says() throws Exception {
+    void every_command_of_the_page_does_what_it_says() throws Exception {
         var commands = commands();
         assertThat(commands).hasSizeGreaterThan(9);
         try (var scratch = new Scratch()) {
@@ -73,10 +75,10 @@ class QuickStartTest {
     }
 
     private static List<String> commands() throws IOException {
-        var readme = Files.readString(Path.of(TestVolume.repositoryRoot().toString(), "README.md"));
-        int start = readme.indexOf("## Quick start on devices"), end = readme.indexOf("\n## ", start);
+        var page = Files.readString(Path.of(TestVolume.repositoryRoot().toString(), "docs/devices.md"));
+        int start = page.indexOf("## One machine"), end = page.indexOf("\n## ", start);
         assertThat(start).isPositive();
-        return readme.substring(start, end).lines().filter(line -> line.startsWith("    ")).map(String::strip).toList();
+        return page.substring(start, end).lines().filter(line -> line.startsWith("    ")).map(String::strip).toList();
     }
 
     /// `#  major minor ino`, then the place in the walk and these three; by sequence number.
