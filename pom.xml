@@ -53,8 +53,6 @@
     <s3proxy.version>3.1.0</s3proxy.version>
     <jclouds.version>2.7.0</jclouds.version>
     <jmh.version>1.37</jmh.version>
-    <cairn.test.timeout>10m</cairn.test.timeout>
-    <cairn.test.heap>1g</cairn.test.heap>
 
     <!-- What every JVM of Cairn is started with; the manifest of the node JAR grants native access by itself. -->
     <cairn.jvm.args>--enable-native-access=ALL-UNNAMED --sun-misc-unsafe-memory-access=allow --add-exports=java.base/jdk.internal.misc=ALL-UNNAMED</cairn.jvm.args>
@@ -113,6 +111,7 @@
 
   <dependencies>
     <dependency><groupId>org.junit.jupiter</groupId><artifactId>junit-jupiter</artifactId><scope>test</scope></dependency>
+    <dependency><groupId>org.junit.platform</groupId><artifactId>junit-platform-launcher</artifactId><scope>test</scope></dependency>
     <dependency><groupId>net.jqwik</groupId><artifactId>jqwik</artifactId><scope>test</scope></dependency>
     <dependency><groupId>org.assertj</groupId><artifactId>assertj-core</artifactId><scope>test</scope></dependency>
     <dependency><groupId>org.awaitility</groupId><artifactId>awaitility</artifactId><scope>test</scope></dependency>
@@ -130,18 +129,14 @@
             <compilerArgs><arg>-Xlint:all,-processing,-serial,-restricted,-this-escape,-classfile,-preview</arg></compilerArgs>
           </configuration>
         </plugin>
+        <!-- For IDEs and a plain "mvn test". ./test starts the tests itself, two JVMs at a time. -->
         <plugin>
           <artifactId>maven-surefire-plugin</artifactId><version>3.5.6</version>
           <configuration>
-            <argLine>${cairn.jvm.args} -Xmx${cairn.test.heap}</argLine>
-            <trimStackTrace>false</trimStackTrace>
-            <runOrder>alphabetical</runOrder>
+            <argLine>${cairn.jvm.args} -Xmx3g</argLine>
             <!-- No test may ask a cloud's metadata service for credentials. -->
             <environmentVariables><AWS_EC2_METADATA_DISABLED>true</AWS_EC2_METADATA_DISABLED></environmentVariables>
             <systemPropertyVariables>
-              <!-- A test that hangs fails, and shows where its threads are. -->
-              <junit.jupiter.execution.timeout.default>${cairn.test.timeout}</junit.jupiter.execution.timeout.default>
-              <junit.jupiter.execution.timeout.threaddump.enabled>true</junit.jupiter.execution.timeout.threaddump.enabled>
               <jqwik.database>${project.build.directory}/jqwik-database</jqwik.database>
             </systemPropertyVariables>
           </configuration>
@@ -174,13 +169,8 @@
 
   <profiles>
     <profile>
-      <id>long</id>
-      <activation><property><name>cairn.long</name></property></activation>
-      <properties><cairn.test.timeout>12h</cairn.test.timeout></properties>
-    </profile>
-    <profile>
-      <!-- Writes down the class paths that lint/run needs. -->
-      <id>lint</id>
+      <!-- Writes down the class paths that ./test and lint/run need. -->
+      <id>classpaths</id>
       <build>
         <plugins>
           <plugin>

@@ -7,11 +7,13 @@ import org.apache.pekko.actor.testkit.typed.javadsl.ActorTestKit;
 import org.apache.pekko.actor.testkit.typed.javadsl.TestProbe;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
+@Tag("slow")
 class BlockStorageTest {
     private static final ActorTestKit KIT = ActorTestKit.create();
     private static final DeviceUser MOUNT = new DeviceUser(0xabc, 1), OTHER = new DeviceUser(0xdef, 1);

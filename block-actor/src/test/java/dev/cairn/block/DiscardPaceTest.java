@@ -2,11 +2,13 @@ package dev.cairn.block;
 
 import java.time.Duration;
 import org.awaitility.Awaitility;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+@Tag("slow")
 class DiscardPaceTest {
     private static final long LONG_NANOS = Duration.ofHours(1).toNanos();
 

@@ -16,12 +16,14 @@ import java.nio.file.Path;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /// Real block devices (loop devices), beside udev and other programs that open them.
 @Timeout(90)
+@Tag("slow")
 class DiskTest {
     @TempDir
     Path dir;

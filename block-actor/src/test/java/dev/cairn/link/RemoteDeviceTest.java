@@ -46,8 +46,10 @@ import org.apache.pekko.actor.testkit.typed.javadsl.ActorTestKit;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+@Tag("slow")
 class RemoteDeviceTest {
     private static final ActorTestKit KIT = ActorTestKit.create();
     private static final DeviceUser MOUNT = new DeviceUser(1, 1);

@@ -19,7 +19,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import org.awaitility.Awaitility;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -76,7 +75,6 @@ class ChangesAndFindTest extends OnTwoMounts {
     }
 
     @Test
-    @Tag("slow")
     void a_follower_hears_what_comes_and_an_idle_volume_stays_idle() throws Exception {
         var out = new ByteArrayOutputStream();
         var follower = Thread.ofPlatform().start(() -> Cairn.run(new Environment(new PrintStream(out, true, StandardCharsets.UTF_8), new PrintStream(OutputStream.nullOutputStream()), Map.of(), b, AdminIoctl::call),

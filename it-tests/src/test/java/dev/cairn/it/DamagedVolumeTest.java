@@ -20,6 +20,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// What `cairn check` says of a metadata device that is really damaged: the device, the block, the reason.
+@Tag("slow")
 class DamagedVolumeTest {
     private static final int LABEL_BLOCKS = 4;
     /// In the header of [MetadataBlock].
@@ -95,7 +96,6 @@ class DamagedVolumeTest {
     }
 
     @Test
-    @Tag("slow")
     void up_warns_of_damage_or_refuses_the_volume_instead_of_waiting() throws Exception {
         try (var volume = TestVolume.create("64M", "64M")) {
             TestVolume.shell("cd '" + volume.mount + "'; touch file-{1..4000}").orFail();
@@ -117,7 +117,6 @@ class DamagedVolumeTest {
     }
 
     @Test
-    @Tag("slow")
     void check_names_the_device_the_block_and_the_reason() throws Exception {
         try (var volume = TestVolume.create("64M", "64M")) {
             TestVolume.shell("cd '" + volume.mount + "'; touch file-{1..4000}").orFail();

@@ -48,12 +48,14 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.slf4j.LoggerFactory;
 
 /// What docs/integrity.md promises, on the real mount, server and runs over simulated devices.
 @Timeout(120)
+@Tag("slow")
 class DataIntegrityTest {
     private static final int BLOCK = Sizes.BLOCK_BYTES;
     private static final int METADATA_BLOCK = 65_536;

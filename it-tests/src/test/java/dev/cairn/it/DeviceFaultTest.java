@@ -16,11 +16,13 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
 import org.awaitility.Awaitility;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /// Devices that fail do no harm beyond what they hold: an error that is told, no hang, nothing readable lost.
 @Timeout(value = 60, unit = TimeUnit.SECONDS)
+@Tag("slow")
 class DeviceFaultTest {
     private static final long ROOT = Inode.ROOT_INO;
 

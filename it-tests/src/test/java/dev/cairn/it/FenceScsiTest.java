@@ -10,12 +10,14 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 /// `deploy/fence-scsi` against a simulated target: exit code 0 means that the machine cannot write.
+@Tag("slow")
 class FenceScsiTest {
     private static final String A = "backup1-0f3c21aa", B = "backup2-77d0e1b3";
 

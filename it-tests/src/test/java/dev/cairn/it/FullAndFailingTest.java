@@ -26,6 +26,7 @@ import org.junit.jupiter.api.Timeout;
 /// acknowledged still there when the disk is well again.
 @Timeout(300)
 @Tag("slow")
+@Tag("exclusive")
 class FullAndFailingTest {
     private static final long META = 256L << 20, DATA = 1L << 30;
 

@@ -15,11 +15,13 @@ import java.util.Set;
 import java.util.TreeSet;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /// What a change moves in the indexes, through the kernel: the inodes that it touches go to the end, and nothing else moves.
 @Timeout(300)
+@Tag("slow")
 class IndexTest {
     private static TestVolume volume;
     /// By index, the last look: a command takes half a second, so that each change has one only.

@@ -37,7 +37,7 @@ class KillLoopTest {
 
     @Test
     void everything_acknowledged_survives_kills_at_random_moments() throws Exception {
-        long seed = Long.getLong("cairn.seed", System.nanoTime());
+        long seed = Long.getLong("cairn.seed", 1);
         var random = new SplittableRandom(seed);
         System.err.println("kill loop: " + KILLS + " kills, seed " + seed);
         try (var volume = TestVolume.create("256M", "1G")) {

@@ -12,10 +12,12 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.SplittableRandom;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// Large reads: what is read is what was written, however the
 /// file lies there, and whoever has its pages.
+@Tag("slow")
 class LargeReadTest {
     private static final int PIECE = 300_000, PIECES = 40;
 

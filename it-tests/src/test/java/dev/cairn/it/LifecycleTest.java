@@ -25,6 +25,7 @@ import org.junit.jupiter.api.Timeout;
 /// A volume's days: up, used, watched, killed, unmounted by others, busy, stopped, up again. One volume for all of them; each
 /// begins with it up.
 @Timeout(300)
+@Tag("slow")
 class LifecycleTest {
     private static TestVolume volume;
 
@@ -139,7 +140,6 @@ class LifecycleTest {
     }
 
     @Test
-    @Tag("slow")
     void down_waits_for_nobody_and_names_who_uses_the_mount() throws Exception {
         volume.up();
         var user = new ProcessBuilder("sleep", "120").directory(volume.mount.toFile()).start();
@@ -158,7 +158,6 @@ class LifecycleTest {
     }
 
     @Test
-    @Tag("slow")
     void sigterm_unmounts_commits_and_ends_with_0() throws Exception {
         volume.down();
         var log = volume.state.resolve("foreground.log");
@@ -193,7 +192,6 @@ class LifecycleTest {
     }
 
     @Test
-    @Tag("slow")
     void two_volumes_live_side_by_side() throws Exception {
         volume.up();
         try (var other = TestVolume.create("256M", "512M")) {
@@ -245,7 +243,6 @@ class LifecycleTest {
     }
 
     @Test
-    @Tag("slow")
     void git_and_rsync_work_on_it() {
         DebianTool.assumeInstalled("git", "git");
         DebianTool.assumeInstalled("rsync", "rsync");

@@ -5,9 +5,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.cairn.transaction.items.Key;
 import dev.cairn.transaction.mount.Operation;
 import java.util.SplittableRandom;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// An operation on a cold volume fetches what it will need together, and one on a warm volume does not look twice.
+@Tag("slow")
 class LookingAheadTest {
     private static final int ITEMS = 4000;
 

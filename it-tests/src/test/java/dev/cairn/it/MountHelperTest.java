@@ -14,6 +14,7 @@ import org.junit.jupiter.api.Timeout;
 /// that nobody else sees and that ends with it.
 @Timeout(180)
 @Tag("slow")
+@Tag("exclusive")
 class MountHelperTest {
     @Test
     void mount_umount_and_fstab_know_fuse_cairn() throws Exception {

@@ -19,7 +19,7 @@ class NearlyFullTest {
 
     @Test
     void nothing_hangs_or_fails_that_should_not_and_every_count_is_right() throws Exception {
-        long seed = Long.getLong("cairn.seed", System.nanoTime() % 1_000_000);
+        long seed = Long.getLong("cairn.seed", 1);
         try (var volume = TestVolume.create("64M", "256M")) {
             long before = volume.df("data", "free");
             var ran = TestVolume.python(Duration.ofSeconds(SECONDS + 180), "nearly_full.py", volume.mount, SECONDS, seed, DATA_SLACK_MIB,

@@ -14,9 +14,11 @@ import java.nio.file.Path;
 import java.util.Map;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.io.TempDir;
 
 /// What tests have that play two machines: one new volume, mounted at `a` and at `b`.
+@Tag("slow")
 public abstract class OnTwoMounts {
     @TempDir
     Path directory;

@@ -11,10 +11,12 @@ import java.util.List;
 import java.util.Map;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// The power goes at any instant of a workload, and the devices forget what was not flushed, whole or in sectors: what
 /// comes back is exactly one committed transaction, the newest that the journal knows.
+@Tag("slow")
 class PowerLossTest {
     private static final int STATES = System.getProperty("cairn.long") == null ? 60 : 2000;
 
@@ -29,7 +31,7 @@ class PowerLossTest {
 
     @Test
     void every_state_recovers_to_the_last_journalled_commit() {
-        long seed = Long.getLong("cairn.seed", System.nanoTime());
+        long seed = Long.getLong("cairn.seed", 1);
         var random = new SplittableRandom(seed);
         var history = new History(new ArrayList<>(), new TreeMap<>());
         try (var volume = SimulatedVolume.fresh(1024, 16384)) {

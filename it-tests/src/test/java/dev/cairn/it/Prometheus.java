@@ -4,8 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigFactory;
+import dev.cairn.block.TestPorts;
 import java.io.IOException;
-import java.net.ServerSocket;
 import java.net.URI;
 import java.net.URLEncoder;
 import java.net.http.HttpClient;
@@ -43,10 +43,7 @@ final class Prometheus implements AutoCloseable {
         Files.writeString(dir.resolve("prometheus.yml"), Files.readString(source.resolve("prometheus.yml"))
                 .replace("15s", "1s").replace("127.0.0.1:9477", node));
         Files.writeString(dir.resolve("cairn.rules.yml"), impatient(Files.readString(source.resolve("cairn.rules.yml"))));
-        int port;
-        try (var free = new ServerSocket(0)) {
-            port = free.getLocalPort();
-        }
+        int port = TestPorts.reserve();
         var address = "127.0.0.1:" + port;
         var process = new ProcessBuilder("prometheus", "--config.file=" + dir.resolve("prometheus.yml"),
                 "--storage.tsdb.path=" + dir.resolve("tsdb"), "--web.listen-address=" + address)

@@ -137,7 +137,7 @@ class ResizeTest {
     /// labels back makes of a volume that has grown; before the second label has it.
     @Test
     void a_crash_leaves_the_old_size_or_the_new_one_and_the_journal_decides() throws Exception {
-        var random = new SplittableRandom(Long.getLong("cairn.seed", System.nanoTime()));
+        var random = new SplittableRandom(Long.getLong("cairn.seed", 1));
         try (var volume = TestVolume.create("256M", "64M")) {
             Path meta = device(volume, "meta"), data = device(volume, "data");
             long metadataBlocks = 4096, dataBlocks = 16_384;

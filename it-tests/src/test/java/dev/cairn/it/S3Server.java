@@ -72,8 +72,13 @@ final class S3Server implements AutoCloseable {
     }
 
     @Override
-    public void close() throws Exception {
-        server.stop();
-        context.close();
+    public void close() throws IOException {
+        try {
+            server.stop();
+        } catch (Exception e) {
+            throw new IOException("the S3 server does not stop", e);
+        } finally {
+            context.close();
+        }
     }
 }

@@ -2,12 +2,11 @@ package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.block.TestPorts;
 import dev.cairn.linux.MountTable;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.io.UncheckedIOException;
-import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -56,18 +55,9 @@ public final class Scratch implements AutoCloseable {
         return device;
     }
 
-    /// A free port below those of outgoing connections; the journal takes the next one.
+    /// A free port below those of outgoing connections; the journal and the links take the next two.
     public static int freePort() throws IOException {
-        var random = new java.util.SplittableRandom();
-        while (true) {
-            int port = random.nextInt(10_000, 20_000);
-            try (var _ = new ServerSocket(port, 1, InetAddress.getLoopbackAddress());
-                    var _ = new ServerSocket(port + 1, 1, InetAddress.getLoopbackAddress())) {
-                return port;
-            } catch (IOException _) {
-                // Taken: the next one.
-            }
-        }
+        return TestPorts.reserve();
     }
 
     static long checksum(Path file) throws IOException {
@@ -100,7 +90,8 @@ public final class Scratch implements AutoCloseable {
         nodes.forEach(ProcessHandle::destroyForcibly);
         var mounts = new ArrayList<>(MountTable.read().entries().stream().map(MountTable.Entry::dir).filter(mount -> mount.startsWith(dir)).toList());
         for (var mount : mounts.reversed())
-            TestVolume.run(Duration.ofSeconds(20), Map.of(), "umount", "-l", mount.toString());
+            if (TestVolume.run(Duration.ofSeconds(20), Map.of(), "umount", "-l", mount.toString()).code() != 0)
+                TestVolume.run(Duration.ofSeconds(20), Map.of(), "bash", "-c", "fusermount3 -uz \"$0\"", mount.toString());
         for (var node : nodes) await(Duration.ofSeconds(10), "the end of " + node.pid(), () -> !node.isAlive());
         for (var loop : loops) {
             // Who closed it to a machine has closed it to whoever uses it next.

@@ -5,8 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.cairn.linux.MountTable;
 import java.io.IOException;
 import java.io.UncheckedIOException;
-import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -30,25 +28,13 @@ class SeveralNodesTest {
     private static final Duration LIMIT = Duration.ofSeconds(100);
 
     private final Scratch scratch;
-    private final int port = freePort();
+    private final int port = Scratch.freePort();
     private final Path meta, data;
 
     SeveralNodesTest() throws IOException {
         scratch = new Scratch();
         meta = scratch.file("meta", 256 << 20);
         data = scratch.file("data", 512 << 20);
-    }
-
-    /// Each slot takes three ports.
-    private static int freePort() throws IOException {
-        while (true) {
-            int port = Scratch.freePort();
-            try (var _ = new ServerSocket(port + 2, 1, InetAddress.getLoopbackAddress())) {
-                return port;
-            } catch (IOException _) {
-                // Taken: the next one.
-            }
-        }
     }
 
     private static TestVolume.Ran cairn(Object... arguments) {

@@ -8,11 +8,13 @@ import dev.cairn.transaction.Errno;
 import java.time.Duration;
 import java.util.concurrent.TimeUnit;
 import org.awaitility.Awaitility;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
 /// Two mounts of one volume, with all that lies between them and the server: actors, messages, commits.
 @Timeout(value = 60, unit = TimeUnit.SECONDS)
+@Tag("slow")
 class SharedSpaceTest {
     private static final long ROOT = Inode.ROOT_INO;
     private static final int BLOCK = 4096;

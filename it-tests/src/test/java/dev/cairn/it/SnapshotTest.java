@@ -7,7 +7,6 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// Snapshots through the kernel, on two mounts of one volume.
@@ -70,7 +69,6 @@ class SnapshotTest extends OnTwoMounts {
     }
 
     @Test
-    @Tag("slow")
     void a_scheduled_snapshot_of_a_real_node_survives_a_kill() throws IOException {
         try (var volume = TestVolume.create("256M", "64M")) {
             var inside = "cd '" + volume.mount + "'; ";

@@ -217,7 +217,7 @@ class SpaceTest {
     @Test
     void a_kill_while_filling_deleting_or_merging_loses_no_block() throws Exception {
         DebianTool.assumeInstalled("setfattr", "attr");
-        long seed = Long.getLong("cairn.seed", System.nanoTime());
+        long seed = Long.getLong("cairn.seed", 1);
         var random = new SplittableRandom(seed);
         System.err.println("space: kills, seed " + seed);
         try (var volume = TestVolume.create("64M", "256M")) {

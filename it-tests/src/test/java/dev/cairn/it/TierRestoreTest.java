@@ -14,12 +14,14 @@ import java.util.HexFormat;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /// A volume is lost, and a tier's bucket brings it back.
 @Timeout(300)
+@Tag("slow")
 class TierRestoreTest {
     /// Everything that tells files from each other, but for inode numbers: find prints ctime, too.
     private static final String LOOK = """

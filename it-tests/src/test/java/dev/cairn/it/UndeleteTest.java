@@ -14,7 +14,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.TimeUnit;
 import org.awaitility.Awaitility;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -86,7 +85,6 @@ class UndeleteTest extends OnTwoMounts {
 
     /// There is no agent here that would delete copies, so nothing else brings the volume back.
     @Test
-    @Tag("slow")
     void deleted_files_give_way_when_metadata_is_low() throws Exception {
         int files = 1600;
         // Together they are larger than the metadata device.
@@ -112,7 +110,6 @@ class UndeleteTest extends OnTwoMounts {
     }
 
     @Test
-    @Tag("slow")
     void no_copy_is_forgotten_when_the_node_is_killed_while_files_are_deleted() throws Exception {
         try (var volume = TestVolume.create("256M", "256M")) {
             int files = 1000;

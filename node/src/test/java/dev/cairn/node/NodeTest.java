@@ -5,15 +5,13 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import com.typesafe.config.ConfigFactory;
-import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.TestPorts;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.Environment;
 import dev.cairn.proto.NodeReport;
 import java.io.IOException;
 import java.io.RandomAccessFile;
-import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
@@ -27,10 +25,12 @@ import java.util.OptionalInt;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /// A node with a small volume in this process, asked through its HTTP as monitoring would.
+@Tag("slow")
 class NodeTest {
     private static final int DATA_BLOCKS = 4096;
 
@@ -51,11 +51,7 @@ class NodeTest {
             meta.setLength(64 << 20);
             data.setLength(DATA_BLOCKS * 4096L);
         }
-        int link;
-        try (var free = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            link = free.getLocalPort();
-        }
-        var slot = "0,127.0.0.1," + (link - QuorumSlot.linkPort(0));
+        var slot = "0,127.0.0.1," + TestPorts.reserve();
         var environment = new Environment(System.out, System.err, Map.of(), dir, (_, _) -> null);
         assertThat(Cairn.run(environment, "mkfs", "-A", "--exclusive", "-Q", slot, state.metaImage().toString(), state.dataImage().toString())).isZero();
     }

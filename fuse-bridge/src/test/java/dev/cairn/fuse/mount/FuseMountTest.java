@@ -54,6 +54,7 @@ import java.util.concurrent.TimeUnit;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -62,6 +63,7 @@ import org.junit.jupiter.api.io.TempDir;
 ///
 /// Nothing here maps a file of the mount into memory: a page fault of this JVM would wait for its own reader threads.
 @Timeout(60)
+@Tag("slow")
 class FuseMountTest {
     @TempDir
     Path directory;

@@ -19,9 +19,11 @@ import java.time.Duration;
 import java.util.List;
 import java.util.SplittableRandom;
 import java.util.concurrent.atomic.AtomicInteger;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// All that [FuseMountTest] asks of a mount, of one whose requests travel by rings; and what is the rings' own.
+@Tag("exclusive")
 final class RingMountTest extends FuseMountTest {
     @Override
     FuseSession start(FuseSession.Settings settings) throws IOException {

@@ -11,8 +11,10 @@ import java.util.concurrent.TimeUnit;
 import java.util.function.IntSupplier;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
+@Tag("slow")
 class RingPinsTest {
     private final RingPins pins = new RingPins();
     private final CountDownLatch end = new CountDownLatch(1);

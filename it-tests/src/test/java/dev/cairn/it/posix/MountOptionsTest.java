@@ -5,11 +5,11 @@ import static dev.cairn.it.posix.PosixTest.ok;
 import static dev.cairn.it.posix.PosixTest.refused;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.block.TestPorts;
 import dev.cairn.it.DebianTool;
 import dev.cairn.it.TestVolume;
 import java.io.IOException;
 import java.io.RandomAccessFile;
-import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -26,6 +26,7 @@ import org.junit.jupiter.api.Test;
 
 /// What `acl`, `noacl` and `ro` of `cairn mount` make of the same volume.
 @Tag("slow")
+@Tag("exclusive")
 class MountOptionsTest {
     private static final String ACCESS = "system.posix_acl_access", DEFAULT = "system.posix_acl_default";
 
@@ -43,10 +44,7 @@ class MountOptionsTest {
             try (var file = new RandomAccessFile(dir.resolve(device).toFile(), "rw")) {
                 file.setLength(256 << 20);
             }
-        int port;
-        try (var free = new ServerSocket(0)) {
-            port = free.getLocalPort();
-        }
+        int port = TestPorts.reserve();
         cairn("mkfs", "-Q0,127.0.0.1," + port, dir.resolve("meta").toString(), dir.resolve("data").toString());
     }
 

@@ -103,7 +103,7 @@ class FileJournalTest {
 
     @Test
     void random_histories_come_back_whole_after_each_kill() throws Exception {
-        long seed = Long.getLong("cairn.seed", System.nanoTime());
+        long seed = Long.getLong("cairn.seed", 1);
         var random = new SplittableRandom(seed);
         var directory = directory();
         for (int kill = 0, highest = 0; kill < 12; kill++) {

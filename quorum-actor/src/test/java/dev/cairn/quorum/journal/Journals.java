@@ -3,6 +3,7 @@ package dev.cairn.quorum.journal;
 import com.google.protobuf.ByteString;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
+import dev.cairn.block.TestPorts;
 import dev.cairn.proto.JournalAppend;
 import dev.cairn.proto.JournalEntry;
 import dev.cairn.proto.JournalEvent;
@@ -10,9 +11,6 @@ import dev.cairn.proto.JournalReply;
 import dev.cairn.proto.JournalSaveSnapshot;
 import dev.cairn.proto.PersistedObject;
 import java.io.IOException;
-import java.io.UncheckedIOException;
-import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
@@ -22,14 +20,12 @@ import java.time.Duration;
 import java.util.Arrays;
 import java.util.List;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 
 /// What the tests of this package do with journals.
 public final class Journals {
     static final String ID = "server|1";
     static final long FSID = 0x5eed;
-    private static final AtomicInteger NEXT_PORT = new AtomicInteger(24_000 + (int) (ProcessHandle.current().pid() % 16) * 500);
 
     private Journals() {}
 
@@ -39,22 +35,7 @@ public final class Journals {
     }
 
     public static List<QuorumSlot> slots(int count) {
-        return IntStream.range(0, count).mapToObj(slot -> new QuorumSlot(slot, "127.0.0.1", freePort())).toList();
-    }
-
-    /// The next port is free, too. Both lie below the ports of outgoing connections, which could take them while a slot restarts.
-    static int freePort() {
-        IOException taken = null;
-        for (int attempt = 0; attempt < 100; attempt++) {
-            int port = NEXT_PORT.getAndAdd(3);
-            try (var _ = new ServerSocket(port, 1, InetAddress.getLoopbackAddress());
-                    var _ = new ServerSocket(port + 1, 1, InetAddress.getLoopbackAddress())) {
-                return port;
-            } catch (IOException e) {
-                taken = e;
-            }
-        }
-        throw new UncheckedIOException(taken);
+        return IntStream.range(0, count).mapToObj(slot -> new QuorumSlot(slot, "127.0.0.1", TestPorts.reserve())).toList();
     }
 
     static JournalEntry append(long epoch, long first, int count, int bytes) {

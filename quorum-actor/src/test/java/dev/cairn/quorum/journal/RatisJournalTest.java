@@ -12,6 +12,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
+import dev.cairn.block.TestPorts;
 import dev.cairn.proto.JournalReply.Outcome;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -25,10 +26,11 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /// Three slots in one process, each with its own directory and port.
+@Tag("slow")
 class RatisJournalTest {
     @TempDir
     Path temporary;
-    private SlotTable table = SlotTable.of(IntStream.range(0, 3).mapToObj(slot -> new QuorumSlot(slot, "127.0.0.1", Journals.freePort())).toList());
+    private SlotTable table = SlotTable.of(IntStream.range(0, 3).mapToObj(slot -> new QuorumSlot(slot, "127.0.0.1", TestPorts.reserve())).toList());
     private final MemoryLabels labels = new MemoryLabels(table);
     private final Journal[] slots = new Journal[3];
 
@@ -86,7 +88,6 @@ class RatisJournalTest {
     }
 
     @Test
-    @Tag("slow")
     void what_one_slot_kept_alone_is_the_beginning_of_the_journal_of_two() throws Exception {
         var two = SlotTable.of(List.of(table.all().get(0))).with(table.all().get(1));
         try (var alone = Journal.open(new Journal.Settings(directory(0), Journals.FSID, 0, SlotTable.of(table.all().subList(0, 1)),
@@ -120,13 +121,12 @@ class RatisJournalTest {
     }
 
     @Test
-    @Tag("slow")
     void a_slot_that_replaces_a_dead_one_votes_and_the_dead_one_does_not_when_it_comes_back() throws Exception {
         start(0, 1, 2);
         submit(slots[0], append(claim(slots[0]).getEpoch(), 1, 3, 1000));
         stop(2);
         var old = table;
-        table = old.with(new QuorumSlot(2, "127.0.0.1", Journals.freePort()));
+        table = old.with(new QuorumSlot(2, "127.0.0.1", TestPorts.reserve()));
         assertThat(slots[1].change(table).toCompletableFuture().get()).isTrue();
         assertThat(slots[0].change(old.without(2)).toCompletableFuture().get()).as("another change of the same table").isFalse();
         awaitVoters(slots[0], 0, 1);
@@ -170,7 +170,6 @@ class RatisJournalTest {
     }
 
     @Test
-    @Tag("slow")
     void damage_to_a_log_is_an_error_that_names_file_and_position_and_a_torn_end_is_cut_off() throws Exception {
         start(0, 1, 2);
         long epoch = claim(slots[1]).getEpoch();

@@ -7,6 +7,7 @@ import static org.awaitility.Awaitility.await;
 
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
+import dev.cairn.block.TestPorts;
 import dev.cairn.proto.JournalClaim;
 import dev.cairn.proto.JournalEntry;
 import dev.cairn.proto.JournalRenew;
@@ -42,18 +43,20 @@ import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
 import org.apache.ratis.thirdparty.io.grpc.stub.StreamObserver;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /// One slot, and a test that plays the other two, which lead by turns. That is what a slot meets that was cut off or paused: it has entries
 /// that nobody else took, and all that the others have said meanwhile arrives at once.
+@Tag("slow")
 class SlotPeerTest {
     private static final RaftPeerId SELF = RaftPeerId.valueOf("slot-0");
     private static final int ENTRIES = 100, ROUNDS = 25;
     private static final List<JournalEntry> NOTHING = Collections.nCopies(ENTRIES,
             JournalEntry.newBuilder().setPersistenceId(ID).setRenew(JournalRenew.newBuilder().setEpoch(1)).build());
 
-    private final List<QuorumSlot> slots = IntStream.range(0, 3).mapToObj(slot -> new QuorumSlot(slot, "127.0.0.1", Journals.freePort())).toList();
+    private final List<QuorumSlot> slots = IntStream.range(0, 3).mapToObj(slot -> new QuorumSlot(slot, "127.0.0.1", TestPorts.reserve())).toList();
     private final RaftGroup group = RaftGroup.valueOf(RaftGroupId.valueOf(RaftFiles.groupId(Journals.FSID)), slots.stream().map(slot ->
             RaftPeer.newBuilder().setId("slot-" + slot.nr()).setAddress(new InetSocketAddress(slot.address(), slot.journalPort())).build()).toList());
     private final AtomicLong calls = new AtomicLong();

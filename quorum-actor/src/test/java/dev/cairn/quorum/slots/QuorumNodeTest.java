@@ -26,6 +26,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /// One slot, whole: cluster, sharding, journal, entity and core, spoken to in the messages of mounts.
+@Tag("slow")
 class QuorumNodeTest {
     @TempDir
     Path directory;
@@ -89,7 +90,6 @@ class QuorumNodeTest {
     }
 
     @Test
-    @Tag("slow")
     void thousands_of_commits_leave_a_small_directory_and_the_same_state() throws Exception {
         dev.cairn.proto.SpaceReport before;
         try (var node = new TestNode(directory, false)) {

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.TestPorts;
 import dev.cairn.proto.GetMounts;
 import dev.cairn.proto.GetSpaceReport;
 import dev.cairn.proto.RegisterMount;
@@ -22,11 +23,12 @@ import org.junit.jupiter.api.TestReporter;
 import org.junit.jupiter.api.io.TempDir;
 
 /// Three slots of one volume in this process: each with an actor system, a journal peer and mounts of its own.
+@Tag("slow")
 class SeveralSlotsTest {
     @TempDir
     Path temporary;
     private final List<QuorumSlot> slots = IntStream.range(0, 3)
-            .mapToObj(number -> new QuorumSlot(number, "127.0.0.1", TestNode.freePorts())).toList();
+            .mapToObj(number -> new QuorumSlot(number, "127.0.0.1", TestPorts.reserve())).toList();
     private final TestNode[] nodes = new TestNode[3];
 
     private void start(int slot) {
@@ -57,7 +59,6 @@ class SeveralSlotsTest {
     }
 
     @Test
-    @Tag("slow")
     void any_majority_serves_whoever_comes_first_and_another_goes_on_when_the_server_dies(TestReporter reporter) throws Exception {
         start(2);
         assertThat(nodes[2].node.quorum().missing()).hasValueSatisfying(why -> assertThat(why).contains("slot 0", "2 of its 3 slots"));
@@ -91,7 +92,6 @@ class SeveralSlotsTest {
 
     /// What a kernel says of a process holds for that one, and not for the next one in its slot.
     @Test
-    @Tag("slow")
     void who_has_ended_is_not_waited_for_and_its_successor_stays(TestReporter reporter) throws Exception {
         IntStream.range(0, 3).parallel().forEach(this::start);
         int first = server(0, 1, 2);
@@ -112,7 +112,6 @@ class SeveralSlotsTest {
     }
 
     @Test
-    @Tag("slow")
     void who_was_taken_for_dead_joins_again_and_who_lost_the_majority_answers_nothing() throws Exception {
         start(0);
         start(1);

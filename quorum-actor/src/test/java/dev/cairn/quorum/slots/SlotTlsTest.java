@@ -27,6 +27,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
 /// The ports of cluster and journal, on slots in this process.
+@Tag("slow")
 class SlotTlsTest {
     private static final Duration LIMIT = Duration.ofSeconds(90);
     private static final int RESTARTS = System.getProperty("cairn.long") == null ? 1 : 12;
@@ -108,7 +109,6 @@ class SlotTlsTest {
     }
 
     @Test
-    @Tag("slow")
     void slots_switch_to_tls_when_the_format_rises_and_rejoin_after_a_restart() throws Exception {
         labels.format = Formats.V2;
         IntStream.range(0, 3).forEach(this::start);

@@ -5,6 +5,7 @@ import static org.awaitility.Awaitility.await;
 import com.typesafe.config.ConfigFactory;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
+import dev.cairn.block.TestPorts;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
@@ -16,9 +17,6 @@ import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.ServerProtocol.FromMount;
 import dev.cairn.transaction.ServerProtocol.ToMount;
-import java.io.IOException;
-import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -42,7 +40,7 @@ final class TestNode implements AutoCloseable {
     private final AtomicInteger names = new AtomicInteger();
 
     TestNode(Path directory, boolean journalBorn) {
-        this(directory, journalBorn, freePort());
+        this(directory, journalBorn, TestPorts.reserve());
     }
 
     TestNode(Path directory, boolean journalBorn, int port) {
@@ -70,26 +68,6 @@ final class TestNode implements AutoCloseable {
         @Override
         public void follow(VolumeGeometry wanted) {
             if (!wanted.equals(GEOMETRY)) throw new IllegalStateException("devices of\n%s\ncannot be\n%s".formatted(GEOMETRY, wanted));
-        }
-    }
-
-    /// A slot takes the next one as well, for its journal.
-    static int freePorts() {
-        while (true) {
-            int port = freePort();
-            try (var next = new ServerSocket(port + 1, 1, InetAddress.getLoopbackAddress())) {
-                return port;
-            } catch (IOException taken) {
-                // Another one, then.
-            }
-        }
-    }
-
-    static int freePort() {
-        try (var socket = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            return socket.getLocalPort();
-        } catch (IOException e) {
-            throw new IllegalStateException(e);
         }
     }
 

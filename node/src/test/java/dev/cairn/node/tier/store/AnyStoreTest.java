@@ -17,6 +17,7 @@ import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
@@ -26,6 +27,7 @@ import org.junit.jupiter.params.provider.ValueSource;
 
 /// The S3 client against a server that refuses what real ones refuse. Credentials come from a file, never from the default chain.
 @Timeout(120)
+@Tag("slow")
 class AnyStoreTest {
     private static final Contents SMALL = Contents.of(new byte[] {1, 2, 3});
     private static final String KEYS = "aws_access_key_id = test\naws_secret_access_key = test\n";

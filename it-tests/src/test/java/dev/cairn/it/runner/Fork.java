@@ -1,0 +1,110 @@
+package dev.cairn.it.runner;
+
+import dev.cairn.it.runner.Outcome.Result;
+import java.io.IOException;
+import java.io.PrintStream;
+import java.lang.reflect.Method;
+import java.nio.charset.StandardCharsets;
+import java.time.LocalTime;
+import java.time.ZoneId;
+import java.util.List;
+import org.junit.platform.commons.support.HierarchyTraversalMode;
+import org.junit.platform.commons.support.ReflectionSupport;
+import org.junit.platform.engine.TestExecutionResult;
+import org.junit.platform.engine.discovery.DiscoverySelectors;
+import org.junit.platform.engine.support.descriptor.ClassSource;
+import org.junit.platform.engine.support.descriptor.MethodSource;
+import org.junit.platform.launcher.TagFilter;
+import org.junit.platform.launcher.TestExecutionListener;
+import org.junit.platform.launcher.TestIdentifier;
+import org.junit.platform.launcher.core.LauncherDiscoveryRequestBuilder;
+import org.junit.platform.launcher.core.LauncherFactory;
+
+/// The JVM of one [Job]. Its output is the job's log, and it ends with 0 when all tests have had their turn, whatever their outcomes.
+final class Fork implements TestExecutionListener {
+    private final PrintStream outcomes;
+    /// Tests may replace `System.out`.
+    private final PrintStream log = System.out;
+
+    private Fork(PrintStream outcomes) {
+        this.outcomes = outcomes;
+    }
+
+    /// @param arguments the file for the outcomes, whether slow tests run, and the job's selectors
+    static void main(String[] arguments) throws IOException, ClassNotFoundException {
+        LauncherDiscoveryRequestBuilder request = LauncherDiscoveryRequestBuilder.request();
+        if (!Boolean.parseBoolean(arguments[1])) {
+            request.filters(TagFilter.excludeTags(Plan.SLOW));
+        }
+        for (String selector : List.of(arguments).subList(2, arguments.length)) {
+            select(request, selector.split("#"));
+        }
+        try (var outcomes = new PrintStream(arguments[0], StandardCharsets.UTF_8)) {
+            LauncherFactory.create().execute(request.build(), new Fork(outcomes));
+        }
+        // Tests leave threads behind.
+        System.exit(0);
+    }
+
+    private static void select(LauncherDiscoveryRequestBuilder request, String[] classAndMethod) throws ClassNotFoundException {
+        Class<?> type = Class.forName(classAndMethod[0], false, Fork.class.getClassLoader());
+        if (classAndMethod.length == 1) {
+            request.selectors(DiscoverySelectors.selectClass(type));
+            return;
+        }
+        for (Method method : ReflectionSupport.findMethods(type, found -> Plan.matchesPattern(classAndMethod[1], found.getName()),
+                HierarchyTraversalMode.TOP_DOWN)) {
+            request.selectors(DiscoverySelectors.selectMethod(type, method));
+        }
+    }
+
+    @Override
+    public void executionStarted(TestIdentifier test) {
+        log.println("=== " + LocalTime.now(ZoneId.systemDefault()) + " " + name(test) + " " + test.getDisplayName());
+    }
+
+    @Override
+    public void executionSkipped(TestIdentifier test, String reason) {
+        record(Result.SKIPPED, test, reason);
+    }
+
+    @Override
+    public void executionFinished(TestIdentifier test, TestExecutionResult result) {
+        Throwable cause = result.getThrowable().orElse(null);
+        switch (result.getStatus()) {
+            case SUCCESSFUL -> {
+                if (test.isTest()) {
+                    record(Result.PASSED, test, "");
+                }
+            }
+            case ABORTED -> record(Result.SKIPPED, test, cause == null ? "" : String.valueOf(cause.getMessage()));
+            case FAILED -> {
+                log.println("=== FAILED " + name(test) + " " + test.getDisplayName());
+                if (cause != null) {
+                    cause.printStackTrace(log);
+                }
+                record(Result.FAILED, test, describe(test, cause));
+            }
+        }
+    }
+
+    private static String describe(TestIdentifier test, Throwable cause) {
+        // The name of a repetition or of a parameter's turn says which seed or value it was.
+        String turn = test.getUniqueIdObject().getLastSegment().getType().contains("invocation") ? test.getDisplayName() + ": " : "";
+        return turn + (cause instanceof AssertionError && cause.getMessage() != null ? cause.getMessage().strip() : String.valueOf(cause));
+    }
+
+    private void record(Result result, TestIdentifier test, String message) {
+        outcomes.println(new Outcome(result, name(test), message).line());
+        outcomes.flush();
+    }
+
+    private static String name(TestIdentifier test) {
+        String name = switch (test.getSource().orElse(null)) {
+            case MethodSource method -> method.getClassName() + "#" + method.getMethodName();
+            case ClassSource type -> type.getClassName();
+            case null, default -> test.getDisplayName();
+        };
+        return name.substring(name.lastIndexOf('.') + 1);
+    }
+}

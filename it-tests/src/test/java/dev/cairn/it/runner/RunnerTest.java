@@ -1,0 +1,55 @@
+package dev.cairn.it.runner;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import dev.cairn.it.runner.Outcome.Result;
+import dev.cairn.it.runner.Plan.TestClass;
+import java.io.ByteArrayOutputStream;
+import java.io.PrintStream;
+import java.nio.charset.StandardCharsets;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Set;
+import org.junit.jupiter.api.Test;
+
+class RunnerTest {
+    private static final List<TestClass> CLASSES = List.of(new TestClass("node", "a.PureTest", Set.of()),
+            new TestClass("node", "a.RealTest", Set.of("slow")), new TestClass("node", "a.Measurement", Set.of()),
+            new TestClass("it-tests", "dev.cairn.it.posix.OpenTest", Set.of("slow")),
+            new TestClass("it-tests", "dev.cairn.it.FailoverTest", Set.of("slow", "exclusive")));
+
+    private static List<String> selected(String... words) {
+        return Plan.of(CLASSES, Options.parse(words)).stream().flatMap(job -> job.selectors().stream()).toList();
+    }
+
+    @Test
+    void slow_tests_run_with_all_or_by_name() {
+        assertThat(selected()).containsExactly("a.PureTest");
+        assertThat(selected("all")).containsExactly("a.PureTest", "a.RealTest", "dev.cairn.it.posix.OpenTest", "dev.cairn.it.FailoverTest",
+                "dev.cairn.it.posix.OpenTest");
+        assertThat(selected("node")).containsExactly("a.PureTest", "a.RealTest");
+        assertThat(selected("-Dtest=Re*#who*,Measurement")).containsExactly("a.RealTest#who*", "a.Measurement");
+        assertThatThrownBy(() -> selected("RaelTest")).hasMessageContaining("RaelTest");
+    }
+
+    @Test
+    void a_failure_comes_with_its_message_its_log_and_the_command_that_repeats_it() {
+        var printed = new ByteArrayOutputStream();
+        var report = new Report(new PrintStream(printed, true, StandardCharsets.UTF_8));
+        var failed = Outcome.parse(new Outcome(Result.FAILED, "ClusterTest#plays", "seed 17: lost\ta name\nstep 4").line());
+        report.ended("node", List.of(new Outcome(Result.PASSED, "A#b", ""), failed), List.of("-Dcairn.seed=2", "-Dcairn.long=true"),
+                Path.of("node.log"), Duration.ofSeconds(3));
+        assertThat(report.finish(Duration.ofSeconds(65))).isFalse();
+        assertThat(printed.toString(StandardCharsets.UTF_8)).endsWith("""
+                FAILED ClusterTest#plays
+                    seed 17: lost\ta name
+                    step 4
+                  again: ./test ClusterTest#plays -Dcairn.long=true -Dcairn.seed=17
+                  log:   node.log
+
+                1m05s: 1 passed, 1 failed
+                """);
+    }
+}

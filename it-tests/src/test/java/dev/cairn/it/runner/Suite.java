@@ -1,0 +1,167 @@
+package dev.cairn.it.runner;
+
+import dev.cairn.it.runner.Outcome.Result;
+import dev.cairn.it.runner.Plan.TestClass;
+import java.io.File;
+import java.io.IOException;
+import java.lang.reflect.Modifier;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.Callable;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
+import java.util.regex.Pattern;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
+import org.junit.platform.commons.support.AnnotationSupport;
+
+/// Runs the jobs of a [Plan] and the linter as processes, from the root of a built source tree.
+final class Suite {
+    private static final Path LOGS = Path.of("target", "test-logs");
+    private static final Path OWN_CLASSES = Path.of("it-tests", "target", "test-classes").toAbsolutePath();
+    /// More would gain little: the tests of the whole system start several JVMs each.
+    private static final int JOBS_AT_ONCE = Math.min(2, Runtime.getRuntime().availableProcessors());
+
+    private final Options options;
+    private final Report report = new Report(System.out);
+    private final Duration testLimit;
+
+    private Suite(Options options) {
+        this.options = options;
+        testLimit = options.sets("cairn.long") ? Duration.ofHours(12) : Duration.ofMinutes(10);
+    }
+
+    static void main(String[] words) throws Exception {
+        Instant began = Instant.ofEpochSecond(Long.getLong("cairn.test.began", Instant.now().getEpochSecond()));
+        Options options;
+        List<Job> jobs;
+        try {
+            options = Options.parse(words);
+            jobs = Plan.of(testClasses(), options);
+        } catch (IllegalArgumentException wrong) {
+            System.err.println("test: " + wrong.getMessage());
+            System.exit(2);
+            return;
+        }
+        // Ctrl-C reaches the whole process group, but kill(1) reaches only this process.
+        Runtime.getRuntime().addShutdownHook(new Thread(() -> ProcessHandle.current().descendants().forEach(ProcessHandle::destroy)));
+        var suite = new Suite(options);
+        for (int round = 1; round <= options.rounds(); round++) {
+            suite.play(jobs, round);
+        }
+        System.exit(suite.report.finish(Duration.between(began, Instant.now())) ? 0 : 1);
+    }
+
+    private static List<TestClass> testClasses() throws IOException, ClassNotFoundException {
+        List<TestClass> classes = new ArrayList<>();
+        for (String module : Pattern.compile("<module>(.*)</module>").matcher(Files.readString(Path.of("pom.xml"))).results()
+                .map(found -> found.group(1)).toList()) {
+            Path sources = Path.of(module, "src", "test", "java");
+            if (!Files.isDirectory(sources)) {
+                continue;
+            }
+            try (Stream<Path> files = Files.walk(sources)) {
+                for (Path file : files.filter(path -> path.getFileName().toString().matches("\\w+\\.java")).sorted().toList()) {
+                    String name = sources.relativize(file).toString().replaceFirst("\\.java$", "").replace('/', '.');
+                    Class<?> type = Class.forName(name, false, Suite.class.getClassLoader());
+                    Set<String> tags = AnnotationSupport.findRepeatableAnnotations(type, Tag.class).stream().map(Tag::value)
+                            .collect(Collectors.toSet());
+                    if (!Modifier.isAbstract(type.getModifiers())) {
+                        classes.add(new TestClass(module, name, tags));
+                    }
+                }
+            }
+        }
+        return classes;
+    }
+
+    private void play(List<Job> jobs, int round) throws IOException, InterruptedException, ExecutionException {
+        Path logs = Files.createDirectories(options.rounds() == 1 ? LOGS : LOGS.resolve("round-" + round));
+        List<String> properties = new ArrayList<>(options.properties());
+        if (round > 1 && !options.sets("cairn.seed")) {
+            properties.add("-Dcairn.seed=" + round);
+        }
+        if (options.rounds() > 1) {
+            System.out.printf("round %d of %d%n", round, options.rounds());
+        }
+        List<Callable<Void>> shared = new ArrayList<>();
+        if (round == 1 && options.names().isEmpty()) {
+            shared.add(() -> lint(logs.resolve("lint.log")));
+        }
+        jobs.stream().filter(job -> !job.exclusive()).forEach(job -> shared.add(() -> run(job, properties, logs)));
+        try (ExecutorService lanes = Executors.newFixedThreadPool(JOBS_AT_ONCE)) {
+            for (Future<Void> ended : lanes.invokeAll(shared)) {
+                ended.get();
+            }
+        }
+        for (Job job : jobs) {
+            if (job.exclusive()) {
+                run(job, properties, logs);
+            }
+        }
+    }
+
+    private Void lint(Path log) throws IOException, InterruptedException {
+        Instant began = Instant.now();
+        boolean clean = execute(new ProcessBuilder("lint/run"), log) == null;
+        var outcome = new Outcome(clean ? Result.PASSED : Result.FAILED, "-DskipTests", clean ? "" : Files.readString(log));
+        report.ended("lint", List.of(outcome), List.of(), log, Duration.between(began, Instant.now()));
+        return null;
+    }
+
+    private Void run(Job job, List<String> common, Path logs) throws IOException, InterruptedException {
+        Instant began = Instant.now();
+        Path log = logs.resolve(job.name() + ".log");
+        Path results = Files.writeString(logs.resolve(job.name() + ".outcomes").toAbsolutePath(), "");
+        List<String> properties = Stream.concat(common.stream(), job.properties().stream()).toList();
+        var process = new ProcessBuilder(command(job, properties, results)).directory(new File(job.module()));
+        // No test may ask a cloud's metadata service for credentials.
+        process.environment().put("AWS_EC2_METADATA_DISABLED", "true");
+        String trouble = execute(process, log);
+        List<Outcome> outcomes = new ArrayList<>(Files.readAllLines(results).stream().map(Outcome::parse).toList());
+        if (trouble != null || (outcomes.isEmpty() && !options.names().isEmpty())) {
+            String selectors = String.join(" ", job.selectors()).replaceAll("[a-z]+\\.", "");
+            String why = trouble != null ? "the JVM of the tests " + trouble : "no test has this name";
+            outcomes.add(new Outcome(Result.FAILED, selectors, why));
+        }
+        report.ended(job.name(), outcomes, properties, log, Duration.between(began, Instant.now()));
+        return null;
+    }
+
+    private List<String> command(Job job, List<String> properties, Path results) throws IOException {
+        Path target = Path.of(job.module(), "target").toAbsolutePath();
+        String classPath = String.join(":", target.resolve("test-classes").toString(), target.resolve("classes").toString(),
+                Files.readString(target.resolve("test.classpath")).strip(), OWN_CLASSES.toString());
+        List<String> command = new ArrayList<>(List.of(Path.of(System.getProperty("java.home"), "bin", "java").toString(),
+                "-ea", "-Xmx3g", "--enable-native-access=ALL-UNNAMED", "--sun-misc-unsafe-memory-access=allow",
+                "--add-exports=java.base/jdk.internal.misc=ALL-UNNAMED", "-cp", classPath,
+                // A test that hangs fails, and shows where its threads are.
+                "-Djunit.jupiter.execution.timeout.default=" + testLimit.toMinutes() + "m",
+                "-Djunit.jupiter.execution.timeout.threaddump.enabled=true", "-Djqwik.database="));
+        command.addAll(properties);
+        command.addAll(List.of(Fork.class.getName(), results.toString(), Boolean.toString(options.includesSlow())));
+        command.addAll(job.selectors());
+        return command;
+    }
+
+    /// @return null when the process has ended with 0, otherwise what became of it
+    private String execute(ProcessBuilder builder, Path log) throws IOException, InterruptedException {
+        Process process = builder.redirectErrorStream(true).redirectOutput(log.toFile()).redirectInput(new File("/dev/null")).start();
+        Duration limit = testLimit.multipliedBy(2);
+        if (process.waitFor(limit)) {
+            return process.exitValue() == 0 ? null : "ended with " + process.exitValue();
+        }
+        // A process that waits for a dead mount survives this, so nobody waits for its end.
+        process.descendants().forEach(ProcessHandle::destroyForcibly);
+        process.destroyForcibly();
+        return "was killed after " + limit.toMinutes() + " minutes";
+    }
+}
