@@ -61,4 +61,26 @@ class OfflineSnapshotTest {
         bucket.list("files/", object -> keys.add(object.key()));
         return keys;
     }
+
+    @Test
+    void stage_refuses_contents_that_contradict_the_known_sum() throws Exception {
+        try (var volume = new TieredVolume(directory, 1, new MemoryBucket())) {
+            volume.change("noise 6000001 1 >f");
+            volume.run("cp f ../wrong; echo x | dd of=../wrong bs=1 seek=5500000 conv=notrunc").orFail();
+            OnTwoMounts.cairn(volume.mount, "sum", "f").orFail();
+            var version = Long.toString(volume.agent.stat("f").getDataVersion());
+            OnTwoMounts.cairn(volume.mount, "release", "-V", version, "-o", "8K", "-l", "5600K", "f").orFail();
+            OnTwoMounts.cairn(volume.mount, "snapshot", "create", "then").orFail();
+
+            Scratch.refused(OnTwoMounts.cairn(volume.mount, "stage", "-V", version, "../wrong", "f"), "nothing was staged");
+            assertThat(volume.agent.stat("f").getOfflineBlocks()).isEqualTo(1400);
+            // The sum can be checked as soon as a range completes the file.
+            OnTwoMounts.cairn(volume.mount, "stage", "-V", version, "-l", "16K", "../plain/f", "f").orFail();
+            volume.run("tail -c +16385 ../wrong >../wrong-rest; tail -c +16385 ../plain/f >../rest").orFail();
+            Scratch.refused(OnTwoMounts.cairn(volume.mount, "stage", "-V", version, "-o", "16K", "../wrong-rest", "f"), "SHA-256");
+            OnTwoMounts.cairn(volume.mount, "stage", "-V", version, "-o", "16K", "../rest", "f").orFail();
+            volume.isComplete();
+            volume.run("cmp .snapshots/then/f ../plain/f").orFail();
+        }
+    }
 }

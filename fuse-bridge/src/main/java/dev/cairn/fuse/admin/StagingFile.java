@@ -102,6 +102,11 @@ public final class StagingFile implements AutoCloseable {
     /// @return where they are, for [#handOver]
     public long write(MemorySegment contents) throws IOException {
         free();
+        return append(contents);
+    }
+
+    /// As [#write], and what was written before can still be handed over.
+    public long append(MemorySegment contents) throws IOException {
         long bytes = contents.byteSize(), from = end;
         // Also if the write fails: what it leaves must never be taken for a hole.
         end = Math.ceilDiv(from + bytes, Sizes.BLOCK_BYTES) * Sizes.BLOCK_BYTES;

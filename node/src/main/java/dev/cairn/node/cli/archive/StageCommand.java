@@ -21,9 +21,10 @@ import picocli.CommandLine.Parameters;
             "Tier agents fetch the files, after those that readers wait for. You can interrupt the command: the next",
             "run fetches only the rest. Exits with 1 and names the file when one could not be fetched.", "",
             "With -V the contents come from ARCHIVE, a file or pipe of your own archive. Online blocks stay as they are, and so do the file's times and its",
-            "data_version. Exits with 1 when contents were dropped because those blocks are not offline. Needs root."})
+            "data_version. Exits with 1 when contents were dropped because those blocks are not offline. Needs root.", "",
+            "If the volume knows the file's SHA-256 and the range has all its offline blocks, nothing is staged unless the sum matches."})
 final class StageCommand extends ArchiveCommand {
-    private static final int PART_BYTES = 1 << 20;
+    static final int PART_BYTES = 1 << 20;
 
     @Option(names = {"-r", "--recursive"}, description = "Everything below the directories as well.")
     boolean recursive;
@@ -68,16 +69,17 @@ final class StageCommand extends ArchiveCommand {
         var before = statMore(path);
         try (var source = FileChannel.open(archive); var staging = StagingFile.in(path.toRealPath().getParent()); var arena = Arena.ofConfined()) {
             var part = arena.allocate(PART_BYTES, BLOCK);
+            var verified = VerifiedStage.of(this, path, version, from, bytes, staging);
             for (long done = 0; done < bytes; ) {
                 var into = part.asSlice(0, Math.min(PART_BYTES, bytes - done));
                 for (var buffer = into.asByteBuffer(); buffer.hasRemaining(); )
                     if (source.read(buffer) < 0)
                         throw new CommandFailure("%s ends after %d bytes, but %d are to be staged".formatted(archive, done + buffer.position(), bytes));
-                boolean offline = isOffline(path, from + done, into.byteSize());
-                checked(path, staging.stage(ino, version, from + done, into));
-                if (!offline && differsAt < 0) differsAt = mismatch(path, from + done, into);
+                long at = verified != null ? verified.add(from + done, into) : stage(staging, path, ino, from + done, into);
+                if (differsAt < 0) differsAt = at;
                 done += into.byteSize();
             }
+            if (verified != null) verified.handOver(archive);
         }
         if (differsAt < 0) return;
         var after = statMore(path);
@@ -87,21 +89,30 @@ final class StageCommand extends ArchiveCommand {
         environment().err().println("%s: blocks that were written after data_version %d keep their newer contents, first at byte %d".formatted(path, version, differsAt));
     }
 
+    /// Returns the first byte that was not offline and differs, or -1.
+    private long stage(StagingFile staging, Path path, long ino, long from, MemorySegment part) throws IOException {
+        boolean offline = isOffline(path, from, part.byteSize());
+        checked(path, staging.stage(ino, version, from, part));
+        if (offline) return -1;
+        try (var arena = Arena.ofConfined()) {
+            long at = part.mismatch(read(path, from, arena.allocate(part.byteSize(), BLOCK)));
+            return at < 0 ? -1 : from + at;
+        }
+    }
+
     private boolean isOffline(Path path, long from, long bytes) {
         return ask(path, request -> request.setMapExtents(MapExtents.newBuilder().setFirstBlock(from / BLOCK))).getMapExtents().getRowsList().stream()
                 .anyMatch(row -> row.getOffline() && row.getLogical() * BLOCK <= from && (row.getLogical() + row.getCount()) * BLOCK >= from + bytes);
     }
 
-    /// The first byte at which the file differs, or -1. The read is direct, because read-ahead would wait for the blocks that follow.
-    private static long mismatch(Path path, long from, MemorySegment expected) {
+    /// Returns the part of `into` that the file has. The read is direct, because read-ahead would wait for the blocks that follow.
+    static MemorySegment read(Path path, long from, MemorySegment into) {
         int fd = Libc.open(FileNames.text(path), Libc.O_RDONLY | Libc.O_DIRECT | Libc.O_NOATIME | Libc.O_CLOEXEC);
         if (fd < 0) throw new CommandFailure("cannot open " + path + ": " + Libc.reason(-fd));
-        try (var arena = Arena.ofConfined()) {
-            var found = arena.allocate(expected.byteSize(), BLOCK);
-            long count = Libc.pread(fd, found, found.byteSize(), from);
+        try {
+            long count = Libc.pread(fd, into, into.byteSize(), from);
             if (count < 0) throw new CommandFailure("cannot read " + path + ": " + Libc.reason((int) -count));
-            long at = expected.mismatch(found.asSlice(0, count));
-            return at < 0 ? -1 : from + at;
+            return into.asSlice(0, count);
         } finally {
             Libc.close(fd);
         }
