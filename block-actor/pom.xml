@@ -20,13 +20,13 @@
       <plugin>
         <artifactId>maven-jar-plugin</artifactId>
         <executions>
-          <!-- SimulatedDevice, for other modules' tests. Also with -Dmaven.test.skip: Maven resolves their dependencies all the same. -->
+          <!-- SimulatedDevice and TestPorts, for other modules' tests. Also with -Dmaven.test.skip: Maven resolves their dependencies all the same. -->
           <execution>
             <goals><goal>test-jar</goal></goals>
             <configuration>
               <skip>false</skip>
-              <includes><include>**/simulated/*</include></includes>
-              <excludes><exclude>**/*Test*</exclude></excludes>
+              <includes><include>**/simulated/*</include><include>**/TestPorts*</include></includes>
+              <excludes><exclude>**/simulated/*Test*</exclude></excludes>
             </configuration>
           </execution>
         </executions>
