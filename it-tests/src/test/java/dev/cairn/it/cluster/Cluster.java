@@ -135,6 +135,10 @@ final class Cluster {
         committed.computeIfAbsent(rid, _ -> new TreeSet<>()).add(transaction);
     }
 
+    boolean isCommitted(long transaction) {
+        return committed.values().stream().anyMatch(ofMount -> ofMount.contains(transaction));
+    }
+
     private void startServer() {
         endServer();
         server = new Server(this, serverEnded);

@@ -229,13 +229,18 @@ final class Programs {
         var what = "version of " + ino;
         begin(program, what);
         var contents = new ArrayList<Long>();
+        var madeIn = new long[1];
         machine.call(what, Operation.Hold.READ, tx -> {
             var inode = Attributes.get(tx, ino);
             Inodes.publishVersion(tx, inode);
+            madeIn[0] = inode.dataSeq;
             contents.clear();
             contents.addAll(cluster.model.contents(ino));
             return String.valueOf(inode.dataVersion);
         }, version -> {
+            // Few histories lose a version and look at its successor, so the cause is checked too.
+            if (!version.equals("0") && !cluster.isCommitted(madeIn[0]))
+                throw new AssertionError("%x shows data_version %s of inode %d before its commit".formatted(machine.rid, version, ino));
             cluster.model.versionSeen(ino, Long.parseLong(version), contents);
             end(program);
         }, errno -> {
