@@ -12,9 +12,7 @@ class CoherenceTest extends OnTwoMounts {
     private static final boolean LONG = System.getProperty("cairn.long") != null;
 
     static Stream<String> cases() {
-        var always = Stream.of("removed_names", "lock_files", "open_file_locks", "copies_of_mappings", "growing_mappings");
-        // This case depends on scheduling: see "Limits of FUSE" in docs/sharing.md.
-        return LONG ? Stream.concat(always, Stream.of("rewritten_files")) : always;
+        return Stream.of("removed_names", "lock_files", "open_file_locks", "copies_of_mappings", "growing_mappings", "rewritten_files");
     }
 
     @ParameterizedTest

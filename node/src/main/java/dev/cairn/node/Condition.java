@@ -31,6 +31,7 @@ public record Condition(Name name, String what) {
         SLOT_BEHIND(Severity.WARNING, "the slot catches up by itself; if the number grows, restart its node: losing another slot may stop the volume"),
         METADATA_LOW(Severity.WARNING, "creating files fails with ENOSPC: delete something, or enlarge the device and run 'cairn resize'"),
         DATA_LOW(Severity.WARNING, "writing new data fails with ENOSPC: delete something, or enlarge the device and run 'cairn resize'"),
+        WRITE_BACK_FAILED(Severity.WARNING, "remove the cause, then check or restore the files; the log names each of them"),
         LIMIT_EXCEEDED(Severity.WARNING, "nothing is refused yet: delete something, or raise the limit with: cairn quota set"),
         SNAPSHOT_MISSED(Severity.WARNING, "do what the message says; the server keeps trying"),
         TIER_TROUBLE(Severity.WARNING, "'cairn tier status' says what is not copied yet, which files cannot be read, and what to do"),

@@ -91,6 +91,10 @@ final class LocalMount {
         return client.mount().status();
     }
 
+    Optional<String> failedWriteBack() {
+        return session.failedWriteBack();
+    }
+
     /// Whether [#unmount] ended it, whose caller knows.
     boolean endsByOrder() {
         return ordered;

@@ -134,6 +134,7 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         if (status.slowDownPercent() > 0) {
             found.add(new Condition(Name.MERGE_BEHIND, status.slowDownPercent() + " % of allocating operations are delayed"));
         }
+        mount.failedWriteBack().ifPresent(what -> found.add(new Condition(Name.WRITE_BACK_FAILED, what)));
         mount.scrubber.trouble().ifPresent(what -> found.add(new Condition(Name.DATA_DAMAGED, what)));
     }
 

@@ -8,6 +8,11 @@ public interface DataPin {
     /// what it had planned before, for the blocks may be somebody else's.
     BlockDevice device();
 
+    /// Keeps the plan's locks beyond its release, for operations that must follow it directly. From any thread, before [#release].
+    default LockHold holdLocks() {
+        return () -> {};
+    }
+
     /// Once, from any thread.
     void release();
 }

@@ -36,7 +36,7 @@ public final class FileData {
         var walk = new Extents.Walk(tx, inode, first);
         for (Mapping mapping; (mapping = walk.nextBefore(end)) != null; ) {
             var part = mapping.slice(Math.max(first, mapping.first()), Math.min(end, mapping.end()));
-            if (part.offline()) throw new Offline(ino, part.first(), part.count(), part.place());
+            if (part.offline()) throw new Offline(ino, part.first(), part.count(), part.place(), mapping.end() - part.end());
             if (part.online()) plan.stored.add(part);
         }
         if (plan.stored.isEmpty()) return;

@@ -42,7 +42,10 @@ final class AdminOrders {
     static void setRetention(AdminCall call, AdminReply.Builder reply) {
         var set = call.asked.getSetRetention();
         if (set.getUntil() < 0) throw new AdminCall.Refusal(Errno.EINVAL, "there is no such time");
-        call.apply(OperationKind.SETATTR, tx -> Retention.set(tx, inos(call, set.getInosList()), set.getUntil()));
+        long[] inos = inos(call, set.getInosList());
+        // What mappings have stored so far belongs to the retained contents. Other machines write it back when they give the lock up.
+        for (long ino : inos) if (call.request.calls.handles.mayBeMappedForWriting(ino)) call.request.calls.coherence.writeBack(ino, 0, 0);
+        call.apply(OperationKind.SETATTR, tx -> Retention.set(tx, inos, set.getUntil()));
     }
 
     private static long[] inos(AdminCall call, List<Long> given) {

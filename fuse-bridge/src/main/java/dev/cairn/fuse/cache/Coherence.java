@@ -36,13 +36,12 @@ public final class Coherence {
     private static final long TRY_AGAIN_NANOS = 50_000;
     private static final Duration ARRIVES_WITHIN = Duration.ofSeconds(1), STILL_OPEN = Duration.ofSeconds(1),
             LISTING_READ_WITHIN = Duration.ofMillis(10);
-    private static final Duration READS_QUIET = Duration.ofMillis(5), WRITTEN_BACK_WITHIN = Duration.ofSeconds(10),
+    private static final Duration WRITTEN_BACK_WITHIN = Duration.ofSeconds(10),
             SIZE_TAKEN_WITHIN = Duration.ofMillis(100), PRUNE_EVERY = Duration.ofSeconds(1);
     /// 256 MiB in [KnownInodes], and some GiB in the kernel.
     private static final long KNOWN_INODES_MAX = 4_000_000;
     private static final int PRUNE_PARTS = 8;
 
-    public final PageReads reads = new PageReads();
     public final Growth growth;
     private int prunePart;
     private final KnownInodes known;
@@ -75,7 +74,6 @@ public final class Coherence {
             // Names of a listing count from when the kernel has got to the reply, which it may be doing just now.
             if (cached.listed) later(LISTING_READ_WITHIN, kernelCache::namesChanged);
             told(cached.attributes, kernelCache::attributesChanged);
-            cached.cut.forEachOrderedLong(ino -> reads.awaitQuiet(ino, Long.MAX_VALUE, READS_QUIET));
             new PageDrop(cached.pages, then).run();
         })) then.run();
     }
@@ -109,22 +107,10 @@ public final class Coherence {
             known.grew(ino, size);
             // The kernel has the size before it waits for the last page. A write here may hold that page, and wait for the other writer.
             var stored = new CompletableFuture<Void>().completeOnTimeout(null, SIZE_TAKEN_WITHIN.toMillis(), TimeUnit.MILLISECONDS);
-            stored.thenRun(() -> {
-                // The writer may cut the file next.
-                if (reads.pending(ino, size)) afterReadsUpTo(ino, size, answer);
-                else answer.run();
-            });
+            stored.thenRun(answer);
             kernelCache.grew(ino, size);
             stored.complete(null);
         })) answer.run();
-    }
-
-    /// Runs `then` when the READs of a file that start at or before `offset` have been answered.
-    public void afterReadsUpTo(long ino, long offset, Runnable then) {
-        if (!tell(() -> {
-            reads.awaitQuiet(ino, offset, READS_QUIET);
-            then.run();
-        })) then.run();
     }
 
     /// Has the kernel write back what mappings have stored in a range. Returns false when that takes too long.

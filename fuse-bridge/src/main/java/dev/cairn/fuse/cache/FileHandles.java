@@ -1,12 +1,15 @@
 package dev.cairn.fuse.cache;
 
 import dev.cairn.fuse.wire.FuseProtocol;
+import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 
 /// The regular files that the kernel has open, by file handle: from the reply to OPEN, CREATE or TMPFILE until RELEASE.
 /// Handles are never reused. Safe for all threads.
 public final class FileHandles {
+    private static final Duration UNDONE_WITHIN = Duration.ofSeconds(5);
+
     /// One open file description. All descriptors that dup(2) and fork(2) make of it share it.
     public static final class OpenFile {
         /// As the kernel names the inode, so with the prefix of its snapshot.
@@ -14,6 +17,8 @@ public final class FileHandles {
         /// The kernel reads and writes past its page cache.
         public final boolean directIo;
         private final int accessMode;
+        private long failedEnd = Long.MAX_VALUE;
+        private long failedAtNanos;
 
         /// @param flags    of open(2)
         /// @param openedAs the FOPEN_ flags of the reply
@@ -21,6 +26,21 @@ public final class FileHandles {
             this.ino = ino;
             accessMode = flags & FuseProtocol.O_ACCMODE;
             directIo = (openedAs & FuseProtocol.FOPEN_DIRECT_IO) != 0;
+        }
+
+        /// After a failed asynchronous append the kernel truncates the file to the size that it knows. Call it for each failed piece.
+        ///
+        /// @param believedEnd where the kernel believes that the written bytes end
+        public synchronized void appendFailed(long believedEnd) {
+            failedEnd = Math.min(takeFailedEnd(), believedEnd);
+            failedAtNanos = System.nanoTime();
+        }
+
+        /// Returns that end once, or Long.MAX_VALUE if no append has just failed. A longer file has bytes of other machines.
+        public synchronized long takeFailedEnd() {
+            long end = System.nanoTime() - failedAtNanos < UNDONE_WITHIN.toNanos() ? failedEnd : Long.MAX_VALUE;
+            failedEnd = Long.MAX_VALUE;
+            return end;
         }
     }
 

@@ -29,9 +29,8 @@ public final class KnownInodes {
     private static final long UNLINKED = 32;
     /// Created here, and no other mount has had its lock since.
     private static final long PRIVATE = 64;
-    /// Another machine has cut the file. The kernel may have ignored the reply that said so, and never tells: so this is a counter,
-    /// which each revoke lowers by one.
-    private static final long CUT_ONE = 128, CUT = 7 * CUT_ONE;
+    /// Another machine has cut the file. The kernel may have ignored the reply that said so: see [KernelSizes].
+    private static final long CUT = 128;
     /// The count lies above the flags.
     private static final long ONE = 1024;
 
@@ -43,8 +42,6 @@ public final class KnownInodes {
         final LongArrayList attributes = new LongArrayList();
         /// Contents or listings, and perhaps the rest.
         final LongArrayList pages = new LongArrayList();
-        /// Open files that the kernel may believe to be longer than they are: see [PageReads].
-        final LongArrayList cut = new LongArrayList();
         /// There are names, or it is known of some that they are not there; and some were brought by a listing.
         boolean names, listed;
 
@@ -53,7 +50,6 @@ public final class KnownInodes {
             if ((state & CACHED) == 0) return;
             // A file's first READ may be on its way. Dropping pages waits for it, so it is served under the old lock.
             ((state & (PAGES | CUT)) != 0 || table.get(row, SIZE) > 0 ? pages : attributes).addLong(ino);
-            if ((state & CUT) != 0 && table.get(row, READERS) > 0) cut.addLong(ino);
             names |= (state & (NAMES | LISTED)) != 0;
             listed |= (state & LISTED) != 0;
         }
@@ -154,6 +150,20 @@ public final class KnownInodes {
         }
     }
 
+    /// Whether the kernel may believe the file to be longer than it is.
+    public boolean mayBeBelievedLonger(long ino) {
+        return (get(ino, STATE) & CUT) != 0;
+    }
+
+    /// The kernel's size of the file has been seen to be at most this.
+    public void sizeConfirmed(long ino, long size) {
+        var table = table(ino);
+        synchronized (table) {
+            long row = table.find(ino);
+            if (row != ABSENT && table.get(row, SIZE) == size) table.set(row, STATE, table.get(row, STATE) & ~CUT);
+        }
+    }
+
     public void addReaders(long ino, int more) {
         var table = table(ino);
         synchronized (table) {
@@ -217,8 +227,7 @@ public final class KnownInodes {
                 long row = table.find(ino);
                 if (row == ABSENT) continue;
                 cached.add(table, row);
-                long state = table.get(row, STATE);
-                table.set(row, STATE, (state & ~(CACHED | PRIVATE)) - ((state & CUT) == 0 ? 0 : CUT_ONE));
+                table.set(row, STATE, table.get(row, STATE) & ~(CACHED | PRIVATE));
             }
         }
         return cached;

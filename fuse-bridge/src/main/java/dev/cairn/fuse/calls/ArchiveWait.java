@@ -1,13 +1,14 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.filesystem.values.Offline;
+import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.fuse.wire.FuseProtocol;
+import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.proto.AwaitContents;
 import dev.cairn.proto.BlockRange;
 import dev.cairn.proto.ContentsWait;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.Errno;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
@@ -15,6 +16,7 @@ import java.util.concurrent.TimeUnit;
 /// Waits, without locks, until an archive's agent has brought offline blocks back.
 final class ArchiveWait {
     private static final int PROGRAM_POLL_SECONDS = 2;
+    private static final int PAGE_READ_BLOCKS = InitNegotiation.READ_BYTES_MAX / Sizes.BLOCK_BYTES;
 
     private ArchiveWait() {}
 
@@ -24,27 +26,40 @@ final class ArchiveWait {
         var buffer = request.buffer;
         long waiter = buffer.unique();
         int pid = buffer.pid();
-        if (calls.isInterrupted(waiter)) throw Errno.EINTR.failure();
+        boolean locksPages = request.locksPages(), readsPage = locksPages && !writes;
+        endIfInterrupted(request, readsPage);
         var program = Program.of(pid);
-        var wait = ContentsWait.newBuilder().setRange(BlockRange.newBuilder().setIno(blocks.ino).setFirst(blocks.block).setCount(blocks.count))
+        // The kernel asks for one page, because its read-ahead has failed. An archive should not be read page by page.
+        long count = readsPage ? Math.clamp(blocks.count + blocks.following, 1, Math.max(blocks.count, PAGE_READ_BLOCKS)) : blocks.count;
+        var wait = ContentsWait.newBuilder().setRange(BlockRange.newBuilder().setIno(blocks.ino).setFirst(blocks.block).setCount(count))
                 .setDataVersion(blocks.version).setWrite(writes).setPid(pid).setUid(buffer.uid())
                 .setProgram(program.name()).setNice(program.nice()).setWaitedMillis(waited.toMillis());
-        boolean locksPages = request.locksPages();
+        boolean mayBeBackground = buffer.opcode() == FuseProtocol.READ || buffer.opcode() == FuseProtocol.WRITE;
+        if (mayBeBackground) calls.backgroundLimit.addWaiting(1);
         if (locksPages) calls.coherence.pagesWait(blocks.ino);
         var answered = calls.ask(waiter, ServerRequest.newBuilder().setAwaitContents(AwaitContents.newBuilder().setWaiter(waiter).setWait(wait)));
-        if (locksPages && !writes && !program.name().isEmpty()) endWithProgram(calls, waiter, pid, answered);
+        if (readsPage && !program.name().isEmpty()) endWithProgram(calls, waiter, pid, answered);
         var answer = answered.join();
         if (locksPages) calls.coherence.pagesWaitNoMore(blocks.ino);
-        if (calls.isInterrupted(waiter)) throw Errno.EINTR.failure();
+        if (mayBeBackground) calls.backgroundLimit.addWaiting(-1);
+        endIfInterrupted(request, readsPage);
         // Without an answer the mount has ended or goes on as another one: the operation finds out.
         if (answer != null && answer.getContents().getErrno() != 0) throw Errno.of(answer.getContents().getErrno()).failure();
+    }
+
+    /// Only a fatal signal ends the wait for a page, as on a disk: the kernel would turn EINTR into EIO or SIGBUS.
+    private static void endIfInterrupted(Request request, boolean readsPage) {
+        long waiter = request.buffer.unique();
+        if (!request.calls.isInterrupted(waiter)) return;
+        if (readsPage && !Program.isEnding(request.buffer.pid())) request.calls.ignoreSignal(waiter);
+        if (request.calls.isInterrupted(waiter)) throw Errno.EINTR.failure();
     }
 
     /// The kernel never interrupts its read-ahead, so that would outlive the reader. Failing it harms nobody: the next reader asks again.
     private static void endWithProgram(Calls calls, long waiter, int pid, CompletableFuture<?> answered) {
         CompletableFuture.delayedExecutor(PROGRAM_POLL_SECONDS, TimeUnit.SECONDS).execute(() -> {
             if (answered.isDone() || calls.isInterrupted(waiter)) return;
-            if (Files.notExists(Path.of("/proc", Integer.toString(pid)))) calls.stopWaiting(waiter);
+            if (Program.isEnding(pid)) calls.stopWaiting(waiter);
             else endWithProgram(calls, waiter, pid, answered);
         });
     }

@@ -7,10 +7,13 @@ import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.fuse.cache.Coherence;
 import dev.cairn.fuse.cache.FileHandles;
 import dev.cairn.fuse.cache.Growth;
+import dev.cairn.fuse.cache.KernelSizes;
 import dev.cairn.fuse.cache.KnownInodes;
 import dev.cairn.fuse.cache.Listings;
 import dev.cairn.fuse.cache.Reclaimer;
+import dev.cairn.fuse.cache.RefusedPages;
 import dev.cairn.fuse.cache.StalePages;
+import dev.cairn.fuse.transport.BackgroundLimit;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.KernelCache;
 import dev.cairn.fuse.transport.ReplyLine;
@@ -47,10 +50,11 @@ public final class Calls implements RequestHandler {
     private static final int INTERRUPTED_MAX = 1000;
 
     /// @param mount   the mount point, for metrics and the log
+    /// @param device  of the mount, as [Libc.Stat] has it
     /// @param options that it is mounted with, as /proc/self/mountinfo has them
     /// @param fsid    of the volume, and `rid` of the mount: for StatVolume
-    public record Settings(String mount, Set<String> options, boolean parallelDirectWrites, Preallocation preallocation, CachePolicy cache,
-                           InitNegotiation negotiated, Transport transport, long fsid, LongSupplier rid) {}
+    public record Settings(String mount, long device, Set<String> options, boolean parallelDirectWrites, Preallocation preallocation,
+                           CachePolicy cache, InitNegotiation negotiated, Transport transport, long fsid, LongSupplier rid) {}
 
     /// What the file system is mounted with now: `mount -o remount` tells nobody. Empty when it is not there.
     @FunctionalInterface
@@ -76,7 +80,12 @@ public final class Calls implements RequestHandler {
     private final ConcurrentSkipListSet<Long> interrupted = new ConcurrentSkipListSet<>();
     private volatile boolean ending;
     final WriteGate gate = new WriteGate();
+    final Appends appends = new Appends();
     final StalePages stalePages;
+    final RefusedPages refusedPages;
+    final KernelSizes kernelSizes;
+    public final FailedWriteBacks failedWriteBacks;
+    final BackgroundLimit backgroundLimit;
     final KillWatch kills;
     public final Reclaimer reclaimer;
     public final Snapshots snapshots;
@@ -110,6 +119,10 @@ public final class Calls implements RequestHandler {
         if (cpuLatency != null) metrics.promptFor(cpuLatency);
         kills = new KillWatch(submitter);
         stalePages = new StalePages(kernelCache::contentsChanged);
+        refusedPages = new RefusedPages(kernelCache);
+        kernelSizes = new KernelSizes(settings.mount(), settings.device());
+        failedWriteBacks = new FailedWriteBacks(settings.mount(), submitter);
+        backgroundLimit = new BackgroundLimit(settings.mount(), settings.device());
         reclaimer = new Reclaimer(submitter, known, this::unlinkedElsewhere, kernelCache::attributesChanged);
         snapshots = new Snapshots(submitter);
         recallFiles = new RecallFiles(snapshots, reclaimer::delete);
@@ -194,6 +207,11 @@ public final class Calls implements RequestHandler {
         if (waiting.contains(request)) submitter.submit(new MountEvent.StopWaiting(request));
     }
 
+    /// The request goes on waiting in spite of its signal.
+    void ignoreSignal(long request) {
+        interrupted.remove(request);
+    }
+
     boolean isInterrupted(long request) {
         return ending || interrupted.contains(request);
     }
@@ -226,7 +244,8 @@ public final class Calls implements RequestHandler {
         if (!reclaimer.awaitIdle(timeout)) log.info("{}: deleted files are still being freed; the next mount continues that", settings.mount());
         reclaimer.stop();
         if (answered) reclaimer.awaitIdle(timeout);
-        return answered & kills.stop(timeout) & stalePages.stop(timeout) & coherence.stop(timeout);
+        backgroundLimit.close();
+        return answered & kills.stop(timeout) & stalePages.stop(timeout) & refusedPages.stop(timeout) & coherence.stop(timeout);
     }
 
     public void closeMetrics() {

@@ -29,7 +29,7 @@ final class FuseMetrics {
     private final AtomicReferenceArray<Timer> timers = new AtomicReferenceArray<>(FuseProtocol.OPCODES);
     private final LongAdder started = new LongAdder(), ended = new LongAdder();
     private FunctionCounter prompt;
-    private final Counter bytesRead, bytesWritten, malformed, failures;
+    private final Counter bytesRead, bytesWritten, malformed, failures, failedWriteBacks;
 
     /// @param mount the mount point: a node may have several
     FuseMetrics(MeterRegistry registry, String mount, KnownInodes known, Transport transport) {
@@ -45,6 +45,7 @@ final class FuseMetrics {
         // Dashboards of earlier versions ask for it.
         counter("cairn_fuse_spliced_bytes", "Always 0: spliced pages cannot be verified");
         bytesWritten = counter("cairn_fuse_written_bytes", "File data taken from the kernel");
+        failedWriteBacks = counter("cairn_fuse_failed_write_backs", "Write-backs of mapped pages that the volume refused");
         malformed = counter("cairn_fuse_malformed_requests", "Requests that do not follow the protocol");
         failures = counter("cairn_fuse_unexpected_failures",
                 "Requests answered with EIO because of a bug; the log has the stack");
@@ -89,6 +90,10 @@ final class FuseMetrics {
 
     void written(long bytes) {
         bytesWritten.increment(bytes);
+    }
+
+    void writeBackFailed() {
+        failedWriteBacks.increment();
     }
 
     void malformed() {

@@ -10,8 +10,10 @@ import static dev.cairn.fuse.wire.FuseProtocol.FOPEN_PARALLEL_DIRECT_WRITES;
 import static dev.cairn.fuse.wire.FuseProtocol.OPEN_BYTES;
 import static dev.cairn.fuse.wire.FuseProtocol.OPEN_FLAGS;
 import static dev.cairn.fuse.wire.FuseProtocol.O_ACCMODE;
+import static dev.cairn.fuse.wire.FuseProtocol.O_APPEND;
 import static dev.cairn.fuse.wire.FuseProtocol.O_DIRECT;
 import static dev.cairn.fuse.wire.FuseProtocol.O_RDONLY;
+import static dev.cairn.fuse.wire.FuseProtocol.O_WRONLY;
 import static dev.cairn.fuse.wire.FuseProtocol.POSIX_LOCKS;
 
 import dev.cairn.filesystem.Attributes;
@@ -77,8 +79,15 @@ final class OpenCall implements Call {
     private static int directIo(Calls calls, Inode inode, int flags) {
         // The kernel writes in parallel only while nobody has the file open through the page cache.
         if (calls.settings.parallelDirectWrites() && (flags & O_DIRECT) != 0) return FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES;
-        // Read-ahead would recall offline blocks that nobody has asked for.
-        return inode.offlineBlocks > 0 && calls.has(DIRECT_IO_ALLOW_MMAP) ? FOPEN_DIRECT_IO : 0;
+        int access = flags & O_ACCMODE;
+        if (access != O_WRONLY && !calls.has(DIRECT_IO_ALLOW_MMAP)) return 0;
+        // A read then waits for exactly its own bytes, and its errors reach the program unchanged.
+        if (inode.offlineBlocks > 0) return FOPEN_DIRECT_IO;
+        if (access == O_RDONLY) return 0;
+        // Otherwise the kernel reports a short direct write as EIO.
+        if ((flags & O_DIRECT) != 0) return FOPEN_DIRECT_IO;
+        // Only the node knows where a shared file ends, so the kernel would cache appended bytes in the wrong place.
+        return (flags & O_APPEND) != 0 && calls.settings.cache().shared() ? FOPEN_DIRECT_IO : 0;
     }
 
     static Call release(Request request) {

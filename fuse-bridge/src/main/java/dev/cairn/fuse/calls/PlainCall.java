@@ -15,6 +15,7 @@ import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.cache.FileHandles.OpenFile;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation.Hold;
 
@@ -26,6 +27,8 @@ final class PlainCall implements Call {
     private final Calls calls;
     private final RequestBuffer buffer;
     private final OperationKind kind;
+    /// A longer file is not truncated: see [OpenFile#appendFailed].
+    private final long truncatedSizeMax;
     // What the last attempt has done.
     private Outcome outcome;
     private Time now;
@@ -44,6 +47,9 @@ final class PlainCall implements Call {
         calls = request.calls;
         buffer = request.buffer;
         kind = kindOf(buffer);
+        boolean hasHandle = kind == OperationKind.TRUNCATE && buffer.has(SETATTR_BYTES) && (buffer.argU32(SETATTR_VALID) & FATTR_FH) != 0;
+        var file = hasHandle ? calls.handles.get(buffer.argU64(SETATTR_HANDLE)) : null;
+        truncatedSizeMax = file == null ? Long.MAX_VALUE : file.takeFailedEnd();
     }
 
     @Override
@@ -235,6 +241,10 @@ final class PlainCall implements Call {
                 emptyChown || (valid & FATTR_KILL_SUIDGID) != 0 ? request : null,
                 // O_TRUNC comes without a handle, too, but to no other size than 0.
                 (valid & (FATTR_SIZE | FATTR_FH)) == FATTR_SIZE && buffer.argU64(SETATTR_SIZE) != 0);
+        if (truncatedSizeMax != Long.MAX_VALUE) {
+            tx.lockInode(buffer.node(), LockMode.WRITE);
+            if (Attributes.get(tx, buffer.node()).size > truncatedSizeMax) throw Errno.EBUSY.failure();
+        }
         outcome = Attributes.set(tx, buffer.node(), change, now);
         if (outcome == Outcome.AGAIN) return;
         var inode = Attributes.get(tx, buffer.node());

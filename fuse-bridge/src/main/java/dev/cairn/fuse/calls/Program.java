@@ -40,16 +40,36 @@ public record Program(String name, int nice) {
                 .anyMatch(pending -> pending.testBit(SIGKILL - 1) || exits && pending.signum() != 0);
     }
 
+    /// Whether the thread is being killed, has ended, or cannot be seen from here.
+    static boolean isEnding(int pid) {
+        return values(status(pid), "State:").findFirst().orElse("Z").equals("Z") || isKilled(pid);
+    }
+
+    /// How many write calls the thread has finished; -1 if /proc does not tell.
+    static long writeCalls(int pid) {
+        return values(lines(pid, "task/" + pid + "/io"), "syscw:").mapToLong(Long::parseLong).findFirst().orElse(-1);
+    }
+
+    /// False only for a process that has neither an AIO context nor an io_uring. A kernel thread has no memory map to tell by.
+    static boolean mayWriteAsynchronously(int pid) {
+        var mappings = lines(pid, "maps");
+        return mappings.isEmpty() || mappings.stream().anyMatch(line -> line.contains("/[aio]") || line.contains("[io_uring]"));
+    }
+
     /// The supplementary groups, which requests do not carry.
     public static Set<Long> groups(int pid) {
         return values(status(pid), "Groups:").map(Long::valueOf).collect(Collectors.toSet());
     }
 
-    /// Empty when there is no such process here.
     private static List<String> status(int pid) {
+        return lines(pid, "status");
+    }
+
+    /// Empty when there is no such process here, or the node may not look at it.
+    private static List<String> lines(int pid, String file) {
         try {
             return pid <= 0 ? List.of()
-                    : Files.readAllLines(Path.of("/proc", Integer.toString(pid), "status"), StandardCharsets.ISO_8859_1);
+                    : Files.readAllLines(Path.of("/proc", Integer.toString(pid), file), StandardCharsets.ISO_8859_1);
         } catch (IOException gone) {
             return List.of();
         }

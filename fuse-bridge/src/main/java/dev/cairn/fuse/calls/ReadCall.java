@@ -31,17 +31,37 @@ final class ReadCall implements Call {
         offset = buffer.argU64(IO_OFFSET);
         size = Math.min(Integer.toUnsignedLong(buffer.argU32(IO_SIZE)), InitNegotiation.IO_BYTES_MAX);
         cached = request.locksPages();
-        if (cached) {
-            // The kernel has the pages locked, and a revoke has to wait for them.
-            calls.known.pagesGiven(ino);
-            request.pageRead.begin(ino, offset);
-        }
+        // The kernel has the pages locked, and a revoke has to wait for them.
+        if (cached) calls.known.pagesGiven(ino);
     }
 
     @Override
     public void serve() {
+        read();
+        // The file may change again while it is not pinned.
+        for (long triedSize = -1; isShortOfKernelSize() && plan.fileBytes() != triedSize; ) {
+            request.mayWait();
+            triedSize = plan.fileBytes();
+            plan.release();
+            if (calls.kernelSizes.lower(ino, triedSize, request.buffer.pid())) {
+                calls.known.sizeConfirmed(ino, triedSize);
+                break;
+            }
+            planned = false;
+            read();
+        }
+        request.replyPayload(plan.bytes());
+    }
+
+    /// Whether the kernel may pad the reply with zeros that it takes for contents.
+    private boolean isShortOfKernelSize() {
+        return cached && plan.bytes() < size && calls.settings.cache().shared() && calls.known.mayBeBelievedLonger(ino);
+    }
+
+    private void read() {
         if (!planned) calls.accessTimes.read(request, OperationKind.READ, this::plan, _ -> notePlanned());
-        if (cached && offset > plan.fileBytes() && calls.settings.cache().shared()) orderBeyondEnd();
+        // Several pages are read-ahead. Its failure reaches no program, and leaves neither zeros nor a wrong size behind.
+        if (cached && offset > plan.fileBytes() && size > Libc.pageBytes()) throw Errno.ESTALE.failure();
         try {
             var payload = request.buffer.payload();
             if (plan.bytes() > 0 && !(request.isOnReader() && DataIo.tryReadNow(plan, payload))) {
@@ -51,7 +71,6 @@ final class ReadCall implements Call {
         } catch (DeviceException e) {
             throw calls.ioFailed(plan, "read", e);
         }
-        request.replyPayload(plan.bytes());
     }
 
     private DataPlan plan(Tx tx) {
@@ -63,12 +82,5 @@ final class ReadCall implements Call {
         planned = true;
         // Again: the lock may have gone and come back since the request came.
         if (cached) calls.known.pagesRead(ino, plan.fileBytes(), plan.bytes() > 0 && plan.pin() == null);
-    }
-
-    private void orderBeyondEnd() {
-        // Several pages are read-ahead. Its failure reaches no program, and leaves neither zeros nor a wrong size behind.
-        if (size > Libc.pageBytes()) throw Errno.ESTALE.failure();
-        // The kernel takes the file's size from the first short reply only, so these go in order.
-        request.waitFor(then -> calls.coherence.afterReadsUpTo(ino, offset - 1, then));
     }
 }

@@ -16,7 +16,6 @@ import dev.cairn.filesystem.values.KillPriv;
 import dev.cairn.filesystem.values.Offline;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.fuse.cache.Growth;
-import dev.cairn.fuse.cache.PageReads;
 import dev.cairn.fuse.transport.ReplyLine;
 import dev.cairn.fuse.transport.RequestHandler;
 import dev.cairn.fuse.wire.FuseProtocol;
@@ -25,6 +24,7 @@ import dev.cairn.linux.Libc;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.LockHold;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation.Hold;
 import java.time.Duration;
@@ -49,7 +49,6 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     public final RequestBuffer buffer;
     /// Of a read. It keeps the file's lock until the reply is sent.
     public final DataPlan plan = new DataPlan();
-    final PageReads.Slot pageRead;
     private final ReplyLine line;
     private final KillWatch.Watched watched;
     private final RequestOperation operation;
@@ -60,6 +59,8 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     /// Not null: operations look at this snapshot instead of the live volume.
     private Tx snapshot;
     private WriteGate.Turn turn;
+    /// Not null: operations may use these locks although they are wanted back.
+    LockHold lockHold;
     // What the call has left for the reply.
     private boolean privilegesTaken;
     private Errno error;
@@ -72,7 +73,6 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         this.calls = calls;
         this.line = line;
         buffer = new RequestBuffer(calls.settings.cache(), calls.known::mayHaveHolePages);
-        pageRead = calls.coherence.reads.newSlot();
         watched = calls.kills.watch(line);
         operation = new RequestOperation(this, watched);
     }
@@ -163,7 +163,6 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         long changed = call == null ? 0 : call.changes();
         if (privilegesTaken && changed != 0) calls.kernelCache.attributesChanged(changed);
         if (!isOneWay(buffer.opcode())) send();
-        pageRead.end();
         plan.release();
         leaveGate();
         // The kernel takes a killed write for failed, but some of its bytes may have arrived.
@@ -171,6 +170,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         calls.metrics.ended(buffer.opcode(), System.nanoTime() - beganAt);
         call = null;
         snapshot = null;
+        lockHold = null;
         growth = null;
         awaited = null;
     }
@@ -213,6 +213,8 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     private void awaitContents(Offline blocks, OperationKind kind) {
         // `cairn stage` asks by ioctl, and that is no accident.
         if (calls.settings.options().contains("norecall") && buffer.opcode() != IOCTL) throw Errno.ENODATA.failure();
+        // Several pages are read-ahead, which no signal ends. After its failure the kernel asks for the page that a program needs.
+        if (buffer.opcode() == READ && locksPages() && buffer.argU32(FuseProtocol.IO_SIZE) > Libc.pageBytes()) throw Errno.EAGAIN.failure();
         mayWait();
         var left = turn;
         leaveGate();
@@ -253,14 +255,6 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         return future.join();
     }
 
-    /// Starts something, and returns when that has run its argument.
-    void waitFor(Consumer<Runnable> start) {
-        mayWait();
-        var ended = new CompletableFuture<Void>();
-        start.accept(() -> ended.complete(null));
-        ended.join();
-    }
-
     /// Returns when the kernel has dropped its pages of the range, or is about to.
     public void dropPages(long ino, long from, long bytes) {
         mayWait();
@@ -268,7 +262,9 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         if (calls.stalePages.mayWait()) {
             // The kernel may be waiting for a write of this file.
             leaveGate();
-            waitFor(then -> calls.stalePages.dropAndThen(ino, from, bytes, then));
+            var dropped = new CompletableFuture<Void>();
+            calls.stalePages.dropAndThen(ino, from, bytes, () -> dropped.complete(null));
+            dropped.join();
         } else calls.stalePages.dropLater(ino, from, bytes);
     }
 
@@ -292,7 +288,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         return turn.isAlone();
     }
 
-    private void leaveGate() {
+    void leaveGate() {
         if (turn != null) calls.gate.leave(turn);
         turn = null;
     }

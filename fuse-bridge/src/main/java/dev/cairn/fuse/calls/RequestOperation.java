@@ -6,6 +6,7 @@ import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.LockHold;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.NotReady;
 import dev.cairn.transaction.mount.Operation;
@@ -138,13 +139,18 @@ final class RequestOperation extends Operation {
     }
 
     @Override
+    public LockHold lockHold() {
+        return request.lockHold;
+    }
+
+    @Override
     public boolean isNonBlocking() {
         return nonBlocking;
     }
 
     @Override
     public boolean locksPages() {
-        return request.locksPages();
+        return request.locksPages() || request.calls.kernelSizes.isProbe(request.buffer.pid());
     }
 
     @Override

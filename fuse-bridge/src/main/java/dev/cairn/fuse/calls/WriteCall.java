@@ -3,6 +3,7 @@ package dev.cairn.fuse.calls;
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.fuse.calls.Appends.More;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.transaction.Errno;
 
@@ -13,6 +14,8 @@ final class WriteCall implements Call {
     private final long ino, offset, size;
     private final boolean direct, durable, appends;
     private final Writing writing;
+    /// Why not all bytes were written. A call that begins again does not try again.
+    private Errno refusal;
 
     WriteCall(Request request) {
         this.request = request;
@@ -29,33 +32,45 @@ final class WriteCall implements Call {
         durable = direct && (calls.durability.all() || (openFlags & O_DSYNC) != 0);
         // The kernel appends at the end that it knows of, which another machine may have moved.
         appends = calls.settings.cache().shared() && (openFlags & O_APPEND) != 0 && (flags & IO_CACHE) == 0;
-        if (size > 0 && calls.coherence.takeLost(ino)) throw Errno.EIO.failure();
+        if (size > 0 && calls.coherence.takeLost(ino)) refusal = Errno.EIO;
         writing = new Writing(request, ino, offset, size, appends ? Writing.Mode.AT_END : Writing.Mode.AT_OFFSET,
                 (flags & WRITE_KILL_SUIDGID) != 0 ? request : null);
+        if (appends) writing.more = More.after(offset, size, direct);
     }
 
     @Override
     public void serve() {
-        if (appends) request.enterGateAlone(ino);
-        else request.enterGate(ino, offset, size);
+        if (refusal == null) write();
+        if (refusal != null) request.mayWait();
+        if (writing.written > 0) {
+            dropStalePages();
+            if (durable) request.mayWait();
+        }
+        if (appends) calls.appends.answered(ino, refusal == null ? writing.more : More.NO);
+        boolean fails = refusal != null && new RefusedWrite(request, offset, size, writing.written, appends).settle(refusal);
+        if (durable && writing.written > 0) request.commit();
+        if (fails) throw refusal.failure();
+        request.replyWritten(writing.written);
+    }
+
+    private void write() {
+        if (appends) {
+            request.enterGateAlone(ino);
+            request.lockHold = calls.appends.resume(ino, request.buffer.pid());
+        } else request.enterGate(ino, offset, size);
         try {
             writing.write();
         } catch (Errno.Failure e) {
-            // A short write: the next one meets the error.
-            if (writing.written == 0) throw e;
+            refusal = e.errno();
         }
-        if (writing.written > 0) {
-            dropStalePages();
-            if (durable) request.commit();
-        }
-        request.replyWritten(writing.written);
     }
 
     private void dropStalePages() {
         if (writing.offset != offset) {
-            // The bytes are not where the kernel believes, so its pages are wrong in both places.
+            // The bytes are not where the kernel believes, so its pages are wrong in both places, and its size may be too large.
             long from = Math.min(writing.offset, offset);
             calls.stalePages.dropLater(ino, from, Sizes.FILE_BYTES_MAX - from);
+            calls.known.grew(ino, offset + writing.written);
         } else if (direct) {
             // After an asynchronous direct write the kernel keeps the old pages and attributes that somebody has read meanwhile.
             if (calls.known.mayHavePages(ino)) request.dropPages(ino, offset, writing.written);

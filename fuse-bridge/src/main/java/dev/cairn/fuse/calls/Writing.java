@@ -29,6 +29,8 @@ final class Writing {
     private final boolean zeros;
     /// Where the first byte has gone, and how many are part of the file. A call that begins again goes on from there.
     long offset, written;
+    /// Of an append: whether the program's call has more bytes than this request.
+    Appends.More more = Appends.More.NO;
 
     /// @param killPriv null: the file keeps suid and sgid
     Writing(Request request, long ino, long offset, long bytes, Mode mode, KillPriv killPriv) {
@@ -57,6 +59,7 @@ final class Writing {
                 continue;
             }
             try {
+                if (mode == Mode.AT_END) holdLockForRest(plan);
                 store(plan);
                 request.runLive(OperationKind.FINISH_WRITE, plan.pin(), tx -> Writes.finish(tx, plan, Time.now(), killPriv),
                         outcome -> finished(plan, outcome));
@@ -73,6 +76,11 @@ final class Writing {
         if (mode == Mode.AT_END) return Writes.planAppend(tx, ino, bytes - written, plan, calls.settings.preallocation());
         Allocation.planZero(tx, ino, offset, bytes, mode == Mode.ENDS_OF_HOLE, plan);
         return Outcome.DONE;
+    }
+
+    private void holdLockForRest(DataPlan plan) {
+        var rest = written + plan.bytes() < bytes ? Appends.More.LIKELY : more;
+        request.lockHold = calls.appends.planned(ino, request.buffer.pid(), plan.pin(), rest);
     }
 
     private void store(DataPlan plan) {

@@ -175,6 +175,14 @@ final class FuseMount {
 
     // ---- while mounted
 
+    /// As [Libc.Stat] has it; 0 when the mount is not there.
+    long device() {
+        var mounted = topMount(point);
+        if (mounted == null) return 0;
+        var numbers = mounted.device().split(":");
+        return Long.parseLong(numbers[0]) << 32 | Long.parseLong(numbers[1]);
+    }
+
     /// Lets the kernel read ahead. Needs root; without it reads are 128 KiB at the most.
     void raiseReadAhead() {
         try {

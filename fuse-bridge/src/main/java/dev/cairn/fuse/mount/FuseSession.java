@@ -20,6 +20,8 @@ import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
@@ -158,7 +160,7 @@ public final class FuseSession {
         this.rings = rings;
         cpuLatency = asking(settings.cpuLatency());
         var options = settings.mount();
-        calls = new Calls(new Calls.Settings(mount.point().toString(), options.texts(), options.parallelDirectWrites(),
+        calls = new Calls(new Calls.Settings(mount.point().toString(), mount.device(), options.texts(), options.parallelDirectWrites(),
                 options.preallocation(),
                 settings.cache().with(negotiated), negotiated, transport(), settings.fsid(), settings.rid()),
                 submitter, AdminCall.ofOneMount(), mount::options, new KernelCache(mount.fd(), negotiated.minor()), cpuLatency, registry);
@@ -194,6 +196,11 @@ public final class FuseSession {
     /// See [Calls#onDamage].
     public void onDamage(Consumer<ChecksumException> listener) {
         calls.onDamage(listener);
+    }
+
+    /// What programs have stored through mappings and lost within the last day.
+    public Optional<String> failedWriteBack() {
+        return calls.failedWriteBacks.recent(Instant.now());
     }
 
     /// How requests travel: DEV_FUSE or IO_URING.

@@ -6,6 +6,7 @@ import dev.cairn.linux.Libc;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
+import java.lang.ref.Reference;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -66,18 +67,26 @@ public final class KernelCache {
     /// Raises the kernel's size of a file. Only storing a byte at the end does that, and without the file's lock no byte is known to be
     /// right. So the byte's address is null: the kernel sets the size, waits for the last page, copies nothing and answers EFAULT.
     public void grew(long ino, long size) {
-        var out = notice(NOTIFY_STORE, NOTICE_BYTES + 1);
+        long result = sendStore(ino, size - 1, 0, 1);
+        if (result < 0 && result != -EFAULT && !isGone(-result))
+            log.error("inode {} has grown to {} bytes, but the kernel refuses the size: {}", ino, size, Libc.reason((int) -result));
+    }
+
+    /// Replaces cached contents within the size that the kernel knows. Waits for locked pages, but not for their write-back.
+    public void store(long ino, long offset, MemorySegment contents) {
+        long result = sendStore(ino, offset, contents.address(), (int) contents.byteSize());
+        Reference.reachabilityFence(contents);
+        if (result < 0 && result != -Libc.ENOENT && !isGone(-result))
+            log.error("the kernel refuses the contents of inode {} at {}: {}", ino, offset, Libc.reason((int) -result));
+    }
+
+    private long sendStore(long ino, long offset, long address, int bytes) {
+        var out = notice(NOTIFY_STORE, NOTICE_BYTES + bytes);
         out.set(U64, OUT_HEADER_BYTES + NOTIFY_STORE_NODE, ino);
-        out.set(U64, OUT_HEADER_BYTES + NOTIFY_STORE_OFFSET, size - 1);
-        out.set(U32, OUT_HEADER_BYTES + NOTIFY_STORE_SIZE, 1);
+        out.set(U64, OUT_HEADER_BYTES + NOTIFY_STORE_OFFSET, offset);
+        out.set(U32, OUT_HEADER_BYTES + NOTIFY_STORE_SIZE, bytes);
         try (var arena = Arena.ofConfined()) {
-            var vectors = arena.allocate(32, 8);
-            vectors.set(U64, 0, out.address());
-            vectors.set(U64, 8, out.byteSize());
-            vectors.set(U64, 24, 1);
-            long result = Libc.writev(fd, vectors, 2);
-            if (result < 0 && result != -EFAULT && !isGone(-result))
-                log.error("inode {} has grown to {} bytes, but the kernel refuses the size: {}", ino, size, Libc.reason((int) -result));
+            return Libc.writev(fd, arena.allocateFrom(ValueLayout.JAVA_LONG, out.address(), out.byteSize(), address, bytes), 2);
         }
     }
 

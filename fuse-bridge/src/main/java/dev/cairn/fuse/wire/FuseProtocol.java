@@ -101,7 +101,7 @@ public final class FuseProtocol {
     public static final int STATX_BASIC_STATS_AND_BTIME = 0xfff;
 
     // struct fuse_setattr_in
-    public static final int SETATTR_VALID = 0, SETATTR_SIZE = 16, SETATTR_ATIME = 32, SETATTR_MTIME = 40, SETATTR_CTIME = 48,
+    public static final int SETATTR_VALID = 0, SETATTR_HANDLE = 8, SETATTR_SIZE = 16, SETATTR_ATIME = 32, SETATTR_MTIME = 40, SETATTR_CTIME = 48,
             SETATTR_ATIME_NSEC = 56, SETATTR_MTIME_NSEC = 60, SETATTR_CTIME_NSEC = 64, SETATTR_MODE = 68,
             SETATTR_UID = 76, SETATTR_GID = 80, SETATTR_BYTES = 88;
     public static final int FATTR_MODE = 1, FATTR_UID = 1 << 1, FATTR_GID = 1 << 2, FATTR_SIZE = 1 << 3, FATTR_ATIME = 1 << 4,

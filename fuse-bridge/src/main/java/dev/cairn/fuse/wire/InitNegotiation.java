@@ -19,7 +19,9 @@ public record InitNegotiation(int minor, long flags, int maxReadahead) {
     /// Bytes of one READ: a mount option, not a part of INIT. Readahead has two of them under way where it would have one.
     public static final int READ_BYTES_MAX = 512 << 10;
     /// Requests that the kernel sends without a waiting caller (readahead); more than a disk's queue gains nothing.
-    private static final int BACKGROUND_MAX = 64;
+    public static final int BACKGROUND_MAX = 64;
+    /// From this many on the kernel puts off the read-ahead and write-back that nobody waits for.
+    public static final int BACKGROUND_CONGESTED = BACKGROUND_MAX * 3 / 4;
 
     /// The capabilities every mount asks for. Not asked for, on purpose:
     ///
@@ -79,7 +81,7 @@ public record InitNegotiation(int minor, long flags, int maxReadahead) {
         out.set(U32, at + INIT_OUT_FLAGS, (int) flags);
         out.set(U32, at + INIT_OUT_FLAGS2, (int) (flags >>> 32));
         out.set(U16, at + INIT_OUT_MAX_BACKGROUND, (short) BACKGROUND_MAX);
-        out.set(U16, at + INIT_OUT_CONGESTION, (short) (BACKGROUND_MAX * 3 / 4));
+        out.set(U16, at + INIT_OUT_CONGESTION, (short) BACKGROUND_CONGESTED);
         out.set(U32, at + INIT_OUT_MAX_WRITE, IO_BYTES_MAX);
         out.set(U32, at + INIT_OUT_TIME_GRAN, 1);
         out.set(U16, at + INIT_OUT_MAX_PAGES, (short) PAGES_MAX);

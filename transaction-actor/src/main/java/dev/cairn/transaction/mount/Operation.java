@@ -2,6 +2,7 @@ package dev.cairn.transaction.mount;
 
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.LockHold;
 import dev.cairn.transaction.Tx;
 
 /// One unit of work on a volume, handed to a mount ([Submitter]) and run there to completion, one operation at a time.
@@ -32,6 +33,11 @@ public abstract non-sealed class Operation implements MountEvent {
     /// History that goes wrong without it: a write is planned; the transaction has grown so large that nobody is let in until
     /// it has passed; it waits for the write's pin, the write for its finish, and the finish to be let in.
     public DataPin pin() {
+        return null;
+    }
+
+    /// Locks that the operation may use although they are wanted back. Null: none.
+    public LockHold lockHold() {
         return null;
     }
 

@@ -9,6 +9,7 @@ import dev.cairn.transaction.items.NotReady;
 import dev.cairn.transaction.mount.Waits.Parked;
 import dev.cairn.transaction.run.LoadResult;
 import dev.cairn.transaction.state.Attempt;
+import dev.cairn.transaction.state.HeldLocks;
 import dev.cairn.transaction.state.Lock;
 import dev.cairn.transaction.state.LockClient;
 import dev.cairn.transaction.state.Pin;
@@ -73,7 +74,9 @@ final class Operations {
     }
 
     void run(Operation operation) {
-        execute(operation, takeLacking());
+        var lacking = takeLacking();
+        if (operation.lockHold() instanceof HeldLocks held) held.admit(transactions, lacking);
+        execute(operation, lacking);
     }
 
     private Prerequisites takeLacking() {

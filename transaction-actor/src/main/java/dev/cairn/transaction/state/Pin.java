@@ -2,6 +2,7 @@ package dev.cairn.transaction.state;
 
 import dev.cairn.block.BlockDevice;
 import dev.cairn.transaction.DataPin;
+import dev.cairn.transaction.LockHold;
 import java.util.List;
 
 /// What the plan of a read or write keeps until it is finished: blocks ([PinCount]), locks, and room for the items of its finish.
@@ -33,6 +34,11 @@ public final class Pin implements DataPin {
     @Override
     public BlockDevice device() {
         return mount.data;
+    }
+
+    @Override
+    public LockHold holdLocks() {
+        return new HeldLocks(mount, locks);
     }
 
     @Override
