@@ -83,4 +83,60 @@ class OfflineSnapshotTest {
             volume.run("cmp .snapshots/then/f ../plain/f").orFail();
         }
     }
+
+    @Test
+    void punching_the_live_file_changes_neither_the_snapshot_nor_leaves_the_old_sum() throws Exception {
+        try (var volume = new TieredVolume(directory, 1, new MemoryBucket())) {
+            volume.change("noise 70000 1 >f");
+            volume.archive();
+            OnTwoMounts.cairn(volume.mount, "snapshot", "create", "then").orFail();
+            var version = Long.toString(volume.agent.stat("f").getDataVersion());
+            OnTwoMounts.cairn(volume.mount, "punch-offline", "-V", version, "-o", "0", "-l", "32K", "f").orFail();
+            volume.run("cmp .snapshots/then/f ../plain/f; dd if=/dev/zero of=../plain/f bs=32K count=1 conv=notrunc").orFail();
+            volume.isComplete();
+            assertThat(OnTwoMounts.cairn(volume.mount, "sum", "f").orFail().out())
+                    .startsWith(volume.run("sha256sum ../plain/f").orFail().out().substring(0, 64));
+        }
+    }
+
+    @Test
+    void an_agent_releases_only_the_blocks_that_no_snapshot_has_and_says_so() throws Exception {
+        try (var volume = new TieredVolume(directory, 1, new MemoryBucket())) {
+            volume.change("noise 40960 1 >held; noise 40960 2 >mixed");
+            OnTwoMounts.cairn(volume.mount, "snapshot", "create", "then").orFail();
+            volume.change("""
+                    noise 8192 3 | dd of=mixed bs=4096 seek=2 iflag=fullblock conv=notrunc status=none; noise 12288 4 >>mixed
+                    fallocate -l 1M new; noise 8192 5 | dd of=new conv=notrunc status=none""");
+            volume.archive();
+            assertThat(volume.agent.stat("held").getOfflineBlocks()).isZero();
+            assertThat(volume.agent.stat("mixed").getOfflineBlocks()).isEqualTo(5);
+            assertThat(volume.agent.stat("new").getOfflineBlocks()).isEqualTo(2);
+            assertThat(volume.run("stat -c %b new").orFail().out()).as("preallocated blocks stay").isEqualTo("2048\n");
+            assertThat(volume.agent.trouble()).contains("snapshots hold 72");
+
+            OnTwoMounts.cairn(volume.mount, "snapshot", "delete", "then").orFail();
+            volume.archive();
+            assertThat(volume.agent.stat("held").getOnlineBlocks() + volume.agent.stat("mixed").getOnlineBlocks()).isZero();
+            assertThat(volume.agent.trouble()).isEmpty();
+            volume.isComplete();
+        }
+    }
+
+    @Test
+    void full_metadata_is_no_reason_to_release() throws Exception {
+        try (var volume = new TieredVolume(directory, 1, new MemoryBucket(), 1024)) {
+            volume.change("noise 70000 1 >f");
+            volume.agent.copy();
+            volume.agent.releaseUntilFree(1 << 20);
+            volume.run("""
+                    cd ../b; python3 -c '
+                    import errno, itertools, os
+                    for n in itertools.takewhile(lambda _: os.statvfs(".").f_bavail > 0, itertools.count()):
+                        try: os.mkdir(str(n)); os.setxattr(str(n), "user.x", os.urandom(60000))
+                        except OSError as e: assert e.errno == errno.ENOSPC
+                    '""").orFail();
+            for (int round = 0; round < 3; round++) volume.agent.releaseUntilFree(1 << 20);
+            assertThat(volume.agent.stat("f").getOfflineBlocks()).isZero();
+        }
+    }
 }

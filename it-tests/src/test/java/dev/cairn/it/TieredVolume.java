@@ -23,13 +23,17 @@ final class TieredVolume implements AutoCloseable {
     private final List<SteppedAgent> agents = new ArrayList<>();
 
     TieredVolume(Path dir, long fsid, MemoryBucket bucket) throws Exception {
+        this(dir, fsid, bucket, 4096);
+    }
+
+    TieredVolume(Path dir, long fsid, MemoryBucket bucket, long metadataBlocks) throws Exception {
         assumeTrue(Libc.effectiveUid() == 0 && Files.isWritable(Path.of("/dev/fuse")), "needs root and /dev/fuse");
         mount = Files.createDirectories(dir.resolve(fsid + "/a"));
         plain = Files.createDirectory(mount.resolveSibling("plain"));
         var noise = new byte[1 << 20];
         new SplittableRandom(fsid).nextBytes(noise);
         Files.write(mount.resolveSibling("noise"), noise);
-        mounts = new TwoMounts(mount, Files.createDirectory(mount.resolveSibling("b")), 4096, fsid);
+        mounts = new TwoMounts(mount, Files.createDirectory(mount.resolveSibling("b")), metadataBlocks, fsid);
         try {
             agent = agent("cold", bucket).serveReaders();
         } catch (IOException | RuntimeException e) {

@@ -8,6 +8,8 @@ import static dev.cairn.transaction.Errno.ESTALE;
 
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Checksums;
+import dev.cairn.filesystem.CopyNote;
+import dev.cairn.filesystem.Digests;
 import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.Extents.Mapping;
 import dev.cairn.filesystem.Inode;
@@ -60,6 +62,11 @@ public final class Archive {
     ///
     /// @return how many bytes of the range are done; less than `length`: call again for the rest
     public static long release(Tx tx, long ino, long version, long offset, long length) {
+        return release(tx, ino, version, offset, length, false);
+    }
+
+    /// @param keepPreallocated what was allocated beforehand stays, so that its first write needs no space
+    public static long release(Tx tx, long ino, long version, long offset, long length, boolean keepPreallocated) {
         checkRange(offset, length);
         tx.lockInode(ino, LockMode.WRITE);
         var inode = Inodes.loadRegular(tx, ino);
@@ -74,7 +81,7 @@ public final class Archive {
         long from = offset / BLOCK, extentsBefore = inode.extents;
         // What was allocated behind the end goes with the file's last block.
         long end = offset + length >= inode.size ? Extents.BLOCKS_MAX : (offset + length) / BLOCK;
-        var taken = Extents.take(tx, inode, from, end, EXTENTS_PER_STEP, Mapping::mapped);
+        var taken = Extents.take(tx, inode, from, end, EXTENTS_PER_STEP, keepPreallocated ? Mapping::online : Mapping::mapped);
         for (var part : taken.parts()) {
             tx.freeData(part.blocks());
             Checksums.remove(tx, ino, part);
@@ -90,6 +97,9 @@ public final class Archive {
 
     /// Makes offline blocks holes. ESTALE when their contents had another `version`, EINVAL where blocks are on the device.
     ///
+    /// The file keeps its data_version if only the caller's archive knows the contents. A sum or a tier's copy would go on describing
+    /// the former ones, so a file that has either gets a new version.
+    ///
     /// @return as [#release]
     public static long punch(Tx tx, long ino, long version, long offset, long length) {
         checkRange(offset, length);
@@ -103,7 +113,9 @@ public final class Archive {
             return isOffline(mapping, version);
         });
         if (inode.extents > extentsBefore && tx.metadataScarce()) throw ENOSPC.failure();
-        Inodes.store(tx, inode);
+        boolean described = Digests.known(tx, inode) != null || CopyNote.newest(Xattrs.notes(tx, inode)) != null;
+        if (described && !taken.parts().isEmpty()) Inodes.storeContents(tx, inode);
+        else Inodes.store(tx, inode);
         return bytes(taken.done(), offset, length);
     }
 

@@ -5,11 +5,13 @@ import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.MessageLite;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Digests;
+import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.Retention;
 import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.data.FileData;
+import dev.cairn.filesystem.data.SharedBlocks;
 import dev.cairn.filesystem.feed.Indexes;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Page;
@@ -64,12 +66,34 @@ final class AdminQueries {
 
     static void mapExtents(AdminCall call, AdminReply.Builder reply) {
         long first = call.asked.getMapExtents().getFirstBlock();
+        if (call.asked.getMapExtents().getSnapshots()) call.request.mayWait();
         Page<MapExtentsReply.Row> page = list(call, (tx, rows) -> FileData.mapExtents(tx, call.ino(), first,
                 (logical, place, count, unwritten, offline) -> {
                     var row = MapExtentsReply.Row.newBuilder().setLogical(logical).setCount(count).setUnwritten(unwritten);
                     return add(rows, (offline ? row.setOffline(true).setDataVersion(place) : row.setPhysical(place)).build());
                 }));
-        reply.getMapExtentsBuilder().addAllRows(page.rows()).setMore(page.more());
+        var rows = reply.getMapExtentsBuilder().setMore(page.more());
+        // A block that the live file and any snapshot have is in the newest snapshot too.
+        var snapshot = call.asked.getMapExtents().getSnapshots() ? call.request.calls.snapshots.openNewest() : null;
+        for (var row : page.rows()) {
+            if (snapshot == null || row.getOffline()) rows.addRows(row);
+            else splitAtSnapshot(snapshot, call.ino(), row, rows);
+        }
+    }
+
+    private static void splitAtSnapshot(Tx snapshot, long ino, MapExtentsReply.Row row, MapExtentsReply.Builder into) {
+        var live = new Extents.Mapping(row.getLogical(), row.getCount(), row.getPhysical(), 0);
+        long at = live.first();
+        for (var shared : SharedBlocks.of(snapshot, ino, live)) {
+            if (at < shared.first()) into.addRows(part(row, live.slice(at, shared.first())));
+            into.addRows(part(row, shared).setInSnapshot(true));
+            at = shared.end();
+        }
+        if (at < live.end()) into.addRows(part(row, live.slice(at, live.end())));
+    }
+
+    private static MapExtentsReply.Row.Builder part(MapExtentsReply.Row row, Extents.Mapping blocks) {
+        return row.toBuilder().setLogical(blocks.first()).setCount(blocks.count()).setPhysical(blocks.place());
     }
 
     static void searchXattrs(AdminCall call, AdminReply.Builder reply) {

@@ -93,6 +93,18 @@ public final class Snapshots {
         });
     }
 
+    /// As [#open], of the newest snapshot. Null when there is none.
+    public Tx openNewest() {
+        for (var all = all(); !all.isEmpty(); all = all()) {
+            try {
+                return open(all.getLast().getNr());
+            } catch (Errno.Failure e) {
+                if (e.errno() != Errno.ESTALE) throw e;
+            }
+        }
+        return null;
+    }
+
     /// Runs an operation on the live volume.
     <T> T operate(Operation.Hold hold, Function<Tx, T> body) {
         return submitter.run("snapshot", hold, null, body);

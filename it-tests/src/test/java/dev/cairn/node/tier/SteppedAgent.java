@@ -84,6 +84,15 @@ public final class SteppedAgent implements AutoCloseable {
         }
     }
 
+    /// One round of the releaser that wants so many bytes free.
+    public void releaseUntilFree(long bytes) throws IOException {
+        new Releaser(volume, dir.path(), tier, store, batches(), status).round(new Policy.Releasing(null, 0), bytes);
+    }
+
+    public String trouble() {
+        return status.trouble();
+    }
+
     public void expire() throws IOException {
         new Expiry(volume, tier, batches()).round(Duration.ofMinutes(-1));
     }

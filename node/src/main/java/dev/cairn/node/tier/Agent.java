@@ -205,7 +205,7 @@ public final class Agent {
         for (boolean comes = true; ; ) {
             full.await(comes, true);
             freeBytesMin = Math.min(space.getTotalSpace() / 8, FULL_FREE_BYTES_MAX);
-            long free = space.getUsableSpace();
+            long free = space.getUnallocatedSpace();
             // An idle mount is short of blocks until it asks for more.
             comes = free >= freeBytesMin;
             if (comes) continue;

@@ -15,7 +15,7 @@ final class AgentStatus {
     private static final Logger LOG = LoggerFactory.getLogger("tier");
 
     /// Each is wrong until it has worked again.
-    enum Task { POLICY, COPYING, RELEASING, EXPIRY, STAGING, THAWING }
+    enum Task { POLICY, COPYING, RELEASING, FREEING, EXPIRY, STAGING, THAWING }
 
     final AtomicLong copiedFiles = new AtomicLong(), copiedBytes = new AtomicLong(), releasedFiles = new AtomicLong(), releasedBytes = new AtomicLong(),
             stagedBytes = new AtomicLong();

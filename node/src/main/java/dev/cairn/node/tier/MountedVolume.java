@@ -11,6 +11,7 @@ import dev.cairn.node.client.Pages;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.ForgetDeleted;
+import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.GetTotals;
 import dev.cairn.proto.InoPath;
 import dev.cairn.proto.InodeIndex;
@@ -19,6 +20,7 @@ import dev.cairn.proto.ListDeletedReply;
 import dev.cairn.proto.MapExtents;
 import dev.cairn.proto.Note;
 import dev.cairn.proto.SearchXattrs;
+import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatMoreReply;
 import dev.cairn.proto.StatVolume;
@@ -107,19 +109,27 @@ final class MountedVolume implements AutoCloseable {
     /// Bytes of a file that have contents.
     ///
     /// @param version the data_version at which they were released, if they are offline
-    record Extent(long from, long to, boolean offline, long version) {}
+    /// @param inSnapshot false unless it was asked for
+    record Extent(long from, long to, boolean offline, long version, boolean inSnapshot) {}
 
     /// The extents between two offsets, cut to fit. A file that is gone has none.
     List<Extent> extents(long ino, long from, long to) throws IOException {
+        return extents(ino, from, to, false);
+    }
+
+    /// @param snapshots also find out which of them a snapshot has
+    List<Extent> extents(long ino, long from, long to, boolean snapshots) throws IOException {
         var extents = new ArrayList<Extent>();
         for (long at = from; at < to; ) {
-            var reply = ask(ino, AdminRequest.newBuilder().setMapExtents(MapExtents.newBuilder().setFirstBlock(at / Sizes.BLOCK_BYTES)));
+            var map = MapExtents.newBuilder().setFirstBlock(at / Sizes.BLOCK_BYTES).setSnapshots(snapshots);
+            var reply = ask(ino, AdminRequest.newBuilder().setMapExtents(map));
             if (isGone(reply)) return List.of();
             if (reply.getErrno() != 0) throw new IOException("cannot list the extents of inode " + ino + ": " + reply.getWhy());
             for (var row : reply.getMapExtents().getRowsList()) {
                 long start = Math.max(at, row.getLogical() * Sizes.BLOCK_BYTES);
                 at = Math.min(to, (row.getLogical() + row.getCount()) * Sizes.BLOCK_BYTES);
-                if (start < at && !row.getUnwritten()) extents.add(new Extent(start, at, row.getOffline(), row.getDataVersion()));
+                if (start < at && !row.getUnwritten())
+                    extents.add(new Extent(start, at, row.getOffline(), row.getDataVersion(), row.getInSnapshot()));
             }
             if (!reply.getMapExtents().getMore()) break;
         }
@@ -219,9 +229,17 @@ final class MountedVolume implements AutoCloseable {
                 && get(AdminRequest.newBuilder().setSearchSnapshots(ByteString.copyFromUtf8(attribute))).hasSnapshots();
     }
 
+    /// The schedule and the first page of the snapshots.
+    SnapshotList snapshots() throws IOException {
+        return hasFormat3() ? get(AdminRequest.newBuilder().setGetSnapshots(GetSnapshots.getDefaultInstance())).getSnapshots()
+                : SnapshotList.getDefaultInstance();
+    }
+
     /// Files that a tier has a copy of and whose blocks are here, the longest unused first. The minor number is the second of the last use.
-    void here(Tier tier, RowTest<XattrPosition> goOn) throws IOException {
-        var from = XattrPosition.newBuilder().setMajor(tier.index()).build();
+    ///
+    /// @param after the row behind which to begin
+    void here(Tier tier, XattrPosition after, RowTest<XattrPosition> goOn) throws IOException {
+        var from = after.toBuilder().setMajor(tier.index()).setIno(after.getIno() + 1).build();
         var last = XattrPosition.newBuilder().setMajor(tier.index()).setMinor(-1).setIno(-1).build();
         walk(AdminRequest.newBuilder().setWalkXattrIndex(WalkXattrIndex.newBuilder().setFirst(from).setLast(last)),
                 page -> page.getWalkXattrIndex().getRowsList(), goOn);

@@ -8,7 +8,8 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "punch-offline",
         description = {"Turns offline blocks of a file into holes, which read as zeros.", "",
-            "Use it for files that were restored offline and are sparse in the archive. Online blocks stay as they are."})
+            "Use it for files that were restored offline and are sparse in the archive. Online blocks stay as they are.",
+            "The file gets a new data_version if the volume knows its SHA-256 or a tier has a copy."})
 final class PunchOfflineCommand extends ArchiveCommand {
     @Option(names = {"-V", "--data-version"}, required = true, paramLabel = "VERSION", description = "The data_version of the offline contents.")
     long version;
