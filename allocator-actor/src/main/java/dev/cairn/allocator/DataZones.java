@@ -50,6 +50,8 @@ final class DataZones {
         long took = 0;
         for (var extent : here) {
             if (took == count || chosen.size() == extentsMax) break;
+            // Fragments are no reason to stay in a zone either, while long extents are free elsewhere.
+            if (extent.count() < Math.min(MountShare.LONG_BLOCKS, zoneBlocks / 16) && free.hasRun(MountShare.LONG_BLOCKS)) break;
             var part = new Extent(extent.start(), Math.min(extent.count(), count - took));
             free.remove(part);
             chosen.add(part);

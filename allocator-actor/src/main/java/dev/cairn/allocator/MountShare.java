@@ -28,8 +28,12 @@ public final class MountShare {
     /// Without, files that are written faster than refills come would alternate block by block until the next one.
     private static final int ROOMS_AT_LEAST = 32;
     /// Free extents below 64 KiB are fragments. Random overwrites leave many; a share with more extents than this returns them.
-    public static final int FRAGMENT_BLOCKS = 16;
+    private static final int FRAGMENT_BLOCKS = 16;
     private static final int EXTENTS_KEPT = 1024;
+    /// A large file is made of extents of at least 1 MiB, as long as the volume has any.
+    static final int LONG_BLOCKS = 256;
+    /// One for each write that may need one at the same time.
+    private static final int SCRATCH_BLOCKS_MAX = 64;
     /// The items of so many splits take a few metadata blocks.
     private static final int SPLITS_WHILE_SCARCE = 1024;
     private final ExtentSet metadata = new ExtentSet();
@@ -55,6 +59,10 @@ public final class MountShare {
     private boolean dataWanted;
     /// A busy mount keeps up to twice its target; an idle one returns everything above the target.
     private boolean idle;
+    /// The next commit returns all short extents, so that its answer brings long ones.
+    private boolean exchanging;
+    /// The server grants its longest extents first: after a grant without a long one, an exchange would gain nothing.
+    private boolean serverHasLong = true;
     private SpaceReport report = SpaceReport.getDefaultInstance();
     private long dataInCommits;
 
@@ -63,6 +71,7 @@ public final class MountShare {
     public void granted(SpaceGrant grant) {
         for (var extent : grant.getMetadataList()) metadata.add(extent.getStart(), extent.getCount());
         for (var extent : grant.getDataList()) data.add(extent.getStart(), extent.getCount());
+        if (grant.getDataCount() > 0) serverHasLong = grant.getDataList().stream().anyMatch(extent -> extent.getCount() >= LONG_BLOCKS);
         metadataLow = grant.getMetadataLow();
         dataLow = grant.getDataLow();
         dataComes = grant.getDataComes();
@@ -118,6 +127,12 @@ public final class MountShare {
         return overwriteReserve;
     }
 
+    /// The last blocks of that reserve. An overwrite of a block that a snapshot keeps never brings its replacement back, so it leaves
+    /// these to the writes that do.
+    public long scratchBlocks() {
+        return report.getSnapshotCount() == 0 ? 0 : Math.min(SCRATCH_BLOCKS_MAX, overwriteReserve / 4);
+    }
+
     /// Half of what is in hand is for whoever comes; near the end of the space all of it.
     private long roomMax() {
         return dataLow ? 0 : dataBlocks() / 2;
@@ -151,6 +166,13 @@ public final class MountShare {
         }
         Extent extent = null;
         if (!goesOn && goal > 0 && count >= STREAM_BLOCKS) extent = data.takeApart(count, STREAM_ROOM);
+        // The first place that holds `count` blocks may be a fragment, where the stream could not go on.
+        if (extent == null && !goesOn && room > 0) {
+            var longest = data.takeUpTo(count + room, goal);
+            if (longest == null || longest.count() <= count) return longest;
+            data.add(longest.start() + count, longest.count() - count);
+            return new Extent(longest.start(), count);
+        }
         return extent != null ? extent : data.takeUpTo(count, goal);
     }
 
@@ -184,28 +206,41 @@ public final class MountShare {
     public List<Extent> takeDataSurplus() {
         long surplus = dataSurplus();
         if (dataWanted || idle) roomAhead.giveAll(data::add);
-        dataWanted = idle = false;
-        var taken = takeFragments();
+        var taken = exchanging ? takeShorterThan(LONG_BLOCKS)
+                : !dataLow && data.extents() > EXTENTS_KEPT ? takeShorterThan(FRAGMENT_BLOCKS) : new ArrayList<Extent>();
+        dataWanted = idle = exchanging = false;
         for (var fragment : taken) surplus -= fragment.count();
         if (surplus > 0) taken.addAll(data.take(surplus, SURPLUS_EXTENTS_MAX - taken.size()));
         return taken;
     }
 
     /// Fragments would keep the share above its low mark, and large files would be made of them. The server grants them last.
-    private List<Extent> takeFragments() {
+    private List<Extent> takeShorterThan(int blocks) {
         var taken = new ArrayList<Extent>();
-        if (dataLow || data.extents() <= EXTENTS_KEPT) return taken;
         for (var extent : data.toList()) {
-            if (taken.size() == SURPLUS_EXTENTS_MAX / 2 || data.blocks() - FRAGMENT_BLOCKS < overwriteReserve) break;
-            if (extent.count() >= FRAGMENT_BLOCKS) continue;
-            data.remove(extent);
-            taken.add(extent);
+            long spare = data.blocks() - overwriteReserve;
+            if (taken.size() == SURPLUS_EXTENTS_MAX / 2 || spare <= 0) break;
+            if (extent.count() >= blocks) continue;
+            taken.add(new Extent(extent.start(), Math.min(extent.count(), spare)));
+            data.remove(taken.getLast());
         }
         return taken;
     }
 
-    public boolean hasOnlyFragments() {
-        return !data.hasRun(FRAGMENT_BLOCKS);
+    /// How many consecutive blocks a file should get that wants so many, now or soon, when nothing in hand is that long. Otherwise 0.
+    public long lacksRun(long wanted, long goal) {
+        long run = Math.min(wanted, LONG_BLOCKS);
+        if (run < FRAGMENT_BLOCKS || data.hasRun(run) || goal > 0 && (roomAhead.has(goal) || data.overlaps(goal, 1))) return 0;
+        // Files that were closed long ago may still have room.
+        if (!data.hasRun(FRAGMENT_BLOCKS)) roomAhead.giveAll(data::add);
+        return data.hasRun(run) ? 0 : run;
+    }
+
+    /// Has the next commit exchange the short extents in hand for long ones. False when that would gain nothing.
+    public boolean exchangeFragments() {
+        exchanging = serverHasLong && !dataLow && report.getData().getFree() >= LONG_BLOCKS
+                && data.blocks() >= overwriteReserve + FRAGMENT_BLOCKS;
+        return exchanging;
     }
 
     private long dataSurplus() {
@@ -231,6 +266,8 @@ public final class MountShare {
     /// The mount has nothing to commit. What it holds counts as used in `df` on all other machines.
     public void idle() {
         idle = dataBlocks() > dataTarget;
+        // Other mounts and deleted snapshots may have freed some since the last grant.
+        serverHasLong = true;
     }
 
     /// Whether a commit should be made only to give blocks back.

@@ -64,14 +64,22 @@ class DataZonesTest {
         if (chosen.size() < extentsMax) assertThat(sum).isEqualTo(Math.min(count, free.blocks()));
         int worst = 0;
         for (var extent : chosen) for (long b = extent.start(); b < extent.end(); b++) worst = Math.max(worst, rank(b / zoneBlocks, zoneBlocks, own, other));
-        int worstChosen = worst;
-        rest.forEach((start, length) -> {
-            for (long b = start; b < start + length; b++) assertThat(rank(b / zoneBlocks, zoneBlocks, own, other)).isGreaterThanOrEqualTo(worstChosen);
-        });
+        // Fragments may stay behind.
+        for (long zone = 0; zone * zoneBlocks < rest.end(); zone++)
+            for (var left : rest.within(zone * zoneBlocks, (zone + 1) * zoneBlocks, Integer.MAX_VALUE))
+                if (left.count() >= zoneBlocks / 16) assertThat(rank(zone, zoneBlocks, own, other)).isGreaterThanOrEqualTo(worst);
     }
 
     private static int rank(long zone, long zoneBlocks, ExtentSet own, ExtentSet other) {
         if (other.overlaps(zone * zoneBlocks, zoneBlocks)) return 2;
         return own.overlaps(zone * zoneBlocks, zoneBlocks) ? 0 : 1;
+    }
+
+    @Test
+    void a_mount_leaves_the_fragments_of_its_zone_while_long_extents_are_free() {
+        var free = new ExtentSet(List.of(new Extent(1000, 1000)));
+        for (int block = 10; block < 1000; block += 2) free.add(block, 1);
+        var own = new ExtentSet(List.of(new Extent(5, 1)));
+        assertThat(DataZones.choose(free, 1000, own, List.of(), 400, 512)).containsExactly(new Extent(1000, 400));
     }
 }

@@ -144,6 +144,10 @@ public interface Tx extends Items {
         }
     }
 
+    /// From here on this attempt's replacements may take the last blocks of the reserve, which are held back while there are snapshots.
+    /// The caller knows that no snapshot needs the replaced blocks, so that the reserve gets as many again.
+    default void useScratchBlocks() {}
+
     /// What an attempt throws when it cannot get on with the blocks that it got: [NotReady] when more will come, else ENOSPC.
     default RuntimeException lackOfData() {
         return Errno.ENOSPC.failure();

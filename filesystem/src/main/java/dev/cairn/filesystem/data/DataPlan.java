@@ -74,6 +74,8 @@ public final class DataPlan {
     long settledBlock;
     /// How many of the file's extents a write touches.
     int extentsTouched;
+    /// The replaced block that the finish parks instead of freeing it, or null: see [ScratchWrites].
+    Extents.Mapping toPark;
 
     public long ino() {
         return ino;
@@ -147,6 +149,7 @@ public final class DataPlan {
         edges.clear();
         settledBlock = -1;
         extentsTouched = 0;
+        toPark = null;
     }
 
     /// Null for a block that the write covers whole.

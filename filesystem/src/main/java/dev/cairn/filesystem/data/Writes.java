@@ -280,6 +280,9 @@ public final class Writes {
         }
         for (var piece : plan.pieces) {
             Checksums.put(tx, inode, piece.blocks.first(), piece.sums);
+            if (plan.toPark != null && piece.target == Target.REPLACEMENT && piece.blocks.first() == plan.toPark.first()) {
+                ScratchWrites.park(tx, inode, plan.toPark);
+            }
             if (piece.isReserved()) {
                 Extents.replace(tx, inode, piece.blocks);
             } else if (piece.target == Target.UNWRITTEN) {

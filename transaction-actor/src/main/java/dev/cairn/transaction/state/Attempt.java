@@ -1,6 +1,5 @@
 package dev.cairn.transaction.state;
 
-import dev.cairn.allocator.MountShare;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.BlockRange;
 import dev.cairn.proto.LockName;
@@ -47,6 +46,7 @@ public final class Attempt implements Tx {
     private boolean awaitsCommit;
     /// How many of the reserved blocks are replacements.
     private long replacements;
+    private boolean usesScratch;
     /// The reservation that found no block had to leave so many in hand; -1 when none has failed.
     private long failedAtFloor;
     private final List<Extent> reserved = new ArrayList<>();
@@ -76,6 +76,7 @@ public final class Attempt implements Tx {
         lowSeen = false;
         awaitsCommit = false;
         replacements = 0;
+        usesScratch = false;
         failedAtFloor = -1;
         locks.clear();
         seq = mount.open.seq;
@@ -364,7 +365,7 @@ public final class Attempt implements Tx {
 
     @Override
     public Extent reserveData(long count, long goal, long lead, long room) {
-        avoidFragments(count);
+        avoidFragments(count + room, goal);
         long spare = mount.share.dataBlocks() + replacements - mount.share.overwriteReserve();
         var extent = spare > 0 ? mount.share.reserveData(Math.min(count, spare), goal, lead, room) : null;
         if (extent == null) {
@@ -378,10 +379,11 @@ public final class Attempt implements Tx {
 
     @Override
     public Extent reserveReplacement(long count, long goal) {
-        avoidFragments(count);
-        var extent = mount.share.reserveReplacement(count, goal);
+        avoidFragments(count, goal);
+        long floor = usesScratch ? 0 : mount.share.scratchBlocks(), spare = mount.share.dataBlocks() - floor;
+        var extent = spare > 0 ? mount.share.reserveReplacement(Math.min(count, spare), goal) : null;
         if (extent == null) {
-            failedAtFloor = 0;
+            failedAtFloor = floor;
             return null;
         }
         reserved.add(extent);
@@ -389,10 +391,17 @@ public final class Attempt implements Tx {
         return extent;
     }
 
-    /// A large write rather takes long extents that wait for their discard.
-    private void avoidFragments(long count) {
-        if (count >= MountShare.FRAGMENT_BLOCKS && mount.share.hasOnlyFragments() && mount.discarding.hasRun(MountShare.FRAGMENT_BLOCKS))
-            throw lacking.of(Kind.DISCARD);
+    @Override
+    public void useScratchBlocks() {
+        usesScratch = true;
+    }
+
+    /// A large write or a stream rather waits for long extents: those that are being discarded, or those of the server.
+    private void avoidFragments(long wanted, long goal) {
+        long run = mount.share.lacksRun(wanted, goal);
+        if (run == 0) return;
+        if (mount.discarding.hasRun(run)) throw lacking.of(Kind.DISCARD);
+        if (mount.share.exchangeFragments()) throw lacking.untilPassed(Kind.SPACE, mount.open);
     }
 
     @Override
@@ -417,7 +426,8 @@ public final class Attempt implements Tx {
             if (open > 0) return lacking.untilPassed(Kind.SPACE, mount.open);
         }
         // Writes between plan and finish may hold the whole reserve. A commit waits for them.
-        if (failedAtFloor == 0 && mount.setAside.get() > 0) return lacking.untilPassed(Kind.SPACE, mount.open);
+        if (failedAtFloor <= mount.share.scratchBlocks() && mount.setAside.get() > 0)
+            return lacking.untilPassed(Kind.SPACE, mount.open);
         // A grant has a bounded number of extents: of fragmented free space it leaves the share low, and the next one brings more.
         if (!mount.share.dataLow() || mount.share.report().getData().getFree() > 0) return lacking.untilPassed(Kind.SPACE, mount.open);
         return mount.share.dataComes() ? lacking.of(Kind.FREED) : Errno.ENOSPC.failure();
