@@ -16,7 +16,8 @@ import org.junit.jupiter.api.Test;
 class QuickSetTest {
     private static final Pattern TESTS = Pattern.compile("@(\\w*Test|Property)\\b");
     private static final Pattern TIMING = Pattern.compile(
-            "\\b(Awaitility|TestVolume|Scratch|TwoMounts|TieredVolume|SimulatedVolume|MemoryMount|TestNode|S3Server|Thread\\.sleep)\\b");
+            "\\b(Awaitility|Thread\\.sleep|TestVolume|VolumeUnderTest|Scratch|TwoMounts|TieredVolume|SimulatedVolume|MemoryMount|TestNode"
+            + "|S3Server)\\b");
     private static final Pattern SLOW = Pattern.compile("(?m)^@Tag\\(\"slow\"\\)| extends (PosixTest|OnTwoMounts|FuseMountTest)\\b");
     /// A class joins these after twenty green runs of `./test CLASS --repeat 20 --busy`.
     private static final Set<String> ADMITTED = Set.of("SmokeTest.java", "QuickSetTest.java");

@@ -133,12 +133,13 @@ class SmokeTest {
         try (var bucket = new S3Server(scratch.dir.resolve("bucket"))) {
             TestTier tier = TestTier.make(mount, bucket);
             tier.policy("copy.only = [archived]\nrelease.after = 0s");
+            launch("tier", "run", "--once", "cold", mount);
+            assertThat(cairn("stat", "-s", "online_blocks", file).strip()).isEqualTo("0");
+            tier.policy("copy.only = [archived]");
             var agent = new ProcessBuilder(TestVolume.launcher(), "tier", "run", "cold", mount.toString()).inheritIO();
             agent.environment().putAll(TestVolume.SHORT_LIVED);
             Process running = agent.start();
             try {
-                Scratch.await(LIMIT, "the release", () -> cairn("stat", "-s", "online_blocks", file).strip().equals("0"));
-                tier.policy("copy.only = [archived]");
                 assertThat(file).hasBinaryContent(noise(7));
             } finally {
                 running.destroyForcibly().waitFor();

@@ -17,6 +17,7 @@ import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.extension.ExtendWith;
@@ -31,6 +32,7 @@ import org.junit.jupiter.params.provider.MethodSource;
 /// `-Dcairn.long` plays a million calls each way.
 @ExtendWith(VolumeUnderTest.class)
 @Timeout(value = 4, unit = TimeUnit.HOURS, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+@Tag("slow")
 class DifferentialTest {
     private static final int CALLS = 2000, COMPARE_ALL_EVERY = 200, SHRINK_TRIES = 600;
     private static final Path REFERENCE = Path.of(System.getProperty("cairn.posix.reference", reference()));

@@ -75,13 +75,14 @@ final class Plan {
 
     /// A test of the whole system gets a JVM of its own, so that what it leaves behind cannot disturb the next one.
     private static String jobName(TestClass type) {
-        if (type.name().startsWith(POSIX)) {
+        if (type.name().startsWith(POSIX) && type.tags().contains(EXCLUSIVE)) {
             return WHOLE_SYSTEM + ".posix";
         }
-        if (type.module().equals(WHOLE_SYSTEM) || type.tags().contains(EXCLUSIVE)) {
+        boolean slow = type.tags().contains(SLOW);
+        if (type.tags().contains(EXCLUSIVE) || type.simpleName().equals("SmokeTest") || (slow && type.module().equals(WHOLE_SYSTEM))) {
             return type.module() + "." + type.simpleName();
         }
-        return type.module() + (type.tags().contains(SLOW) ? ".slow" : "");
+        return type.module() + (slow ? ".slow" : "");
     }
 
     /// What depends on the bridge runs a second time, with requests by io_uring.

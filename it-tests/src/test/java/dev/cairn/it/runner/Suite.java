@@ -146,6 +146,10 @@ final class Suite {
                 // A test that hangs fails, and shows where its threads are.
                 "-Djunit.jupiter.execution.timeout.default=" + testLimit.toMinutes() + "m",
                 "-Djunit.jupiter.execution.timeout.threaddump.enabled=true", "-Djqwik.database="));
+        if (!options.includesSlow()) {
+            // These JVMs live for seconds: the optimising compiler would cost more time than it saves.
+            command.addAll(List.of("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"));
+        }
         command.addAll(properties);
         command.addAll(List.of(Fork.class.getName(), results.toString(), Boolean.toString(options.includesSlow())));
         command.addAll(job.selectors());
