@@ -99,8 +99,8 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
     /// @param readOnly   the kernel refuses all changes
     /// @param allowOther users other than the node's own may use the mount; what they may do is up to modes and ACLs
     /// @param acl        POSIX ACLs count and can be set; otherwise modes alone
-    /// @param parallelDirectWrites threads may write one file directly at the same time; opening a file is a message then
-    /// @param localLocks fcntl(2) and flock(2) hold on this machine only, and opening a file is no message
+    /// @param parallelDirectWrites threads may write one file directly at the same time
+    /// @param localLocks fcntl(2) and flock(2) hold on this machine only, and closing a file does not wait for the node
     /// @param transport  how requests travel between kernel and node
     /// @param cpuLatency how soon idle CPUs are to wake while requests come in a stream
     /// @param preallocation room on the data device for files that grow

@@ -54,10 +54,9 @@ public enum Setting {
     PREALLOC_CONTIG_ONLY("mounts.data-prealloc-contig-only", mount(m -> m.preallocation().contigOnly()),
             "data_prealloc_contig_only=0|1", "reserve only for files that are written sequentially; default: 1"),
     LOCAL_LOCKS("mounts.local-locks", mount(Mount::localLocks),
-            "local_locks", "fcntl and flock locks apply to this machine only, which makes opening a file faster"),
+            "local_locks", "fcntl and flock locks apply to this machine only, which makes closing a file faster"),
     PARALLEL_DIRECT_WRITES("mounts.parallel-direct-writes", mount(Mount::parallelDirectWrites),
-            "parallel_direct_writes", "threads may write one file with O_DIRECT at the same time, as libaio and io_uring always may; "
-            + "makes opening any file slower"),
+            "parallel_direct_writes", "threads may write one file with O_DIRECT at the same time, as libaio and io_uring always may"),
     FLAGS("mounts.flags", mount(m -> m.flags().stream().map(MountFlag::text).sorted().toList()));
 
     /// The file has a list of mounts with at most one element. Keys with this prefix belong into that element.

@@ -1,8 +1,10 @@
 package dev.cairn.fuse.cache;
 
 import java.time.Duration;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.SequencedMap;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
@@ -19,16 +21,19 @@ import org.slf4j.LoggerFactory;
 public final class StalePages {
     private static final Logger log = LoggerFactory.getLogger(StalePages.class);
     private static final Duration WAIT_MAX = Duration.ofMillis(100);
+    private static final int WAITS_UNTIL_BLOCKED = 50;
 
     private final Dropper dropper;
     private final Duration waitMax;
-    private final ExecutorService thread = Executors.newSingleThreadExecutor(task -> Thread.ofPlatform().daemon().name("cairn-fuse-teller").unstarted(task));
+    private final ExecutorService thread = Executors.newCachedThreadPool(task -> Thread.ofPlatform().daemon().name("cairn-fuse-teller").unstarted(task));
     // All guarded by this.
     private boolean oneWaits, dropping, stopped;
     /// What the one waits for; null when it is being dropped, or nobody waits.
     private Range first;
     /// Of each other inode whatever there is between the first and the last byte.
     private final SequencedMap<Long, Range> later = new LinkedHashMap<>();
+    /// Inodes that a thread of their own is still dropping.
+    private final Set<Long> blocked = new HashSet<>();
 
     @FunctionalInterface
     public interface Dropper {
@@ -87,27 +92,52 @@ public final class StalePages {
     }
 
     private void begin() {
-        if (dropping) return;
+        if (dropping || stopped) return;
         dropping = true;
         thread.execute(this::dropThem);
     }
 
     private void dropThem() {
         for (Range next; (next = take()) != null; ) {
+            long ino = next.ino;
+            var inTime = new CompletableFuture<Boolean>().completeOnTimeout(false, WAITS_UNTIL_BLOCKED * waitMax.toMillis(), TimeUnit.MILLISECONDS);
+            var passedOn = inTime.thenAccept(ended -> {
+                if (!ended) goOnWithout(ino);
+            });
             try {
-                dropper.drop(next.ino, next.from, next.end - next.from);
+                dropper.drop(ino, next.from, next.end - next.from);
             } catch (RuntimeException e) {
-                log.error("the kernel could not be told to drop pages of inode {}", next.ino, e);
+                log.error("the kernel could not be told to drop pages of inode {}", ino, e);
             } finally {
                 if (next.dropped != null) next.dropped.complete(null);
             }
+            if (inTime.complete(true)) continue;
+            passedOn.join();
+            unblock(ino);
+            return;
         }
     }
 
+    /// A reader may keep a page locked for days while it waits for an archive. Another thread goes on with the other files.
+    private synchronized void goOnWithout(long ino) {
+        blocked.add(ino);
+        dropping = false;
+        begin();
+    }
+
+    private synchronized void unblock(long ino) {
+        blocked.remove(ino);
+        begin();
+    }
+
     private synchronized Range take() {
+        if (first != null && blocked.contains(first.ino)) {
+            later.merge(first.ino, first, Range::with);
+            first = null;
+        }
         var next = stopped ? null : first;
         if (next != null) first = null;
-        else if (!stopped && !later.isEmpty()) next = later.pollFirstEntry().getValue();
+        else if (!stopped) next = later.keySet().stream().filter(ino -> !blocked.contains(ino)).findFirst().map(later::remove).orElse(null);
         dropping = next != null;
         return next;
     }

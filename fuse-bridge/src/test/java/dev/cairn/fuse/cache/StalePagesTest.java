@@ -97,6 +97,21 @@ class StalePagesTest {
     }
 
     @Test
+    void a_file_whose_page_stays_locked_holds_up_no_other_file() throws Exception {
+        pages.stop(Duration.ofSeconds(10));
+        pages = new StalePages((ino, from, bytes) -> {
+            if (ino == 1) drop(ino, from, bytes);
+            else dropped.add("other");
+        }, Duration.ofMillis(1));
+        pages.dropLater(1, 0, 1);
+        pages.dropLater(2, 0, 1);
+        Awaitility.await().until(() -> dropped.equals(List.of("other")));
+        pages.dropLater(1, 5, 1);
+        answers.release(2);
+        Awaitility.await().until(() -> dropped.equals(List.of("other", "1: 0+1", "1: 5+1")));
+    }
+
+    @Test
     void after_the_end_nobody_waits() throws Exception {
         pages.dropLater(1, 0, 1);
         var done = waiting(7);
