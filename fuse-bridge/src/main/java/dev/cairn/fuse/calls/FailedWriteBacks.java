@@ -37,7 +37,16 @@ public final class FailedWriteBacks {
 
         String text() {
             return "stores through a mapping of %s were lost at %s, because their write-back failed: %s"
-                    .formatted(file, at.truncatedTo(ChronoUnit.SECONDS), Libc.reason(cause.number()));
+                    .formatted(file, at.truncatedTo(ChronoUnit.SECONDS), reason());
+        }
+
+        private String reason() {
+            return switch (cause) {
+                case ENOSPC -> "the volume is full (ENOSPC)";
+                case EDQUOT -> "a quota is used up (EDQUOT)";
+                case EPERM -> "the file is retained (EPERM)";
+                default -> Libc.reason(cause.number());
+            };
         }
     }
 
