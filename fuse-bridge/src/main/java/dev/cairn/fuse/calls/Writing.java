@@ -10,7 +10,9 @@ import dev.cairn.filesystem.values.KillPriv;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.filesystem.values.Time;
+import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
+import java.util.function.BiFunction;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -49,26 +51,38 @@ final class Writing {
         // A reader must not wait for the network: a killed program cannot end until its FLUSH has been read.
         if (calls.dataIsRemote) request.mayWait();
         while (written < bytes) {
-            var plan = new DataPlan();
-            var planned = request.run(zeros ? OperationKind.PLAN_ZERO : OperationKind.PLAN_WRITE, tx -> plan(tx, plan), _ -> notePages());
-            if (planned == Outcome.AGAIN) continue;
-            if (plan.bytes() == 0) return;
-            if (plan.needsFileAlone() && !request.isAloneAtGate()) {
-                abandon(plan);
-                request.enterGateAlone(ino);
-                continue;
-            }
             try {
-                if (mode == Mode.AT_END) holdLockForRest(plan);
-                store(plan);
-                request.runLive(OperationKind.FINISH_WRITE, plan.pin(), tx -> Writes.finish(tx, plan, Time.now(), killPriv),
-                        outcome -> finished(plan, outcome));
-            } catch (RuntimeException | Error e) {
-                abandon(plan);
-                throw e;
+                if (!step(this::plan)) return;
+            } catch (Errno.Failure e) {
+                if (e.errno() != Errno.ENOSPC || mode != Mode.AT_OFFSET) throw e;
+                new ScratchWrite(request, ino).write(this, offset + written, bytes - written);
             }
-            plan.release();
         }
+    }
+
+    /// One plan with its transfer and finish. False when there was nothing to write.
+    boolean step(BiFunction<Tx, DataPlan, Outcome> planner) {
+        var plan = new DataPlan();
+        var planned = request.run(zeros ? OperationKind.PLAN_ZERO : OperationKind.PLAN_WRITE, tx -> planner.apply(tx, plan),
+                _ -> notePages());
+        if (planned == Outcome.AGAIN) return true;
+        if (plan.bytes() == 0) return false;
+        if (plan.needsFileAlone() && !request.isAloneAtGate()) {
+            abandon(plan);
+            request.enterGateAlone(ino);
+            return true;
+        }
+        try {
+            if (mode == Mode.AT_END) holdLockForRest(plan);
+            store(plan);
+            request.runLive(OperationKind.FINISH_WRITE, plan.pin(), tx -> Writes.finish(tx, plan, Time.now(), killPriv),
+                    outcome -> finished(plan, outcome));
+        } catch (RuntimeException | Error e) {
+            abandon(plan);
+            throw e;
+        }
+        plan.release();
+        return true;
     }
 
     private Outcome plan(Tx tx, DataPlan plan) {
