@@ -91,6 +91,13 @@ groups:
           summary: "Commits fail on {{ $labels.instance }}: changes are not becoming durable"
           action: "The node's log names the device and the error; the kernel's log has more about the disk."
 
+      - alert: CairnChangesLost
+        expr: cairn_condition{name="changes-lost"} == 1 or increase(cairn_lost_locks_total[1h]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: "The mount on {{ $labels.instance }} has lost uncommitted changes or file locks, and works again"
+          action: "What was fsynced is safe. The node's log lists the inodes; check that the programs that got EIO repeat their work."
+
       - alert: CairnDeviceFailing
         expr: increase(cairn_device_failures_total[10m]) > 0
         labels: {severity: page}

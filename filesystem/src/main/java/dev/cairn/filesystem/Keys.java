@@ -109,9 +109,11 @@ public final class Keys {
         return new Key(ZONE_GAP, seq, (byte) 0, 0, 0);
     }
 
-    /// The inode that an item belongs to: of a name, its directory. 0 for items of indexes.
-    public static long inodeOf(Key item) {
-        return item.zone() == ZONE_FS ? item.first() : 0;
+    /// The inode that a changed item shows to have changed, or 0. An inode's own item does not count, because reading changes it too;
+    /// every real change moves the inode's meta_seq.
+    public static long changedInode(Key item) {
+        if (item.zone() == ZONE_META_SEQ) return item.second();
+        return item.zone() == ZONE_FS && item.type() != INODE ? item.first() : 0;
     }
 
     private Keys() {}

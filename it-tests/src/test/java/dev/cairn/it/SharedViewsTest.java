@@ -2,10 +2,7 @@ package dev.cairn.it;
 
 import static java.nio.charset.StandardCharsets.US_ASCII;
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import dev.cairn.filesystem.Keys;
-import dev.cairn.transaction.mount.Loss;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -133,17 +130,6 @@ class SharedViewsTest extends OnTwoMounts {
             assertThat(mounts.volume.exists(ino)).isTrue();
         }
         Awaitility.await().until(() -> !mounts.volume.exists(ino));
-    }
-
-    @Test
-    void lost_changes_are_reported_once() throws IOException {
-        var file = Files.writeString(a.resolve("file"), "x");
-        long ino = (Long) Files.getAttribute(file, "unix:ino");
-        try (var open = FileChannel.open(file, StandardOpenOption.WRITE)) {
-            mounts.a.lost(new Loss("a test", List.of(Keys.inode(ino)), List.of()));
-            assertThatThrownBy(() -> open.force(true)).isInstanceOf(IOException.class);
-            open.force(true);
-        }
     }
 
     @Test

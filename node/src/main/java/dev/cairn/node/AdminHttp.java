@@ -155,6 +155,8 @@ final class AdminHttp implements AutoCloseable {
             case "/stop" -> query -> done(node.stop(flag(query, "lazy")));
             case "/sync" -> _ -> {
                 node.volume().sync();
+                var lost = node.volume().mounted().flatMap(mount -> mount.losses().takeForSync());
+                if (lost.isPresent()) throw new IOException(lost.get());
                 return done(Optional.empty());
             };
             case "/check" -> query -> orders().check(flag(query, "recount"));

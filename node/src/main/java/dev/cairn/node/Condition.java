@@ -25,6 +25,8 @@ public record Condition(Name name, String what) {
         DEVICE_STALLED(Severity.CRITICAL, "the device does not answer: look at the kernel's log for the disk; nothing is lost, and work continues when it answers"),
         WAITING(Severity.CRITICAL, "the call continues as soon as the named resource is available; if no other condition explains the wait, look at the log"),
         STARTING(Severity.WARNING, "wait; if the start takes long, the node's log says why"),
+        CHANGES_LOST(Severity.WARNING,
+                "the mount works again, and what was fsynced is safe: write the other changes again; the log lists the inodes"),
         SLOT_DOWN(Severity.WARNING, "start the named node: losing another slot may stop the volume"),
         SLOT_OUT(Severity.WARNING, "free space on that slot's disk, or repair the disk or the named file; the slot then comes back by itself"),
         SLOT_RECOVERING(Severity.WARNING, "keep all other slots running; the slot votes again once it has copied their journal"),

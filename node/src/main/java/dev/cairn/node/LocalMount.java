@@ -1,6 +1,7 @@
 package dev.cairn.node;
 
 import dev.cairn.filesystem.TreeUsage;
+import dev.cairn.fuse.calls.Losses;
 import dev.cairn.fuse.mount.FuseSession;
 import dev.cairn.fuse.mount.MountOptions;
 import dev.cairn.fuse.transport.Transport;
@@ -85,6 +86,10 @@ final class LocalMount {
 
     Transport transport() {
         return session.transport();
+    }
+
+    Losses losses() {
+        return session.losses();
     }
 
     MountStatus status() {

@@ -128,6 +128,7 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         var status = mount.status();
         if (status.failure() != null) found.add(new Condition(Name.MOUNT_FAILED, mount.dir() + ": " + status.failure()));
         else if (!status.serving()) found.add(new Condition(Name.SERVER_UNREACHABLE, mount.dir() + " waits for the server"));
+        mount.losses().recent().ifPresent(what -> found.add(new Condition(Name.CHANGES_LOST, mount.dir() + ": " + what)));
         if (status.commitFailure() != null) found.add(new Condition(Name.COMMIT_FAILED, mount.dir() + ": " + status.commitFailure()));
         status.waits().stream().filter(wait -> wait.lasts().compareTo(LONG_WAIT) > 0).max(Comparator.comparing(MountStatus.Wait::lasts))
                 .ifPresent(wait -> found.add(new Condition(Name.WAITING, mount.dir() + ": " + wait.text())));

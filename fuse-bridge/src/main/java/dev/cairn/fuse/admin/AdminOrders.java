@@ -34,6 +34,18 @@ final class AdminOrders {
 
     private AdminOrders() {}
 
+    static void syncMount(AdminCall call, AdminReply.Builder reply) {
+        var failure = "the node's log says why";
+        try {
+            call.request.commit();
+            failure = null;
+        } catch (Errno.Failure _) {
+            // A loss, if there is one, is the better explanation.
+        }
+        var why = call.request.calls.losses.takeForSync().orElse(failure);
+        if (why != null) throw new AdminCall.Refusal(Errno.EIO, why);
+    }
+
     static void setProject(AdminCall call, AdminReply.Builder reply) {
         var set = call.asked.getSetProject();
         call.apply(OperationKind.SETATTR, tx -> Attributes.setProject(tx, inos(call, set.getInosList()), set.getProject()));

@@ -179,6 +179,8 @@ final class AdminQueries {
 
     private static StatMoreReply stat(AdminCall call, Tx tx) {
         var inode = Attributes.get(tx, call.ino());
+        // The caller may have read the lost contents, and the version would not show that.
+        if (inode.isRegular() && call.asked.getIno() == 0 && call.request.hasUntoldLoss()) throw Errno.EIO.failure();
         Inodes.publishVersion(tx, inode);
         var stat = StatMoreReply.newBuilder().setIno(inode.ino).setMetaSeq(inode.metaSeq)
                 .setDataSeq(inode.dataSeq).setDataVersion(inode.dataVersion).setOnlineBlocks(inode.onlineBlocks)

@@ -37,6 +37,7 @@ final class AdminTable {
             case SEARCH_XATTRS -> new Row(QUESTION, ROOT, AdminQueries::searchXattrs);
             case WALK_XATTR_INDEX -> new Row(QUESTION, ROOT, AdminQueries::walkXattrIndex);
 
+            case SYNC_MOUNT -> new Row(ORDER, ANYONE, AdminOrders::syncMount);
             case SET_PROJECT -> new Row(ORDER, ROOT, AdminOrders::setProject);
             case SET_LIMITS -> new Row(ORDER, ROOT, AdminOrders::setLimits);
             case SET_RETENTION -> new Row(ORDER, ROOT, AdminOrders::setRetention);

@@ -1,8 +1,6 @@
 package dev.cairn.fuse.cache;
 
-import dev.cairn.filesystem.Keys;
 import dev.cairn.fuse.transport.KernelCache;
-import dev.cairn.transaction.mount.Loss;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.HashMap;
@@ -47,8 +45,6 @@ public final class Coherence {
     private final KnownInodes known;
     private final KernelCache kernelCache;
     private final Reclaimer reclaimer;
-    /// Files and directories whose changes were lost, and nobody has been told.
-    private final Set<Long> lost = ConcurrentHashMap.newKeySet();
     private final Set<Long> unlinkedElsewhere = ConcurrentHashMap.newKeySet();
     private final AtomicInteger threads = new AtomicInteger();
     private final ExecutorService tellers = Executors.newCachedThreadPool(
@@ -90,11 +86,8 @@ public final class Coherence {
         });
     }
 
-    public void lost(Loss loss) {
-        for (var item : loss.items()) {
-            long ino = Keys.inodeOf(item);
-            if (ino != 0) lost.add(ino);
-        }
+    /// The mount has lost its locks and its uncommitted changes.
+    public void lost() {
         leaseOver();
         // The mount goes on with other locks, so whoever has a page locked is served.
         tell(() -> known.allShared(cached -> told(cached.pages, this::dropPages)));
@@ -130,11 +123,6 @@ public final class Coherence {
         if (!kernelCache.prunes() || known.size() <= most) return;
         prunePart = (prunePart + 1) % PRUNE_PARTS;
         known.forEachInPart(prunePart, PRUNE_PARTS, kernelCache::prune);
-    }
-
-    /// Whether changes of the inode were lost and nobody has been told: the caller tells.
-    public boolean takeLost(long ino) {
-        return !lost.isEmpty() && lost.remove(ino);
     }
 
     public long[] inUse(long[] inos) {

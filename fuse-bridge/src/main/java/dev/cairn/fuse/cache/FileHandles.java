@@ -4,6 +4,7 @@ import dev.cairn.fuse.wire.FuseProtocol;
 import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.function.BiConsumer;
 
 /// The regular files that the kernel has open, by file handle: from the reply to OPEN, CREATE or TMPFILE until RELEASE.
 /// Handles are never reused. Safe for all threads.
@@ -66,6 +67,16 @@ public final class FileHandles {
     /// Returns null for a handle that is not of an open file, such as a directory's.
     public OpenFile get(long handle) {
         return files.get(handle);
+    }
+
+    public void forEach(BiConsumer<Long, OpenFile> each) {
+        files.forEach(each);
+    }
+
+    /// Whether the handle is of a file that is open for writing.
+    public boolean writes(long handle) {
+        OpenFile file = files.get(handle);
+        return file != null && file.accessMode != FuseProtocol.O_RDONLY;
     }
 
     /// Whether a program on this machine can store into the file's cached pages through a shared mapping. Looks at all open files.

@@ -91,6 +91,7 @@ public final class Calls implements RequestHandler {
     public final Snapshots snapshots;
     final RecallFiles recallFiles;
     public final Coherence coherence;
+    public final Losses losses;
     private volatile Consumer<ChecksumException> onDamage = _ -> {};
     /// Makes the call for one of Cairn's own ioctls.
     final Function<Request, Call> admin;
@@ -126,6 +127,7 @@ public final class Calls implements RequestHandler {
         reclaimer = new Reclaimer(submitter, known, this::unlinkedElsewhere, kernelCache::attributesChanged);
         snapshots = new Snapshots(submitter);
         recallFiles = new RecallFiles(snapshots, reclaimer::delete);
+        losses = new Losses(settings.mount(), handles, lockOwners, registry);
         coherence = new Coherence(known, kernelCache, reclaimer, new Growth(submitter));
         coherence.keepPruning();
     }

@@ -27,7 +27,7 @@ final class Dispatch {
             case FuseProtocol.RELEASE -> OpenCall.release(request);
             case FuseProtocol.IOCTL -> Ioctls.isAdmin(buffer) ? calls.admin.apply(request) : new PlainCall(request);
             case FuseProtocol.OPEN -> new OpenCall(request, buffer.node());
-            case FuseProtocol.OPENDIR -> () -> ListingCall.open(buffer);
+            case FuseProtocol.OPENDIR -> () -> ListingCall.open(request);
             case FuseProtocol.READDIR, FuseProtocol.READDIRPLUS -> new ListingCall(request);
             case FuseProtocol.RELEASEDIR -> () -> ListingCall.release(request);
             case FuseProtocol.FORGET -> () -> {
@@ -46,8 +46,7 @@ final class Dispatch {
 
     /// Makes all changes durable, of whatever file.
     private static void sync(Request request) {
-        if (request.calls.coherence.takeLost(request.buffer.node())) throw Errno.EIO.failure();
-        request.replyAfter(request.calls.submitter.commit());
+        request.replyAfter(request.calls.submitter.commit().thenApply(error -> request.lossCheck.failsFsync() ? Errno.EIO : error));
     }
 
     private static void forgetBatch(Calls calls, RequestBuffer buffer) {

@@ -57,7 +57,9 @@ final class ListingCall implements Call, DirectorySink {
     }
 
     /// No lock says when the directory of snapshots changes, so the kernel does not cache its listing.
-    static void open(RequestBuffer buffer) {
+    static void open(Request request) {
+        var buffer = request.buffer;
+        request.calls.losses.directoryOpened(buffer.unique(), buffer.node());
         boolean searches = buffer.has(OPEN_BYTES) && searchesRoot(buffer, buffer.argU32(OPEN_FLAGS));
         buffer.replyOpened(buffer.isAboutSnapshotsDirectory() ? 0 : FOPEN_KEEP_CACHE | (searches ? 0 : FOPEN_CACHE_DIR));
     }
@@ -72,6 +74,7 @@ final class ListingCall implements Call, DirectorySink {
     static void release(Request request) {
         request.buffer.need(CLOSE_BYTES);
         long handle = request.buffer.argU64(CLOSE_HANDLE);
+        request.calls.losses.released(handle);
         if (!request.calls.listings.isUnfinished(handle)) return;
         request.mayWait();
         request.calls.kernelCache.listingChanged(request.buffer.node());

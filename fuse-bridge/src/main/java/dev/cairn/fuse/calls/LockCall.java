@@ -29,6 +29,8 @@ record LockCall(Request request, CompletableFuture<FileLockAnswer> answered, Fil
         var kind = buffer.opcode() == GETLK ? LockFile.Kind.TEST : type == F_UNLCK ? LockFile.Kind.UNLOCK
                 : buffer.opcode() == SETLKW ? LockFile.Kind.WAIT : LockFile.Kind.TRY;
         boolean takes = kind == LockFile.Kind.WAIT || kind == LockFile.Kind.TRY;
+        // Unlocking succeeds, as in NFS: some runtimes unlock before they close, and do not close after an error.
+        if (kind != LockFile.Kind.UNLOCK && request.calls.losses.hasLostLock(buffer.argU64(LOCK_HANDLE))) throw Errno.EIO.failure();
         synchronized (request.calls.lockOwners) {
             if (takes) request.calls.lockOwners.locks(buffer.argU64(LOCK_HANDLE), lock);
             return new LockCall(request, send(request, kind, lock), takes ? lock : null);
@@ -37,9 +39,16 @@ record LockCall(Request request, CompletableFuture<FileLockAnswer> answered, Fil
 
     static Call flush(Request request) {
         var buffer = arguments(request, CLOSE_BYTES);
+        Call unlock;
         synchronized (request.calls.lockOwners) {
-            return unlock(request, request.calls.lockOwners.flushed(buffer.node(), buffer.argU64(CLOSE_LOCK_OWNER)));
+            unlock = unlock(request, request.calls.lockOwners.flushed(buffer.node(), buffer.argU64(CLOSE_LOCK_OWNER)));
         }
+        long handle = buffer.argU64(CLOSE_HANDLE);
+        return () -> {
+            unlock.serve();
+            // This does not count as telling the handle: a child that closes its inherited copy ignores the error.
+            if (request.calls.losses.isUntold(handle) && request.calls.handles.writes(handle)) throw Errno.EIO.failure();
+        };
     }
 
     static Call release(Request request) {

@@ -33,6 +33,13 @@ final class LockOwners {
         uses.add(new Use(handle, lock));
     }
 
+    /// The handles through which this lock may have been taken.
+    List<Long> handles(FileLock lock) {
+        return files.getOrDefault(lock.getIno(), List.of()).stream()
+                .filter(use -> use.isOf(lock.getOwner(), lock.getFlock()))
+                .filter(use -> use.span.getFirst() <= lock.getLast() && lock.getFirst() <= use.span.getLast()).map(Use::handle).toList();
+    }
+
     /// A process closes a descriptor. Returns the ranges to unlock.
     List<FileLock> flushed(long ino, long owner) {
         var uses = files.get(ino);

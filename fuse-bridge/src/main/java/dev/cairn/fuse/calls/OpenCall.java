@@ -93,6 +93,8 @@ final class OpenCall implements Call {
     static Call release(Request request) {
         request.buffer.need(CLOSE_BYTES);
         request.calls.handles.released(request.buffer.argU64(CLOSE_HANDLE));
-        return request.calls.has(POSIX_LOCKS) ? LockCall.release(request) : () -> {};
+        Call unlock = request.calls.has(POSIX_LOCKS) ? LockCall.release(request) : () -> {};
+        request.calls.losses.released(request.buffer.argU64(CLOSE_HANDLE));
+        return unlock;
     }
 }

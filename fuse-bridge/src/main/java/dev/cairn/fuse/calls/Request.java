@@ -47,6 +47,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
 
     public final Calls calls;
     public final RequestBuffer buffer;
+    final LossCheck lossCheck;
     /// Of a read. It keeps the file's lock until the reply is sent.
     public final DataPlan plan = new DataPlan();
     private final ReplyLine line;
@@ -72,7 +73,8 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     Request(Calls calls, ReplyLine line) {
         this.calls = calls;
         this.line = line;
-        buffer = new RequestBuffer(calls.settings.cache(), calls.known::mayHaveHolePages);
+        buffer = new RequestBuffer(calls.settings.cache(), calls.known::mayHaveHolePages, calls.losses::hasHandleWithLostLock);
+        lossCheck = new LossCheck(calls.losses, buffer);
         watched = calls.kills.watch(line);
         operation = new RequestOperation(this, watched);
     }
@@ -96,6 +98,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         boolean writeBack = buffer.opcode() == WRITE && buffer.has(IO_BYTES) && (buffer.argU32(IO_FLAGS) & IO_CACHE) != 0;
         watched.open(buffer.unique(), writeBack || isOneWay(buffer.opcode()) ? 0 : buffer.pid());
         onReader = true;
+        lossCheck.begin();
         privilegesTaken = false;
         payloadBytes = -1;
         error = whole ? null : malformed(Errno.EIO);
@@ -160,6 +163,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
 
     private void answer() {
         if (error == null && awaited != null) error = awaited.join();
+        if (error == Errno.EIO) lossCheck.failing();
         long changed = call == null ? 0 : call.changes();
         if (privilegesTaken && changed != 0) calls.kernelCache.attributesChanged(changed);
         if (!isOneWay(buffer.opcode())) send();
@@ -237,6 +241,12 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         leaveGate();
         var failure = calls.submitter.commit().join();
         if (failure != null) throw failure.failure();
+        lossCheck.requireChangesKept();
+    }
+
+    /// Whether the request's descriptor was open when changes of its file were lost, and has not heard of that.
+    public boolean hasUntoldLoss() {
+        return lossCheck.isUntold();
     }
 
     // ---- waiting

@@ -68,6 +68,8 @@ final class RequestOperation extends Operation {
         boolean closed = mustBeAnswered() && watched.close();
         if (isCancelled()) throw Errno.EINTR.failure();
         try {
+            // What was planned has to be finished or abandoned.
+            if (pin == null) request.lossCheck.beforeAttempt();
             result = attempt(tx);
         } catch (NotReady | Errno.Failure undone) {
             if (closed) watched.reopen();
@@ -103,6 +105,7 @@ final class RequestOperation extends Operation {
     @Override
     public void done() {
         Errno outcome = Errno.EIO;
+        if (hold() != Hold.READ && kind != OperationKind.NOTE_ACCESS) request.lossCheck.changed();
         try {
             done.accept(result);
             outcome = null;

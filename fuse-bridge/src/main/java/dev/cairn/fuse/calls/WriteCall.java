@@ -32,7 +32,6 @@ final class WriteCall implements Call {
         durable = direct && (calls.durability.all() || (openFlags & O_DSYNC) != 0);
         // The kernel appends at the end that it knows of, which another machine may have moved.
         appends = calls.settings.cache().shared() && (openFlags & O_APPEND) != 0 && (flags & IO_CACHE) == 0;
-        if (size > 0 && calls.coherence.takeLost(ino)) refusal = Errno.EIO;
         writing = new Writing(request, ino, offset, size, appends ? Writing.Mode.AT_END : Writing.Mode.AT_OFFSET,
                 (flags & WRITE_KILL_SUIDGID) != 0 ? request : null);
         if (appends) writing.more = More.after(offset, size, direct);

@@ -5,6 +5,7 @@ import static dev.cairn.fuse.wire.FuseProtocol.*;
 import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.fuse.admin.AdminCall;
 import dev.cairn.fuse.calls.Calls;
+import dev.cairn.fuse.calls.Losses;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.DeviceReaders;
 import dev.cairn.fuse.transport.KernelCache;
@@ -164,10 +165,14 @@ public final class FuseSession {
                 options.preallocation(),
                 settings.cache().with(negotiated), negotiated, transport(), settings.fsid(), settings.rid()),
                 submitter, AdminCall.ofOneMount(), mount::options, new KernelCache(mount.fd(), negotiated.minor()), cpuLatency, registry);
-        if (settings.locks() != null) settings.locks().listener.serves(calls.coherence);
+        if (settings.locks() != null) settings.locks().listener.serves(calls.coherence, calls.losses);
         readers = new DeviceReaders(mount.point().toString(), mount.fd(), calls, rings != null, this::lost);
         // Each reader serves one client at a time. Beside rings, one is enough for what does not go over them.
         readersLeft = new AtomicInteger(rings == null ? Math.max(2, Runtime.getRuntime().availableProcessors()) : 1);
+    }
+
+    public Losses losses() {
+        return calls.losses;
     }
 
     private CpuLatency.Asking asking(CpuLatency latency) {

@@ -1,6 +1,7 @@
 package dev.cairn.fuse.mount;
 
 import dev.cairn.fuse.cache.Coherence;
+import dev.cairn.fuse.calls.Losses;
 import dev.cairn.transaction.mount.Loss;
 import dev.cairn.transaction.mount.MountListener;
 import java.util.function.Consumer;
@@ -11,9 +12,11 @@ public abstract class KernelListener implements MountListener {
     private static final long[] NONE = {};
 
     private volatile Coherence kernel;
+    private volatile Losses losses;
 
     /// Before the first request is served.
-    final void serves(Coherence kernel) {
+    final void serves(Coherence kernel, Losses losses) {
+        this.losses = losses;
         this.kernel = kernel;
     }
 
@@ -25,7 +28,10 @@ public abstract class KernelListener implements MountListener {
 
     @Override
     public final void lost(Loss loss) {
-        if (kernel != null) kernel.lost(loss);
+        if (kernel == null) return;
+        // First: dropping pages writes back what a mapping has stored under a lock that is lost.
+        losses.record(loss);
+        kernel.lost();
     }
 
     @Override

@@ -101,6 +101,8 @@ public final class FuseProtocol {
     public static final int STATX_BASIC_STATS_AND_BTIME = 0xfff;
 
     // struct fuse_setattr_in
+    /// GETATTR, STATX and SETATTR begin with flags, and have the handle at the same place.
+    public static final int ATTR_HANDLE = 8, GETATTR_FH = 1;
     public static final int SETATTR_VALID = 0, SETATTR_HANDLE = 8, SETATTR_SIZE = 16, SETATTR_ATIME = 32, SETATTR_MTIME = 40, SETATTR_CTIME = 48,
             SETATTR_ATIME_NSEC = 56, SETATTR_MTIME_NSEC = 60, SETATTR_CTIME_NSEC = 64, SETATTR_MODE = 68,
             SETATTR_UID = 76, SETATTR_GID = 80, SETATTR_BYTES = 88;
@@ -156,7 +158,7 @@ public final class FuseProtocol {
             FORGET_ONE_BYTES = 16;
 
     // struct fuse_copy_file_range_in: fh_in, off_in, nodeid_out, fh_out, off_out, len, flags; the header has nodeid_in
-    public static final int COPY_FROM_OFFSET = 8, COPY_TO_NODE = 16, COPY_TO_OFFSET = 32, COPY_LENGTH = 40, COPY_FLAGS = 48,
+    public static final int COPY_FROM_OFFSET = 8, COPY_TO_NODE = 16, COPY_TO_HANDLE = 24, COPY_TO_OFFSET = 32, COPY_LENGTH = 40, COPY_FLAGS = 48,
             COPY_BYTES = 56;
 
     public static final int FALLOCATE_OFFSET = 8, FALLOCATE_LENGTH = 16, FALLOCATE_MODE = 24, FALLOCATE_BYTES = 32;

@@ -22,8 +22,11 @@ final class ReplyEncoder {
     long nodePrefix, inoPrefix;
     boolean cacheable = true;
     private final LongPredicate mayHaveDirtyPages;
+    /// The inodes whose attributes the kernel has to ask for each time.
+    private final LongPredicate attributesUncached;
 
-    ReplyEncoder(CachePolicy cache, LongPredicate mayHaveDirtyPages) {
+    ReplyEncoder(CachePolicy cache, LongPredicate mayHaveDirtyPages, LongPredicate attributesUncached) {
+        this.attributesUncached = attributesUncached;
         this.mayHaveDirtyPages = mayHaveDirtyPages;
         this.cache = cache;
     }
@@ -33,7 +36,7 @@ final class ReplyEncoder {
         out.set(U64, at + ENTRY_NODE, nodePrefix | inode.ino);
         out.set(U64, at + ENTRY_GENERATION, 0);         // inode numbers are never reused
         valid(out, at + ENTRY_VALID, at + ENTRY_VALID_NSEC, cache.nameNanos());
-        valid(out, at + ENTRY_ATTR_VALID, at + ENTRY_ATTR_VALID_NSEC, changed ? cache.changedAttributeNanos() : cache.attributeNanos());
+        valid(out, at + ENTRY_ATTR_VALID, at + ENTRY_ATTR_VALID_NSEC, attributeNanos(inode, changed));
         attributes(out, at + ENTRY_ATTR, inode);
         return ENTRY_BYTES;
     }
@@ -54,9 +57,14 @@ final class ReplyEncoder {
     /// @param changed as for [#entry]
     int attributesReply(MemorySegment out, long at, Inode inode, boolean changed) {
         out.set(U64, at + ATTR_OUT_VALID_NSEC, 0);      // and the padding
-        valid(out, at + ATTR_OUT_VALID, at + ATTR_OUT_VALID_NSEC, changed ? cache.changedAttributeNanos() : cache.attributeNanos());
+        valid(out, at + ATTR_OUT_VALID, at + ATTR_OUT_VALID_NSEC, attributeNanos(inode, changed));
         attributes(out, at + ATTR_OUT_ATTR, inode);
         return ATTR_OUT_BYTES;
+    }
+
+    private long attributeNanos(Inode inode, boolean changed) {
+        if (attributesUncached.test(inoPrefix | inode.ino)) return 0;
+        return changed ? cache.changedAttributeNanos() : cache.attributeNanos();
     }
 
     private void valid(MemorySegment out, long secondsAt, long nanosAt, long nanos) {
@@ -92,7 +100,7 @@ final class ReplyEncoder {
 
     int statxReply(MemorySegment out, long at, Inode inode) {
         out.asSlice(at, STATX_OUT_BYTES).fill((byte) 0);
-        valid(out, at + STATX_OUT_VALID, at + STATX_OUT_VALID_NSEC, cache.attributeNanos());
+        valid(out, at + STATX_OUT_VALID, at + STATX_OUT_VALID_NSEC, attributeNanos(inode, false));
         long to = at + STATX_OUT_STAT;
         out.set(U32, to + STX_MASK, STATX_BASIC_STATS_AND_BTIME);
         out.set(U32, to + STX_BLKSIZE, Sizes.BLOCK_BYTES);

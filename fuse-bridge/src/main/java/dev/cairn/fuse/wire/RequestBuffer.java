@@ -56,8 +56,8 @@ public final class RequestBuffer implements DirectorySink {
         }
     }
 
-    public RequestBuffer(CachePolicy cache, LongPredicate mayHaveDirtyPages) {
-        encoder = new ReplyEncoder(cache, mayHaveDirtyPages);
+    public RequestBuffer(CachePolicy cache, LongPredicate mayHaveDirtyPages, LongPredicate attributesUncached) {
+        encoder = new ReplyEncoder(cache, mayHaveDirtyPages, attributesUncached);
     }
 
     public void close() {

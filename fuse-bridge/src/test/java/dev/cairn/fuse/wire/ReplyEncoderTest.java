@@ -17,7 +17,7 @@ class ReplyEncoderTest {
         var volume = new MemoryVolume(256, 1);
         var inode = volume.calling(tx -> Attributes.get(tx, 1));
         var space = volume.calling(Tx::space);
-        var encoder = new ReplyEncoder(CachePolicy.exclusive(), _ -> false);
+        var encoder = new ReplyEncoder(CachePolicy.exclusive(), _ -> false, _ -> false);
         out.fill((byte) 0x55);
         assertThat(encoder.entry(out, 0, inode, false)).isEqualTo(128);
         assertThat(out.get(U64, 128)).as("nothing behind it").isEqualTo(0x5555555555555555L);

@@ -1,11 +1,14 @@
 package dev.cairn.node.tier;
 
+import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.linux.Libc;
 import dev.cairn.node.client.FileDigest;
 import dev.cairn.node.tier.store.ObjectStore;
 import dev.cairn.node.tier.store.StoreException;
 import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatMoreReply;
+import dev.cairn.transaction.Errno;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -106,6 +109,7 @@ final class FileContents implements ObjectStore.Contents, AutoCloseable {
         if (!fromBucket.isEmpty()) {
             readArchived(fromBucket, offset, into);
         }
+        requireNothingLost();
         PartSums.sum(sums, layout, offset, into);
         progress.run();
     }
@@ -114,6 +118,7 @@ final class FileContents implements ObjectStore.Contents, AutoCloseable {
     void recordDigest() throws IOException {
         if (FileDigest.isWorthReading(file.getSize(), file.getOnlineBlocks(), file.getOfflineBlocks())) {
             var digest = FileDigest.compute(fd, file.getSize(), progress);
+            requireNothingLost();
             if (digest.isPresent()) {
                 FileDigest.record(fd, volume.root, file.getDataVersion(), digest.get());
             }
@@ -124,6 +129,14 @@ final class FileContents implements ObjectStore.Contents, AutoCloseable {
         var now = volume.look(file.getIno());
         if (now == null || now.getDataVersion() != file.getDataVersion()) {
             throw new Changed();
+        }
+    }
+
+    /// A write that was read and then lost leaves the file with its old version. Only a request through the descriptor hears of that.
+    private void requireNothingLost() throws IOException {
+        var reply = AdminIoctl.call(fd, volume.root, AdminRequest.newBuilder().setStatMore(StatMore.getDefaultInstance()).build());
+        if (reply.getErrno() == Errno.EIO.number()) {
+            throw new IOException("changes of inode " + file.getIno() + " were lost, or could not be committed, while it was read");
         }
     }
 
