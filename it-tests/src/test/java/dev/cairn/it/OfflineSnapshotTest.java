@@ -106,7 +106,7 @@ class OfflineSnapshotTest {
             OnTwoMounts.cairn(volume.mount, "snapshot", "create", "then").orFail();
             volume.change("""
                     noise 8192 3 | dd of=mixed bs=4096 seek=2 iflag=fullblock conv=notrunc status=none; noise 12288 4 >>mixed
-                    fallocate -l 1M new; noise 8192 5 | dd of=new conv=notrunc status=none""");
+                    touch new; fallocate -n -l 1M new; noise 8192 5 | dd of=new conv=notrunc status=none""");
             volume.archive();
             assertThat(volume.agent.stat("held").getOfflineBlocks()).isZero();
             assertThat(volume.agent.stat("mixed").getOfflineBlocks()).isEqualTo(5);

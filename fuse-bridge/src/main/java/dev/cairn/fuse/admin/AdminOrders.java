@@ -90,8 +90,8 @@ final class AdminOrders {
 
     static void release(AdminCall call, AdminReply.Builder reply) {
         var release = call.asked.getRelease();
-        inParts(call, OperationKind.RELEASE, release.getLength(), (tx, done) ->
-                Archive.release(tx, call.ino(), release.getDataVersion(), release.getOffset() + done, release.getLength() - done));
+        inParts(call, OperationKind.RELEASE, release.getLength(), (tx, done) -> Archive.release(tx, call.ino(), release.getDataVersion(),
+                release.getOffset() + done, release.getLength() - done, release.getKeepPreallocated()));
     }
 
     static void punchOffline(AdminCall call, AdminReply.Builder reply) {
