@@ -71,16 +71,19 @@ public final class MountShare {
     public void granted(SpaceGrant grant) {
         for (var extent : grant.getMetadataList()) metadata.add(extent.getStart(), extent.getCount());
         for (var extent : grant.getDataList()) data.add(extent.getStart(), extent.getCount());
-        if (grant.getDataCount() > 0) serverHasLong = grant.getDataList().stream().anyMatch(extent -> extent.getCount() >= LONG_BLOCKS);
         metadataLow = grant.getMetadataLow();
         dataLow = grant.getDataLow();
         dataComes = grant.getDataComes();
         if (dataLow) roomAhead.giveAll(data::add);
         if (grant.hasReport()) reported(grant.getReport());
+        // A small grant in one piece may have been cut from a long extent.
+        if (grant.getDataCount() > 1) serverHasLong = grant.getDataList().stream().anyMatch(extent -> extent.getCount() >= LONG_BLOCKS);
     }
 
     /// The volume as of now, while no commit is on its way. It may have grown.
     public void reported(SpaceReport newest) {
+        // A deletion on a full volume brings long extents back, and this mount may need no grant that would show them.
+        if (newest.getData().getFree() >= report.getData().getFree() + LONG_BLOCKS) serverHasLong = true;
         report = newest;
         dataInCommits = 0;
         if (newest.getMetadata().getTotal() == 0 || newest.getData().getTotal() == 0) return;

@@ -34,6 +34,31 @@ class MountShareTest {
         assertThat(share.dataInHand()).containsExactly(new Extent(10_000, 500));
     }
 
+    private static MountShare withFragments() {
+        var share = new MountShare();
+        for (int i = 1; i <= 500; i++) share.keptData(new Extent(2 * i, 1));
+        return share;
+    }
+
+    @Test
+    void a_small_grant_in_one_piece_does_not_end_the_exchange_of_fragments() {
+        var share = withFragments();
+        share.reported(REPORT);
+        share.granted(grant(new Extent(10, 1), new Extent(10_000, 128), REPORT));
+        assertThat(share.exchangeFragments()).isTrue();
+    }
+
+    @Test
+    void fragments_are_exchanged_again_after_a_large_deletion() {
+        var share = withFragments();
+        var nearlyFull = REPORT.toBuilder().setData(REPORT.getData().toBuilder().setFree(1000)).build();
+        share.granted(grant(new Extent(10, 1), new Extent(10_000, 3), nearlyFull).toBuilder()
+                .addData(dev.cairn.proto.Extent.newBuilder().setStart(20_000).setCount(2)).build());
+        assertThat(share.exchangeFragments()).isFalse();
+        share.reported(REPORT);
+        assertThat(share.exchangeFragments()).isTrue();
+    }
+
     @Test
     void an_idle_mount_keeps_no_more_than_its_target() {
         long target = new ReservePolicy(REPORT.getMetadata().getTotal(), REPORT.getData().getTotal()).dataTarget();
