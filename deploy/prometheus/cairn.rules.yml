@@ -98,6 +98,13 @@ groups:
           summary: "The mount on {{ $labels.instance }} has lost uncommitted changes or file locks, and works again"
           action: "What was fsynced is safe. The node's log lists the inodes; check that the programs that got EIO repeat their work."
 
+      - alert: CairnWriteBackFailed
+        expr: cairn_condition{name="write-back-failed"} == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: "Stores through a mapping were lost on {{ $labels.instance }}"
+          action: "`cairn status` and the node's log name the files and the cause. Remove the cause, then check or restore the files."
+
       - alert: CairnDeviceFailing
         expr: increase(cairn_device_failures_total[10m]) > 0
         labels: {severity: page}
