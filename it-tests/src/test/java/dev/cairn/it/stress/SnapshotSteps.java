@@ -1,0 +1,78 @@
+package dev.cairn.it.stress;
+
+import static dev.cairn.it.posix.Linux.EROFS;
+import static dev.cairn.it.posix.Linux.O_DIRECTORY;
+import static dev.cairn.it.posix.Linux.O_RDONLY;
+import static dev.cairn.it.posix.Linux.O_RDWR;
+import static dev.cairn.it.posix.Posix.SELF;
+import static dev.cairn.it.stress.Answers.ok;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import java.io.IOException;
+import java.util.List;
+
+/// Makes snapshots, and compares each with the model of its moment.
+final class SnapshotSteps {
+    private static final int SNAPSHOTS_MAX = 4;
+
+    private SnapshotSteps() {}
+
+    static String create(Run run) throws IOException {
+        if (run.snapshots.size() == SNAPSHOTS_MAX) delete(run);
+        var name = "snapshot-" + run.newName();
+        int node = run.anyNode();
+        run.note("makes", "m" + node + ":" + name);
+        run.nodes.cairn(node, "snapshot", "create", name).orFail();
+        run.snapshots.put(name, new Run.Snapshot(run.model.copy(), run.full));
+        return name;
+    }
+
+    private static String any(Run run) throws IOException {
+        return run.snapshots.isEmpty() ? create(run) : run.anyOf(run.snapshots.keySet());
+    }
+
+    static void compare(Run run) throws IOException {
+        compare(run, any(run));
+    }
+
+    static void compare(Run run, String name) throws IOException {
+        ReadSteps.compareTree(run, run.snapshot(run.anyNode(), name).resolve("tree"), run.snapshots.get(name).model());
+    }
+
+    /// The snapshot is compared a last time, after all that has happened to the live files.
+    static void delete(Run run) throws IOException {
+        var name = any(run);
+        compare(run, name);
+        delete(run, name);
+    }
+
+    static void delete(Run run, String name) {
+        run.note("deletes", name);
+        run.nodes.cairn(run.anyNode(), "snapshot", "delete", name).orFail();
+        run.snapshots.remove(name);
+    }
+
+    static void change(Run run) throws IOException {
+        var name = any(run);
+        var tree = run.snapshot(run.anyNode(), name).resolve("tree");
+        for (var file : run.snapshots.get(name).model().files.keySet()) {
+            var path = tree.resolve(file).toString();
+            Answers.is("open of " + path + " for writing", SELF.open(path, O_RDWR, 0), -EROFS);
+            Answers.is("truncate", SELF.truncate(path, 0), -EROFS);
+            Answers.is("unlink", SELF.unlink(path), -EROFS);
+        }
+    }
+
+    /// A file handle, as an NFS server has it, works after the kernel has forgotten the directory.
+    static void handle(Run run) throws IOException {
+        int node = run.anyNode();
+        var path = run.snapshot(node, any(run)).resolve(run.anyOf(List.of("", "tree", "tree/a")));
+        var handle = SELF.handle(path.toString());
+        long ino = SELF.stat(path.toString()).ino();
+        ok("remount", SELF.forgetCached(run.nodes.mount(node).toString()));
+        try (var root = Descriptor.open(run.nodes.mount(node), O_RDONLY);
+                var found = new Descriptor((int) ok("handle of " + path, SELF.openByHandle(root.fd(), handle, O_DIRECTORY)), path)) {
+            assertThat(SELF.fstat(found.fd()).ino()).as("inode of %s", path).isEqualTo(ino);
+        }
+    }
+}

@@ -1,0 +1,96 @@
+package dev.cairn.it.stress;
+
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.List;
+import java.util.SplittableRandom;
+import java.util.stream.Stream;
+
+/// Every kind of step. A new feature joins the test with one line here and one method.
+final class Steps {
+    interface Action {
+        /// Makes its calls, checks their answers, and leaves the model equal to the volume.
+        void play(Run run) throws Exception;
+    }
+
+    /// @param perRound how often each round has it
+    record Kind(String name, int perRound, Action action) {}
+
+    private static final List<Kind> ALL = List.of(
+            new Kind("write", 60, ContentSteps::write),
+            new Kind("direct-write", 40, ContentSteps::directWrite),
+            new Kind("mapped-write", 30, ContentSteps::mappedWrite),
+            new Kind("append", 25, ContentSteps::append),
+            new Kind("append-race", 2, ContentSteps::appendRace),
+            new Kind("fallocate", 35, ContentSteps::fallocate),
+            new Kind("truncate", 20, ContentSteps::truncate),
+            new Kind("truncate-race", 1, ContentSteps::truncateRace),
+            new Kind("copy", 15, ContentSteps::copy),
+            new Kind("fsync", 15, ContentSteps::fsync),
+            new Kind("read", 40, ReadSteps::read),
+            new Kind("hold-open", 10, ReadSteps::holdOpen),
+            new Kind("read-held", 25, ReadSteps::readHeld),
+            new Kind("compare-tree", 3, ReadSteps::compareTree),
+            new Kind("create", 20, NameSteps::create),
+            new Kind("unlink", 10, NameSteps::unlink),
+            new Kind("link", 6, NameSteps::link),
+            new Kind("rename", 15, NameSteps::rename),
+            new Kind("exchange-directories", 4, NameSteps::exchangeDirectories),
+            new Kind("attributes", 10, NameSteps::attributes),
+            new Kind("listing", 2, NameSteps::listing),
+            new Kind("range-locks", 5, LockSteps::rangeLocks),
+            new Kind("counter", 2, LockSteps::counter),
+            new Kind("retain", 6, RetentionSteps::retain),
+            new Kind("end-retention", 6, RetentionSteps::end),
+            new Kind("snapshot", 8, SnapshotSteps::create),
+            new Kind("compare-snapshot", 5, SnapshotSteps::compare),
+            new Kind("delete-snapshot", 4, SnapshotSteps::delete),
+            new Kind("change-snapshot", 3, SnapshotSteps::change),
+            new Kind("snapshot-handle", 2, SnapshotSteps::handle),
+            new Kind("version", 10, ArchiveSteps::version),
+            new Kind("release", 10, ArchiveSteps::release),
+            new Kind("agent-release", 3, ArchiveSteps::agentRelease),
+            new Kind("release-under-snapshot", 1, ArchiveSteps::releaseUnderSnapshot),
+            new Kind("stage", 3, ArchiveSteps::stage),
+            new Kind("punch-offline", 2, ArchiveSteps::punchOffline),
+            new Kind("waiting-readers", 1, ArchiveSteps::waitingReaders),
+            new Kind("scrub", 3, ScrubSteps::start),
+            new Kind("damage", 1, ScrubSteps::damage),
+            new Kind("fill", 5, SpaceSteps::fill),
+            new Kind("make-room", 2, SpaceSteps::makeRoom),
+            new Kind("overwrite-full", 2, SpaceSteps::overwriteFull),
+            new Kind("preallocate", 1, SpaceSteps::preallocate),
+            new Kind("large-file", 1, SpaceSteps::largeFile),
+            new Kind("kill", 2, FaultSteps::kill),
+            new Kind("pause", 1, FaultSteps::pause));
+
+    static final Kind BEGIN = new Kind("begin", 1, Run::begin);
+
+    static final List<Kind> END = List.of(
+            new Kind("compare-all", 1, ReadSteps::compareAll),
+            new Kind("scrub-all", 1, ScrubSteps::findsNoDamage),
+            new Kind("delete-all", 1, SpaceSteps::deleteAll));
+
+    private Steps() {}
+
+    /// @param names separated by commas; a name after `-` is left out of all kinds; null: all kinds
+    static List<Kind> named(String names) {
+        if (names == null) return ALL;
+        boolean without = names.startsWith("-");
+        var named = Stream.of(names.substring(without ? 1 : 0).split(",")).map(Steps::kind).toList();
+        return ALL.stream().filter(kind -> named.contains(kind) != without).toList();
+    }
+
+    private static Kind kind(String name) {
+        return ALL.stream().filter(kind -> kind.name.equals(name)).findFirst().orElseThrow(() -> new IllegalArgumentException(
+                "cairn.kinds: " + name + " is not one of " + ALL.stream().map(Kind::name).toList()));
+    }
+
+    /// One round. It has every kind, and takes about the same time with every seed.
+    static List<Kind> shuffled(List<Kind> kinds, SplittableRandom random) {
+        var round = new ArrayList<Kind>();
+        for (var kind : kinds) round.addAll(Collections.nCopies(kind.perRound, kind));
+        Collections.shuffle(round, random);
+        return round;
+    }
+}
