@@ -25,6 +25,8 @@ public final class Snapshots {
     /// In the volume's root.
     public static final String DIRECTORY = ".snapshots";
     private static final int MANIFESTS_CACHED = 64;
+    /// How a server of Cairn 0.2 refuses a cut.
+    private static final String UNKNOWN_TO_OLD_SERVER = "the server does not know this request";
 
     private final Submitter submitter;
     /// By snapshot number, the least recently used first. Only operations touch it, and they run one at a time.
@@ -49,8 +51,10 @@ public final class Snapshots {
     }
 
     public SnapshotsChanged change(ChangeSnapshots change) {
-        var changed = ask(change);
-        return changed.toBuilder().setHidden(change.hasCreate() && changed.hasSnapshot() && isNameTaken()).build();
+        if (!change.hasCreate()) return ask(change, false);
+        var changed = ask(ChangeSnapshots.newBuilder().setCut(change.getCreate()).build(), false);
+        if (changed.getRefused().startsWith(UNKNOWN_TO_OLD_SERVER)) changed = ask(change, true);
+        return changed.toBuilder().setHidden(changed.hasSnapshot() && isNameTaken()).build();
     }
 
     /// Whether a live file has the name of the directory of snapshots.
@@ -58,12 +62,11 @@ public final class Snapshots {
         return operate(Operation.Hold.READ, tx -> Namespace.find(tx, Inode.ROOT_INO, DIRECTORY.getBytes(StandardCharsets.UTF_8)) != null);
     }
 
-    private SnapshotsChanged ask(ChangeSnapshots change) {
+    private SnapshotsChanged ask(ChangeSnapshots change, boolean afterAllCommits) {
         return operate(Operation.Hold.READ, tx -> {
             if (tx.format() < Formats.V3)
                 return SnapshotsChanged.newBuilder().setRefused("snapshots need format 3: run 'cairn upgrade' first").build();
-            // Every mount commits what it has done so far.
-            if (change.hasCreate()) tx.horizon();
+            if (afterAllCommits) tx.horizon();
             return tx.ask(ServerRequest.newBuilder().setChangeSnapshots(change)).getSnapshotsChanged();
         });
     }

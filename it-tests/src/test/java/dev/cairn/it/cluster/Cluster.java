@@ -33,9 +33,10 @@ final class Cluster {
     final SplittableRandom random;
     /// Whether programs write so much metadata that transactions fill up.
     final boolean heavy;
+    final boolean hasFaults;
     /// That the server has room for: often so few that mounts give back what they would use again.
     final int locks;
-    final Model model = new Model();
+    final Model model = new Model(() -> this.now);
     final SimulatedDevice metadata = SimulatedDevice.create("metadata", 65536, GEOMETRY.getMetadataBlocks());
     final SimulatedDevice data = SimulatedDevice.create("data", 4096, GEOMETRY.getDataBlocks());
     final List<ServerEvent> journal = new ArrayList<>();
@@ -49,6 +50,7 @@ final class Cluster {
     private final PriorityQueue<Event> events = new PriorityQueue<>(Comparator.comparingLong(Event::at).thenComparingLong(Event::nr));
     private final Process world = new Process();
     final Follower follower;
+    final SnapshotMaker snapshots;
     Server server;
     private long serverEnded;
     long now = SECOND;
@@ -62,11 +64,13 @@ final class Cluster {
     Cluster(long seed, int machineCount) {
         random = new SplittableRandom(seed);
         heavy = seed % 10 == 0;
+        hasFaults = seed % 3 != 0;
         locks = seed % 4 == 1 ? 4 : 1000;
         startServer();
         for (int n = 0; n < machineCount; n++) machines.add(new Machine(this, n));
         machines.forEach(Machine::start);
         follower = new Follower(this);
+        snapshots = new SnapshotMaker(this);
     }
 
     void say(String what) {
@@ -139,7 +143,12 @@ final class Cluster {
         return committed.values().stream().anyMatch(ofMount -> ofMount.contains(transaction));
     }
 
-    private void startServer() {
+    boolean isCommitted(long rid, long transaction) {
+        return committed.containsKey(rid) && committed.get(rid).contains(transaction);
+    }
+
+    /// The server dies, and the next one starts at once.
+    void startServer() {
         endServer();
         server = new Server(this, serverEnded);
         server.start();
@@ -205,7 +214,8 @@ final class Cluster {
         for (var machine : machines) machine.stopWorking();
         for (int n = 0; n < 600; n++) {
             run(Duration.ofMillis(100));
-            if (machines.stream().allMatch(Machine::idle) && twins.values().stream().allMatch(twin -> twin.dead) && now >= journalFullUntil) return;
+            if (machines.stream().allMatch(Machine::idle) && twins.values().stream().allMatch(twin -> twin.dead)
+                    && snapshots.idle() && now >= journalFullUntil) return;
         }
         var waits = new ArrayList<List<MountStatus.Wait>>();
         for (var machine : machines) waits.add(machine.status().waits());

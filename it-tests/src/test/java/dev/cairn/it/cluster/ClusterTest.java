@@ -62,7 +62,7 @@ class ClusterTest {
         try {
             for (int n = 0; n < 10; n++) {
                 cluster.run(Duration.ofMillis(cluster.random.nextInt(800)));
-                if (seed % 3 != 0) cluster.fault();
+                if (cluster.hasFaults) cluster.fault();
             }
             cluster.heal();
             for (var machine : cluster.machines) {
@@ -80,6 +80,7 @@ class ClusterTest {
             cluster.run(Duration.ofSeconds(10));
             cluster.server.state.verify();
             check(cluster);
+            if (!cluster.hasFaults) assertThat(cluster.snapshots.checked).as("snapshots").isPositive();
             if (seed % 8 == 0) staysThroughSilence(cluster);
         } catch (AssertionError | RuntimeException e) {
             var last = cluster.log();

@@ -365,6 +365,13 @@ final class Machine extends Cluster.Process implements MountListener {
     }
 
     @Override
+    public void writeBackMappings(Runnable then) {
+        cluster.snapshots.mountWritesBack(this);
+        // A page that waits for an archive keeps the kernel from ever finishing.
+        if (cluster.calm || cluster.random.nextInt(200) > 0) cluster.soon(process, 50 * MILLI, then);
+    }
+
+    @Override
     public void leaseOver() {
         kernel.attributes.clear();
     }
@@ -518,7 +525,7 @@ final class Machine extends Cluster.Process implements MountListener {
         });
     }
 
-    private void walk(Tx tx, String path, long ino, TreeMap<String, String> tree) {
+    static void walk(Tx tx, String path, long ino, TreeMap<String, String> tree) {
         var inode = Attributes.get(tx, ino);
         if (!inode.isDirectory()) {
             tree.put(path + "/", "file of %d blocks".formatted(inode.size / Sizes.BLOCK_BYTES));

@@ -9,6 +9,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.BiPredicate;
+import java.util.function.LongPredicate;
+import java.util.function.LongSupplier;
 
 /// What the volume has to look like: every call that has been made, in the order in which they took effect. A mount that dies
 /// takes back what it had not committed, and nobody else can have seen that.
@@ -18,7 +21,8 @@ final class Model {
         String apply(Model model);
     }
 
-    private record Done(long rid, long transaction, String what, Call call, String answer) {}
+    private record Done(long rid, long transaction, String what, Call call, String answer, long beganNanos, long endedNanos,
+            boolean changed) {}
 
     private record Write(long ino, long block, long count, long number) implements Call {
         @Override
@@ -55,7 +59,12 @@ final class Model {
     /// The contents, by inode number and data_version.
     private final Map<List<Long>, List<Long>> versions = new HashMap<>();
 
-    Model() {
+    private final LongSupplier clock;
+    /// Whether the latest call has changed anything.
+    private boolean changed;
+
+    Model(LongSupplier clock) {
+        this.clock = clock;
         clear();
     }
 
@@ -68,10 +77,36 @@ final class Model {
 
     /// A call has taken effect.
     void done(long rid, long transaction, String what, Call call, String answer) {
+        done(rid, transaction, what, call, answer, clock.getAsLong());
+    }
+
+    /// For a write, which begins with its plan.
+    void done(long rid, long transaction, String what, Call call, String answer, long beganNanos) {
+        changed = transaction != 0;
         var expected = call.apply(this);
         if (!expected.equals(answer))
             throw new AssertionError("%s by %x in %d: %s, but it should be %s".formatted(what, rid, transaction, answer, expected));
-        history.add(new Done(rid, transaction, what, call, answer));
+        history.add(new Done(rid, transaction, what, call, answer, beganNanos, clock.getAsLong(), changed));
+    }
+
+    /// The tree that a snapshot of the committed changes has. Fails unless they are those of one moment: no change that is left out
+    /// may have ended before `notBeforeNanos`, or before a change began that is in.
+    ///
+    /// @param excused mounts whose uncommitted changes may be missing
+    TreeMap<String, String> treeOfOneMoment(BiPredicate<Long, Long> isCommitted, LongPredicate excused, long notBeforeNanos) {
+        var snapshot = new Model(clock);
+        long lastBegin = notBeforeNanos;
+        Done firstMissing = null;
+        for (var done : history) {
+            if (isCommitted.test(done.rid, done.transaction)) {
+                done.call.apply(snapshot);
+                lastBegin = Math.max(lastBegin, done.beganNanos);
+            } else if (done.changed && firstMissing == null && !excused.test(done.rid)) firstMissing = done;
+        }
+        if (firstMissing != null && firstMissing.endedNanos < lastBegin)
+            throw new AssertionError("a snapshot reaches to %.6f, but lacks %s by %x, which ended at %.6f"
+                    .formatted(lastBegin / 1e9, firstMissing.what, firstMissing.rid, firstMissing.endedNanos / 1e9));
+        return snapshot.tree();
     }
 
     /// The mount is gone, and so is everything that was not committed.
@@ -163,7 +198,10 @@ final class Model {
             if (node == null) return error(Errno.ENOENT);
             var other = target.names.get(to);
             if (target.links == 0) return error(Errno.ENOENT);
-            if (other == node) return "renamed";
+            if (other == node) {
+                model.changed = false;
+                return "renamed";
+            }
             if (node.directory && source != target)
                 for (var up = target; up != null; up = up.parent) if (up == node) return error(Errno.EINVAL);
             if (other != null) {

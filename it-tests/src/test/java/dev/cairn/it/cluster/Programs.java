@@ -306,12 +306,13 @@ final class Programs {
                 planWrite(program, ino, block, count, number);
                 return;
             }
+            long planned = cluster.now;
             machine.onIo(machine.process, () -> {
                 try (var arena = Arena.ofConfined()) {
                     var bytes = arena.allocate(plan.bytes(), BLOCK);
                     for (long at = 0; at < plan.bytes(); at += 8) bytes.set(ValueLayout.JAVA_LONG, at, number);
                     DataIo.write(plan, bytes);
-                    finishWrite(program, ino, block, count, number, plan);
+                    finishWrite(program, ino, block, count, number, plan, planned);
                 } catch (DeviceException e) {
                     machine.call("abandon", Operation.Hold.MODIFY, plan.pin(), tx -> {
                         Writes.abandon(tx, plan);
@@ -327,13 +328,14 @@ final class Programs {
         failedData(program, ino, "write", Errno.EIO);
     }
 
-    private void finishWrite(int program, long ino, long block, long count, long number, DataPlan plan) {
+    private void finishWrite(int program, long ino, long block, long count, long number, DataPlan plan, long plannedNanos) {
         machine.call("finish a write of " + ino, Operation.Hold.MODIFY, plan.pin(), tx ->
                 Writes.finish(tx, plan, machine.time(), null).name(), outcome -> {
             long done = plan.bytes() / BLOCK;
             plan.release();
             if (outcome.equals("AGAIN")) done = 0;
-            else cluster.model.done(machine.rid, machine.transaction, "write %d at %d of %d".formatted(done, block, ino), Model.write(ino, block, done, number), "written");
+            else cluster.model.done(machine.rid, machine.transaction, "write %d at %d of %d".formatted(done, block, ino),
+                    Model.write(ino, block, done, number), "written", plannedNanos);
             kernel.attributes.clear();
             if (done < count) {
                 planWrite(program, ino, block + done, count - done, number);

@@ -11,7 +11,9 @@ import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 
 /// One term of the server, as `ServerTerm` carries it out: persist, send, one batch after the other.
 final class Server extends Cluster.Process {
@@ -23,6 +25,7 @@ final class Server extends Cluster.Process {
     private final ArrayDeque<ServerRequest> inbox = new ArrayDeque<>();
     private final List<ProcessEnded.Node> ended = new ArrayList<>();
     private final List<Long> fenced = new ArrayList<>();
+    private final Set<Long> givenUp = new HashSet<>();
     private final long formerEndedNanos;
     private boolean busy = true;
 
@@ -79,6 +82,7 @@ final class Server extends Cluster.Process {
 
     private void carryOut(Decision decision, List<ServerRequest> batch) {
         busy = true;
+        decision.fences().forEach(mount -> givenUp.add(mount.rid()));
         // As `ServerTerm`: without a word from the journal that it is still the server, it shuts nobody out.
         if (cluster.server == this) for (var mount : decision.fences()) cluster.soon(this, 50 * MILLI, () -> {
             // As `NodeFencing` on shared devices: nothing stops a process that counts as ended.
@@ -95,7 +99,10 @@ final class Server extends Cluster.Process {
                 dead = true;
                 return;
             }
-            for (var event : decision.events()) committed(event, batch);
+            for (var event : decision.events()) {
+                committed(event, batch);
+                if (event.hasSnapshotCreated()) cluster.snapshots.check(event.getSnapshotCreated(), state, givenUp::contains);
+            }
             if (!dead) done(decision);
         });
     }

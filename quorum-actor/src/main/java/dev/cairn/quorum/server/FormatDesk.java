@@ -16,7 +16,7 @@ import java.util.Optional;
 /// Raises the volume's format, and keeps out mounts that do not know it. The versions of the mounts are soft state: each mount
 /// repeats its own when it registers with a new server.
 final class FormatDesk {
-    private record Program(String version, int formatMax) {}
+    private record Program(String version, int formatMax, boolean takesPartInCuts) {}
 
     private final ServerState state;
     private final Map<Long, Program> programs = new HashMap<>();
@@ -35,7 +35,8 @@ final class FormatDesk {
 
     /// Notes the version of a mount that registers, and returns whether it knows the volume's format.
     boolean admits(long rid, RegisterMount mount) {
-        var program = new Program(Formats.versionOfField(mount.getVersion()), Formats.ofField(mount.getFormatMax()));
+        var program = new Program(Formats.versionOfField(mount.getVersion()), Formats.ofField(mount.getFormatMax()),
+                mount.getTakesPartInCuts());
         programs.keySet().retainAll(state.mounts().keySet());
         programs.put(rid, program);
         return program.formatMax >= state.format();
@@ -45,6 +46,11 @@ final class FormatDesk {
         var program = programs.get(rid);
         return "the volume has format %d, and this node's Cairn (%s) opens formats up to %d; install Cairn %s here"
                 .formatted(state.format(), program.version, program.formatMax, Formats.programVersion());
+    }
+
+    /// False also for a mount that has not registered with this server yet.
+    boolean takesPartInCuts(long rid) {
+        return programs.containsKey(rid) && programs.get(rid).takesPartInCuts;
     }
 
     void describe(MountsSeen.Mount.Builder mount) {

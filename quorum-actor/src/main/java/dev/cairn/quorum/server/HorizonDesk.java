@@ -73,7 +73,12 @@ final class HorizonDesk {
     /// Mounts that hold a question back.
     List<Long> awaited() {
         long through = through();
-        return state.mounts().keySet().stream().filter(rid -> seqs.containsKey(rid) && seqs.get(rid).floor(through) != null).toList();
+        return state.mounts().keySet().stream().filter(rid -> holdsBack(rid, through)).toList();
+    }
+
+    /// Whether the mount may still write with a seq up to this one.
+    boolean holdsBack(long rid, long through) {
+        return seqs.containsKey(rid) && seqs.get(rid).floor(through) != null;
     }
 
     /// @param allKnown every mount has said which seqs it has

@@ -50,6 +50,7 @@ public final class ServerCore {
     private final SizeDesk size;
     private final SnapshotDesk snapshots;
     private final FormatDesk formats;
+    private final CutDesk cuts;
     private final HandoverDesk handovers = new HandoverDesk();
     /// A program has asked for a file lock before all mounts had said what they hold.
     private boolean fileLockAsked;
@@ -80,6 +81,7 @@ public final class ServerCore {
         size = new SizeDesk(state, capacity);
         snapshots = new SnapshotDesk(state, () -> lockTable.allKnown() ? horizon.now(draft.nextSeq()) : 0);
         formats = new FormatDesk(state);
+        cuts = new CutDesk(state, snapshots, leases, lockTable, horizon, formats, clock);
         totals = new TotalsDesk(state);
         commits = new CommitDesk(state, validator, manifest, locks, horizon, freeing, merges, snapshots);
         mounts = new MountDesk(state, settings, clock, formats, leases, handovers, manifest, locks, horizon, fileLocks, openFiles,
@@ -122,6 +124,7 @@ public final class ServerCore {
             draft.refuse(request, Refused.Kind.WRONG_VOLUME, "volume %016x, this is %016x".formatted(request.getFsid(), state.geometry().getFsid()));
         else
             serve(request, nowNanos);
+        cuts.advance(draft, nowNanos);
         horizon.answer(draft, lockTable.allKnown());
         return draft.take();
     }
@@ -157,12 +160,13 @@ public final class ServerCore {
             case AWAIT_CONTENTS, CONTENTS_CAME, LIST_WAITS, TAKE_WAITS, FAIL_WAITS ->
                     ofMount(request, nowNanos, () -> archive.heard(draft, request, nowNanos));
             case AWAIT_FULL -> ofMount(request, nowNanos, () -> freeing.heard(request, nowNanos));
+            case CUT_STEP_DONE -> ofMount(request, nowNanos, () -> cuts.reported(draft, request));
             case GET_SNAPSHOTS -> ofMount(request, nowNanos,
                     () -> draft.reply(request, ServerReply.newBuilder().setSnapshots(snapshots.list(request.getGetSnapshots()))));
 
             case COMMIT_LOG -> once(request, nowNanos, () -> commits.commit(draft, request, request.getCommitLog(), nowNanos));
             case REFILL -> once(request, nowNanos, () -> commits.refill(draft, rid, nr, request.getRefill(), nowNanos));
-            case CHANGE_SNAPSHOTS -> once(request, nowNanos, () -> changeSnapshots(request, nowNanos));
+            case CHANGE_SNAPSHOTS -> changeSnapshots(request, nowNanos);
             case SET_LIMITS -> once(request, nowNanos, () -> totals.setLimits(draft, request));
             case CLAIM_MERGE -> once(request, nowNanos, () -> merges.claim(draft, rid, nr, nowNanos));
             case COMPLETE_MERGE -> once(request, nowNanos, () -> merges.complete(draft, request, request.getCompleteMerge(), nowNanos));
@@ -208,6 +212,7 @@ public final class ServerCore {
             lastPushes = nowNanos;
             locks.carryOut(draft, lockTable.unanswered());
             horizon.push(draft);
+            cuts.push(draft);
             openFiles.push(draft);
             leases.fenceAll(draft, nowNanos);
             handovers.fenceAll(draft, nowNanos);
@@ -215,7 +220,7 @@ public final class ServerCore {
         archive.tick(draft, nowNanos);
         freeing.tick(draft, nowNanos);
         clock.tick(draft, nowNanos);
-        if (lockTable.allKnown()) snapshots.tick(draft, clock.now(nowNanos).getUnixSeconds());
+        cuts.tick(draft, nowNanos);
         horizon.answer(draft, lockTable.allKnown());
         merges.offer(draft, 0, nowNanos);
         manifest.tellAll(draft);
@@ -229,6 +234,7 @@ public final class ServerCore {
                 || rids.stream().anyMatch(rid -> !leases.isSilent(rid, nowNanos) && state.pools().dataLow(HolderId.mount(rid)))) return rids;
         var needed = lockTable.awaited(fileLockAsked || horizon.waiting() > 0);
         needed.addAll(horizon.awaited());
+        needed.addAll(cuts.awaited(nowNanos));
         needed.addAll(fileLocks.awaited());
         if (merges.slowDownPercent() > 0) state.tasks().values().forEach(task -> needed.add(task.getRid()));
         return needed;
@@ -239,8 +245,8 @@ public final class ServerCore {
         draft.reply(request, ServerReply.newBuilder().setManifest(state.manifest()));
     }
 
-    String scheduleTrouble() {
-        return snapshots.trouble();
+    String snapshotTrouble(long nowNanos) {
+        return cuts.trouble(nowNanos);
     }
 
     boolean dataComes(long nowNanos) {
@@ -270,8 +276,18 @@ public final class ServerCore {
     }
 
     private void changeSnapshots(ServerRequest request, long nowNanos) {
-        var changed = snapshots.change(draft, request.getChangeSnapshots(), clock.now(nowNanos).getUnixSeconds());
-        draft.keepAndReply(request, ServerReply.newBuilder().setSnapshotsChanged(changed));
+        var change = request.getChangeSnapshots();
+        if (!change.hasCreate() && !change.hasCut()) {
+            once(request, nowNanos, () -> draft.keepAndReply(request,
+                    ServerReply.newBuilder().setSnapshotsChanged(snapshots.change(draft, change, clock.now(nowNanos).getUnixSeconds()))));
+            return;
+        }
+        // Not `once`: the mount may make any number of commits while this request waits. The name keeps a repeat from making a second one.
+        ofMount(request, nowNanos, () -> {
+            var kept = state.mounts().get(request.getRid()).kept(request.getRequestNr());
+            if (kept == null) cuts.ask(draft, request);
+            else repeat(request.getRid(), request.getRequestNr(), kept);
+        });
     }
 
     private void farewell(ServerRequest request, long nowNanos) {

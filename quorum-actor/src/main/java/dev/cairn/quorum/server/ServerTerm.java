@@ -261,6 +261,6 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
                 state.mountCount(), space, state.pools().metadataLow(state.mountCount()),
                 state.mounts().keySet().stream().anyMatch(rid -> state.pools().dataLow(HolderId.mount(rid))), core.dataComes(System.nanoTime()),
                 List.copyOf(runsByLevel), runs.weight(0), state.mergeJobsOut(), requests, batches, state.limits().exceeded(),
-                core.archive(System.nanoTime()), core.scheduleTrouble());
+                core.archive(System.nanoTime()), core.snapshotTrouble(System.nanoTime()));
     }
 }

@@ -12,10 +12,11 @@ import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.quorum.state.Runs;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.quorum.state.SnapshotPeriod;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.Total;
-import java.time.Instant;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.LongSupplier;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
@@ -28,6 +29,7 @@ final class SnapshotDesk {
     /// A page fits the answer to an ioctl.
     private static final int PAGE_ROWS = 40;
     private static final int GROUP_INODES = 1024;
+    private static final String NEEDS_FORMAT = "snapshots need format 3: run 'cairn upgrade' first";
     private static final Pattern NAME = Pattern.compile("[A-Za-z0-9@_][A-Za-z0-9@_.:+-]{0,63}");
 
     private final ServerState state;
@@ -60,30 +62,45 @@ final class SnapshotDesk {
                 .flatMap(extent -> kept.within(extent.start(), extent.end(), Integer.MAX_VALUE).stream()).toList());
     }
 
+    /// Carries out every change but a creation, which needs a cut: see [CutDesk].
     SnapshotsChanged change(DecisionDraft draft, ChangeSnapshots change, long nowSeconds) {
-        if (state.format() < Formats.V3) return refused("snapshots need format 3: run 'cairn upgrade' first");
+        if (state.format() < Formats.V3) return refused(NEEDS_FORMAT);
         return switch (change.getBodyCase()) {
-            case CREATE -> create(draft, SnapshotInfo.newBuilder().setName(change.getCreate().getName())
-                    .setRetainedUntil(change.getCreate().getRetainedUntil()).setCreatedSeconds(nowSeconds));
             case DELETE -> deleteNamed(draft, change.getDelete(), nowSeconds);
             case SCHEDULE -> schedule(draft, change.getSchedule());
+            case CREATE, CUT -> throw new IllegalArgumentException("a snapshot without a cut");
             case BODY_NOT_SET -> refused("the server does not know this request: upgrade its node");
         };
     }
 
-    private SnapshotsChanged create(DecisionDraft draft, SnapshotInfo.Builder info) {
+    /// Why no snapshot of this name can be made now.
+    Optional<String> obstacle(String name) {
         var table = state.snapshots();
-        if (!NAME.matcher(info.getName()).matches())
-            return refused("a snapshot's name has up to 64 letters, digits and @_.:+- and begins with a letter, a digit, @ or _");
-        if (table.named(info.getName()).isPresent()) return refused("snapshot " + info.getName() + " exists already: choose another name");
-        if (table.count() >= SNAPSHOTS_MAX) return refused("the volume has " + SNAPSHOTS_MAX + " snapshots: delete one first");
+        if (state.format() < Formats.V3) return Optional.of(NEEDS_FORMAT);
+        if (!NAME.matcher(name).matches())
+            return Optional.of("a snapshot's name has up to 64 letters, digits and @_.:+- and begins with a letter, a digit, @ or _");
+        if (table.named(name).isPresent()) return Optional.of("snapshot " + name + " exists already: choose another name");
+        if (table.count() >= SNAPSHOTS_MAX) return Optional.of("the volume has " + SNAPSHOTS_MAX + " snapshots: delete one first");
         if (table.lastNr() == SnapshotNodes.NR_MAX || state.nextInodeGroup() > SnapshotNodes.INO_MAX / GROUP_INODES)
-            return refused("the volume has used up the inode numbers for snapshots");
-        long missing = state.pools().metadataMissingForSnapshot(state.mountCount());
-        if (missing > 0)
-            return refused("a snapshot needs %d MiB more free metadata: delete a snapshot, or enlarge the device and run 'cairn resize'"
-                    .formatted(Math.ceilDiv(missing * SpacePools.METADATA_BLOCK_BYTES, 1 << 20)));
-        info.setNr(table.lastNr() + 1).setSeq(horizon.getAsLong()).setFiles(state.totals().inodes())
+            return Optional.of("the volume has used up the inode numbers for snapshots");
+        if (missingBlocks() <= 0) return Optional.empty();
+        return Optional.of("a snapshot needs %d MiB more free metadata: delete a snapshot, or enlarge the device and run 'cairn resize'"
+                .formatted(Math.ceilDiv(missingBlocks() * SpacePools.METADATA_BLOCK_BYTES, 1 << 20)));
+    }
+
+    private long missingBlocks() {
+        return state.pools().metadataMissingForSnapshot(state.mountCount());
+    }
+
+    SnapshotsChanged create(DecisionDraft draft, ChangeSnapshots.Create create, String caveat, long nowSeconds) {
+        return create(draft, SnapshotInfo.newBuilder().setName(create.getName()).setRetainedUntil(create.getRetainedUntil())
+                .setCaveat(caveat).setCreatedSeconds(nowSeconds));
+    }
+
+    private SnapshotsChanged create(DecisionDraft draft, SnapshotInfo.Builder info) {
+        var obstacle = obstacle(info.getName());
+        if (obstacle.isPresent()) return refused(obstacle.get());
+        info.setNr(state.snapshots().lastNr() + 1).setSeq(horizon.getAsLong()).setFiles(state.totals().inodes())
                 .setOfflineBlocks(state.totals().ofVolume(Total.OFFLINE)).setInoPrefix(freePrefix(info.getName()));
         draft.emit(ServerEvent.newBuilder().setSnapshotCreated(info));
         draft.pushGrowth();
@@ -120,28 +137,57 @@ final class SnapshotDesk {
         return SnapshotsChanged.getDefaultInstance();
     }
 
-    private static SnapshotsChanged refused(String why) {
+    static SnapshotsChanged refused(String why) {
         return SnapshotsChanged.newBuilder().setRefused(why).build();
     }
 
-    void tick(DecisionDraft draft, long nowSeconds) {
-        var schedule = state.snapshots().schedule();
+    /// Deletes the scheduled snapshots that have expired, and returns whether a new one is due and can be made.
+    boolean tick(DecisionDraft draft, long nowSeconds) {
         trouble = "";
-        rotate(draft, "monthly-", "yyyy-mm", schedule.getMonthly(), nowSeconds);
-        rotate(draft, "daily-", "yyyy-mm-dd", schedule.getDaily(), nowSeconds);
-        rotate(draft, "hourly-", "yyyy-mm-ddThh", schedule.getHourly(), nowSeconds);
+        boolean wanted = false;
+        for (var period : SnapshotPeriod.values()) {
+            expire(draft, period);
+            if (!isDue(period, nowSeconds)) continue;
+            makeRoom(draft, period, nowSeconds);
+            var name = period.nameAt(nowSeconds);
+            var obstacle = obstacle(name);
+            obstacle.ifPresent(why -> trouble = "cannot make " + name + ": " + why);
+            wanted |= obstacle.isEmpty();
+        }
+        return wanted;
     }
 
-    /// An old snapshot goes only when a new one has been made, so neither downtime nor a jump of the clock empties the list.
-    private void rotate(DecisionDraft draft, String kind, String timeForm, int keep, long nowSeconds) {
-        var table = state.snapshots();
-        var name = kind + Instant.ofEpochSecond(nowSeconds).toString().substring(0, timeForm.length());
-        if (keep > 0 && table.named(name).isEmpty()) {
-            var why = create(draft, SnapshotInfo.newBuilder().setName(name).setScheduled(true).setCreatedSeconds(nowSeconds)).getRefused();
-            if (!why.isEmpty()) trouble = "cannot make " + name + ": " + why;
+    /// Makes the scheduled snapshots that are due. The next [#tick] reports those that are refused.
+    void createScheduled(DecisionDraft draft, String caveat, long nowSeconds) {
+        for (var period : SnapshotPeriod.values()) {
+            if (!isDue(period, nowSeconds)) continue;
+            create(draft, SnapshotInfo.newBuilder().setName(period.nameAt(nowSeconds)).setScheduled(true).setCaveat(caveat)
+                    .setCreatedSeconds(nowSeconds));
+            expire(draft, period);
         }
-        var made = table.all().filter(info -> info.getScheduled() && info.getName().startsWith(kind)).toList();
-        made.stream().limit(Math.max(0, made.size() - keep)).forEach(info -> delete(draft, info));
+    }
+
+    private boolean isDue(SnapshotPeriod period, long nowSeconds) {
+        return period.kept(state.snapshots().schedule()) > 0 && !state.snapshots().hasServed(period, nowSeconds);
+    }
+
+    /// Snapshots expire by their count and not by their age, so neither downtime nor a jump of the clock empties the list.
+    private void expire(DecisionDraft draft, SnapshotPeriod period) {
+        var made = state.snapshots().scheduled(period);
+        made.stream().limit(Math.max(0, made.size() - period.kept(state.snapshots().schedule()))).forEach(info -> delete(draft, info));
+    }
+
+    /// While there is no room for a new snapshot, those go that a working schedule would have deleted by now. The last one of a kind
+    /// goes only if that makes room.
+    private void makeRoom(DecisionDraft draft, SnapshotPeriod period, long nowSeconds) {
+        var table = state.snapshots();
+        var made = table.scheduled(period);
+        for (var info : made) {
+            boolean hasRoom = missingBlocks() <= 0 && table.count() < SNAPSHOTS_MAX;
+            if (hasRoom || period.between(info.getCreatedSeconds(), nowSeconds) < period.kept(table.schedule())) return;
+            if (info.equals(made.getLast()) && table.withSizes(info).getUniqueMetadataBlocks() < missingBlocks()) return;
+            delete(draft, info);
+        }
     }
 
     /// Why the schedule is behind; empty when it is not.

@@ -6,6 +6,7 @@ import dev.cairn.proto.Manifest;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.StoredSnapshots;
+import java.util.EnumMap;
 import java.util.List;
 import java.util.Optional;
 import java.util.TreeMap;
@@ -17,6 +18,8 @@ public final class SnapshotTable {
 
     private final SpacePools pools;
     private final TreeMap<Integer, Row> rows = new TreeMap<>();
+    /// The newest snapshot of a kind, if it has been deleted.
+    private final EnumMap<SnapshotPeriod, SnapshotInfo> deleted = new EnumMap<>(SnapshotPeriod.class);
     private SnapshotSchedule schedule;
     private int lastNr;
 
@@ -24,6 +27,7 @@ public final class SnapshotTable {
         this.pools = pools;
         schedule = stored.getSchedule();
         lastNr = stored.getLastNr();
+        stored.getDeletedList().forEach(info -> deleted.put(SnapshotPeriod.of(info).orElseThrow(), info));
         for (var snapshot : stored.getSnapshotsList()) {
             rows.put(snapshot.getInfo().getNr(), new Row(snapshot.getInfo(), snapshot.getManifest()));
             pools.metadataSnapshots().restore(snapshot.getMetadata());
@@ -34,7 +38,7 @@ public final class SnapshotTable {
     /// Empty for a volume that never used snapshots, so that its state stays as format 2 has it.
     Optional<StoredSnapshots> store() {
         if (lastNr == 0 && schedule.equals(SnapshotSchedule.getDefaultInstance())) return Optional.empty();
-        var stored = StoredSnapshots.newBuilder().setSchedule(schedule).setLastNr(lastNr);
+        var stored = StoredSnapshots.newBuilder().setSchedule(schedule).setLastNr(lastNr).addAllDeleted(deleted.values());
         rows.forEach((nr, row) -> stored.addSnapshotsBuilder().setInfo(row.info).setManifest(row.manifest)
                 .setMetadata(pools.metadataSnapshots().store(index(nr))).setData(pools.dataSnapshots().store(index(nr))));
         return Optional.of(stored.build());
@@ -43,11 +47,16 @@ public final class SnapshotTable {
     void create(SnapshotInfo info, Manifest manifest) {
         lastNr = info.getNr();
         rows.put(lastNr, new Row(info, manifest));
+        SnapshotPeriod.of(info).ifPresent(deleted::remove);
         pools.createSnapshot();
     }
 
     void delete(int nr) {
-        if (rows.remove(nr) == null) throw new IllegalStateException("snapshot " + nr + " is deleted but does not exist");
+        var row = rows.get(nr);
+        if (row == null) throw new IllegalStateException("snapshot " + nr + " is deleted but does not exist");
+        SnapshotPeriod.of(row.info).filter(period -> period.kept(schedule) > 0 && scheduled(period).getLast().getNr() == nr)
+                .ifPresent(period -> deleted.putIfAbsent(period, row.info));
+        rows.remove(nr);
         pools.deleteSnapshot(index(nr));
     }
 
@@ -57,6 +66,7 @@ public final class SnapshotTable {
 
     void setSchedule(SnapshotSchedule wanted) {
         schedule = wanted;
+        deleted.keySet().removeIf(period -> period.kept(wanted) == 0);
     }
 
     public SnapshotSchedule schedule() {
@@ -74,6 +84,18 @@ public final class SnapshotTable {
     /// Oldest first.
     public Stream<SnapshotInfo> all() {
         return rows.values().stream().map(Row::info);
+    }
+
+    /// Oldest first.
+    public List<SnapshotInfo> scheduled(SnapshotPeriod period) {
+        return all().filter(info -> SnapshotPeriod.of(info).orElse(null) == period).toList();
+    }
+
+    /// Whether the period that has this time has got its snapshot, under whatever name, even if that has been deleted since.
+    public boolean hasServed(SnapshotPeriod period, long unixSeconds) {
+        return named(period.nameAt(unixSeconds)).isPresent()
+                || Stream.concat(scheduled(period).stream(), Stream.ofNullable(deleted.get(period)))
+                        .anyMatch(info -> period.between(info.getCreatedSeconds(), unixSeconds) == 0);
     }
 
     public Optional<SnapshotInfo> named(String name) {

@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.proto.ChangeSnapshots;
+import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotSchedule;
@@ -44,7 +45,16 @@ class SnapshotHistoryTest {
 
     private SnapshotsChanged change(ChangeSnapshots.Builder change) {
         if (volume.mounts.isEmpty()) volume.register(9, 900);
-        return volume.mounts.getFirst().ask(ServerRequest.newBuilder().setChangeSnapshots(change)).getSnapshotsChanged();
+        var request = ServerRequest.newBuilder().setChangeSnapshots(change);
+        var reply = volume.mounts.getFirst().ask(request);
+        if (reply != null) return reply.getSnapshotsChanged();
+        // A new server first gives up the mounts that crashed before it. The model does not know the moment of that snapshot.
+        for (int ticks = 0; volume.again(request.build()) == null; ticks++) {
+            assertThat(ticks).isLessThan(60);
+            volume.tick(1);
+        }
+        change(delete(change.getCreate().getName(), true));
+        return change(change);
     }
 
     private static ChangeSnapshots.Builder create(String name, long retainedUntil) {
@@ -115,20 +125,105 @@ class SnapshotHistoryTest {
         }
     }
 
-    @Test
-    void the_schedule_keeps_the_newest_of_each_kind_and_leaves_other_snapshots_alone() {
-        volume = new ScriptedMounts(1, ScriptedMounts.GEOMETRY.toBuilder().setFormat(Formats.V3).build());
-        change(create("hourly-mine", 0));
-        change(ChangeSnapshots.newBuilder().setSchedule(SnapshotSchedule.newBuilder().setHourly(3).setDaily(2).setMonthly(2)));
+    private void schedule(int hourly, int daily, int monthly) {
+        var schedule = SnapshotSchedule.newBuilder().setHourly(hourly).setDaily(daily).setMonthly(monthly);
+        change(ChangeSnapshots.newBuilder().setSchedule(schedule));
+    }
+
+    /// Runs the schedule once, and returns the names of all snapshots.
+    private List<String> tick(Instant time) {
         var desk = new SnapshotDesk(volume.state, () -> 0);
         var draft = new DecisionDraft(volume.state);
-        long end = Instant.parse("2027-01-02T01:30:00Z").getEpochSecond();
-        for (long now = Instant.parse("2026-11-29T00:10:00Z").getEpochSecond(); now <= end; now += 1200) desk.tick(draft, now);
-        assertThat(volume.state.snapshots().all().map(SnapshotInfo::getName)).containsExactlyInAnyOrder("hourly-mine", "monthly-2026-12",
-                "monthly-2027-01", "daily-2027-01-01", "daily-2027-01-02", "hourly-2027-01-01T23", "hourly-2027-01-02T00",
-                "hourly-2027-01-02T01");
+        if (desk.tick(draft, time.getEpochSecond())) desk.createScheduled(draft, "", time.getEpochSecond());
+        volume.journal.addAll(draft.take().events());
+        return volume.state.snapshots().all().map(SnapshotInfo::getName).toList();
+    }
 
-        desk.tick(draft, Instant.parse("2030-01-01T00:00:00Z").getEpochSecond());
-        assertThat(volume.state.snapshots().all().map(SnapshotInfo::getName)).hasSize(8).contains("hourly-2027-01-02T01");
+    private List<String> tick(String time) {
+        return tick(Instant.parse(time + ":00Z"));
+    }
+
+    private void newVolume() {
+        volume = new ScriptedMounts(1, ScriptedMounts.GEOMETRY.toBuilder().setFormat(Formats.V3).build());
+    }
+
+    @Test
+    void the_schedule_keeps_the_newest_of_each_kind_and_leaves_other_snapshots_alone() {
+        newVolume();
+        change(create("hourly-mine", 0));
+        schedule(3, 2, 2);
+        var end = Instant.parse("2027-01-02T01:30:00Z");
+        for (var now = Instant.parse("2026-11-29T00:10:00Z"); now.isBefore(end); now = now.plusSeconds(1200)) tick(now);
+        assertThat(tick(end)).containsExactlyInAnyOrder("hourly-mine", "monthly-2026-12-01T00", "monthly-2027-01-01T00",
+                "daily-2027-01-01T00", "daily-2027-01-02T00", "hourly-2027-01-01T23", "hourly-2027-01-02T00", "hourly-2027-01-02T01");
+        assertThat(tick("2030-01-01T00:00")).hasSize(8).contains("hourly-2027-01-02T01");
+    }
+
+    @Test
+    void names_of_the_previous_version_serve_their_periods_and_expire() {
+        newVolume();
+        schedule(0, 1, 1);
+        var draft = new DecisionDraft(volume.state);
+        for (var name : List.of("monthly-2026-12", "daily-2026-12-25"))
+            draft.emit(ServerEvent.newBuilder().setSnapshotCreated(SnapshotInfo.newBuilder().setNr(volume.state.snapshots().lastNr() + 1)
+                    .setName(name).setScheduled(true).setCreatedSeconds(Instant.parse("2026-12-25T09:00:00Z").getEpochSecond())));
+        assertThat(tick("2026-12-25T23:59")).containsExactly("monthly-2026-12", "daily-2026-12-25");
+        assertThat(tick("2026-12-26T00:00")).containsExactly("monthly-2026-12", "daily-2026-12-26T00");
+        assertThat(tick("2027-01-01T00:00")).containsExactly("monthly-2027-01-01T00", "daily-2027-01-01T00");
+    }
+
+    @Test
+    void a_deleted_scheduled_snapshot_stays_deleted_also_under_a_new_server() {
+        newVolume();
+        schedule(0, 3, 0);
+        tick("2026-12-24T09:00");
+        tick("2026-12-25T09:00");
+        change(delete("daily-2026-12-25T00", false));
+        change(delete("daily-2026-12-24T00", false));
+        volume.restartServer();
+        assertThat(tick("2026-12-25T10:00")).isEmpty();
+        assertThat(tick("2026-12-26T00:00")).containsExactly("daily-2026-12-26T00");
+        schedule(0, 0, 0);
+        assertThat(tick("2026-12-26T00:01")).isEmpty();
+        schedule(0, 3, 0);
+        assertThat(tick("2026-12-26T00:02")).containsExactly("daily-2026-12-26T00");
+    }
+
+    @Test
+    void without_room_for_a_new_snapshot_the_one_that_is_due_to_expire_makes_it() {
+        newVolume();
+        for (int n = 2; n < SnapshotDesk.SNAPSHOTS_MAX; n++) change(create("s" + n, 0));
+        schedule(2, 0, 0);
+        tick("2026-12-25T09:00");
+        tick("2026-12-25T10:00");
+        assertThat(tick("2026-12-25T11:00")).filteredOn(name -> name.startsWith("hourly"))
+                .containsExactly("hourly-2026-12-25T10", "hourly-2026-12-25T11");
+    }
+
+    private long missingBlocks() {
+        return volume.state.pools().metadataMissingForSnapshot(volume.state.mountCount());
+    }
+
+    /// The scripted server's clock stays at 0.
+    @Test
+    void the_only_snapshot_of_a_kind_expires_when_that_alone_makes_room_in_the_metadata() {
+        newVolume();
+        var mount = volume.register(1, 100);
+        volume.filling = true;
+        for (int step = 0; missingBlocks() < -40; step++) {
+            assertThat(step).isLessThan(2000);
+            volume.write(mount);
+            volume.commit(mount, false);
+        }
+        schedule(1, 0, 0);
+        assertThat(tick(Instant.EPOCH)).containsExactly("hourly-1970-01-01T00");
+        for (int step = 0; missingBlocks() <= 0; step++) {
+            assertThat(step).isLessThan(2000);
+            volume.claim(mount);
+            volume.finishJob(mount);
+            volume.write(mount);
+            volume.commit(mount, false);
+        }
+        assertThat(tick(Instant.EPOCH.plusSeconds(3600))).containsExactly("hourly-1970-01-01T01");
     }
 }

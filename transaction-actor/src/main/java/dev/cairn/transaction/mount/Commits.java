@@ -26,7 +26,7 @@ import org.slf4j.LoggerFactory;
 /// Only after the last step is anything of it durable, and only then are those who wait told.
 final class Commits {
     private static final Logger log = LoggerFactory.getLogger(Commits.class);
-    private static final Duration RETRY_AFTER = Duration.ofSeconds(2);
+    static final Duration RETRY_AFTER = Duration.ofSeconds(2);
     private static final Duration REFILL_WAIT = Duration.ofMillis(50);
     /// 64 MiB: what is written at once without being discarded when there is nothing else in hand.
     private static final long DISCARD_BLOCKS = 16 << 10;

@@ -9,7 +9,9 @@ import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
+import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicIntegerArray;
 import java.util.concurrent.atomic.AtomicLong;
@@ -19,10 +21,15 @@ import java.util.function.ToLongFunction;
 
 /// What an operator would ask about a mount's transactions.
 public final class CoordinatorMeters {
-    final Counter commitFailures, restarts, slowed, damaged, refills, leaseLapses, recoveries;
+    /// Bounds the memory that a failed device costs.
+    private static final int DAMAGED_BLOCKS_MAX = 10_000;
+
+    final Counter commitFailures, restarts, slowed, refills, leaseLapses, recoveries;
     final Timer revokes;
     private final Timer commits;
-    private final Counter committedItems;
+    private final Counter committedItems, damaged;
+    /// The blocks that `damaged` has counted, as the log describes them.
+    private final Set<String> damagedBlocks = new HashSet<>();
     private final MeterRegistry registry;
     /// Gauges are read by other threads than the coordinator's: they see what was last published.
     private final List<Consumer<Transactions>> publishers = new ArrayList<>();
@@ -75,6 +82,11 @@ public final class CoordinatorMeters {
 
     void publish(Transactions transactions) {
         if (transactions.open != null) publishers.forEach(publisher -> publisher.accept(transactions));
+    }
+
+    /// Counts each block once, however many operations meet it.
+    void damaged(List<String> blocks) {
+        for (var block : blocks) if (damagedBlocks.size() < DAMAGED_BLOCKS_MAX && damagedBlocks.add(block)) damaged.increment();
     }
 
     void waiting(Waiting reason, int more) {

@@ -8,6 +8,7 @@ import dev.cairn.proto.Refused;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.items.Key;
@@ -36,7 +37,7 @@ import org.slf4j.LoggerFactory;
 /// circle:
 ///
 /// 1. its turn at the file ([Operation]s of one write follow each other there; fuse-bridge)
-/// 2. a server, and the lease
+/// 2. a server, and the lease; the end of the pause for a snapshot
 /// 3. merging, when the mount outruns it
 /// 4. room in the open transaction, which the commit of the one before it brings
 /// 5. locks, in the order of their ids; and while it has them: metadata blocks, data blocks, a seq, all mounts' commits
@@ -63,6 +64,7 @@ public final class MountCore {
     private final Commits commits;
     private final Operations operations;
     private final Revocations revocations;
+    private final Cuts cuts;
 
     private String failure;
 
@@ -83,6 +85,7 @@ public final class MountCore {
         operations = new Operations(settings.meters(), effects, session, transactions, registration, refills, manifests, limits,
                 lockRequests, openFiles, commits);
         revocations = new Revocations(settings, effects, transactions, lockRequests, commits, operations);
+        cuts = new Cuts(settings.listener(), effects, session, commits, operations);
     }
 
     /// A broken invariant ends the mount's work, not its thread: those who wait, and those who still come, get an answer.
@@ -167,7 +170,10 @@ public final class MountCore {
     private void heard(ServerMessage message) {
         if (message.getRid() != settings.rid() || !session.accepts(message.getTerm())) return;
         transactions.format = Math.max(transactions.format, message.getFormat());
-        if (active() && registration.serverIsNew()) registration.registerAgain(openFiles.locks.all());
+        if (active() && registration.serverIsNew()) {
+            registration.registerAgain(openFiles.locks.all());
+            cuts.end();
+        }
         switch (message.getBodyCase()) {
             case REPLY -> replied(message.getReply());
             case MANIFEST_DELTA -> {
@@ -190,6 +196,9 @@ public final class MountCore {
                 if (transactions.share.hasSurplus()) commits.soon();
             }
             case PASS_SEQS -> commits.passSeqs(message.getPassSeqs().getThrough());
+            case CUT_STEP -> {
+                if (active()) cuts.take(message.getCutStep());
+            }
             case ASK_IN_USE -> openFiles.answer(message.getAskInUse());
             case REAP_ORPHANS -> settings.listener().reapOrphans();
             case SERVER_BEGAN -> {}     // the mount has registered again, above
@@ -206,7 +215,7 @@ public final class MountCore {
             return;
         }
         switch (reply.getBodyCase()) {
-            case REFUSED -> refused(asked.request, reply.getRefused());
+            case REFUSED -> refused(asked, reply.getRefused());
             case REGISTERED -> {
                 var told = asked.request.getRegisterMount();
                 if (told.getAgain()) registration.registeredAgain(told, reply.getRegistered(), asked.atNanos);
@@ -254,6 +263,7 @@ public final class MountCore {
             case MERGE_RECORDED -> {
                 if (active() && reply.getMergeRecorded().getMore()) manifests.claimMerge();
             }
+            case CUT_ENDED -> cuts.end();
             case CONTENTS_CAME -> openFiles.contentsCameTaken();
             // These only end the repeating of their request.
             case LOCKS_RELEASED, IN_USE_TAKEN, FILE_LOCK -> {}
@@ -264,11 +274,16 @@ public final class MountCore {
         }
     }
 
-    private void refused(ServerRequest request, Refused refused) {
+    private void refused(ServerSession.Asked asked, Refused refused) {
+        var request = asked.request;
         // The server may have given the job up meanwhile: then its inputs are as they were, and nothing is lost.
         if (request.hasCompleteMerge() || request.hasAbandonMerge())
             log.warn("the server takes no report of a merge job: {}", refused.getWhy());
         else if (refused.getKind() == Refused.Kind.UNKNOWN_MOUNT) mountAgain(SILENT);
+        // A server of Cairn 0.2 that takes over during a long cut finds the request too old.
+        else if (request.hasChangeSnapshots())
+            asked.asker.accept(ServerReply.newBuilder().setSnapshotsChanged(SnapshotsChanged.newBuilder()
+                    .setRefused("the server has changed meanwhile: see 'cairn snapshot list', then try again")).build());
         else fail("the server refuses this mount (" + refused.getKind() + ": " + refused.getWhy() + "); unmount and mount again");
     }
 

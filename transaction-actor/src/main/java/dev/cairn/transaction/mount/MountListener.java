@@ -32,6 +32,13 @@ public interface MountListener {
         then.accept(new long[0]);
     }
 
+    /// A snapshot is about to be made: what programs have stored through mappings has to reach the mount.
+    ///
+    /// @param then to be run when it has, on any thread
+    default void writeBackMappings(Runnable then) {
+        then.run();
+    }
+
     /// A mount of another machine has died: the files without a name that nobody uses any more are to be deleted.
     void reapOrphans();
 }

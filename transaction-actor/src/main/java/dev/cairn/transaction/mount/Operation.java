@@ -47,6 +47,15 @@ public abstract non-sealed class Operation implements MountEvent {
         return false;
     }
 
+    /// Whether it goes on while a snapshot pauses other changes: the write-back of a mapping, which the snapshot waits for, and what
+    /// a page fault needs.
+    public boolean passesPause() {
+        return false;
+    }
+
+    /// It now waits until a snapshot has been made.
+    public void paused() {}
+
     /// Whether it fails with EAGAIN instead of waiting for anything, as with O_NONBLOCK. It has changed nothing then.
     public boolean isNonBlocking() {
         return false;

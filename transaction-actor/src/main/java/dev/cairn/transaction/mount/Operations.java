@@ -52,6 +52,8 @@ final class Operations {
     private Prerequisites spare = new Prerequisites();
     /// Every operation gets EIO.
     private boolean over;
+    /// A snapshot is being made: see [Cuts].
+    private boolean changesPaused;
     /// Why an attempt that had succeeded could not be kept; the mount has to fail.
     RuntimeException broken;
 
@@ -98,12 +100,19 @@ final class Operations {
         }
         boolean serves = registration.serving() && registration.leaseHolds();
         boolean allocates = operation.hold().compareTo(Operation.Hold.MAY_ALLOCATE) >= 0;
-        if (operation.isNonBlocking() && (!serves || (allocates && slowDown.isDue()))) {
+        if (operation.isNonBlocking() && (!serves || pauses(operation) || (allocates && slowDown.isDue()))) {
             end(operation, lacking, Errno.EAGAIN);
             return;
         }
         if (!serves) {
             park(operation, lacking, Kind.LEASE);
+            return;
+        }
+        if (pauses(operation)) {
+            park(operation, lacking, Kind.SNAPSHOT);
+            // Another mount may need these locks to write back its mappings.
+            lacking.keepLocks(List.of(), Long.MIN_VALUE, transactions.whenFree);
+            operation.paused();
             return;
         }
         if (allocates && !lacking.slowedDown && slowDown.next()) {
@@ -255,7 +264,7 @@ final class Operations {
             case BLOCKS -> effects.add(new MountEffect.Load(lacking.needs, result -> new MountEvent.Resume(() -> loaded(waiter, result))));
             // These come unasked.
             case FREED, SEQ -> {}
-            case LEASE, MERGE, MANIFEST -> throw new IllegalStateException("no attempt ends for lack of " + lacking.kind);
+            case LEASE, MERGE, MANIFEST, SNAPSHOT -> throw new IllegalStateException("no attempt ends for lack of " + lacking.kind);
         }
     }
 
@@ -272,9 +281,9 @@ final class Operations {
         // A block of an old run may be being rewritten for another one, and that run may be old as well when the block is read again.
         if (++waiter.lacking().staleManifests > STALE_MANIFESTS_MAX) {
             if (!waits.unpark(waiter)) return;
-            meters.damaged.increment();
-            log.error("{} gets EIO: {}", waiter.operation().name(),
-                    result.damaged().isEmpty() ? result.stale() : result.damaged());
+            var blocks = result.damaged().isEmpty() ? result.stale() : result.damaged();
+            meters.damaged(blocks);
+            log.error("{} gets EIO: {}", waiter.operation().name(), blocks);
             end(waiter.operation(), waiter.lacking(), Errno.EIO);
             return;
         }
@@ -299,9 +308,9 @@ final class Operations {
         if (share.dataBlocks() > 0 || !share.dataLow() || !share.dataComes()) resume(Kind.FREED);
     }
 
-    /// Cancelled operations end if they wait for the server or a lock.
+    /// Cancelled operations end if they wait for the server, a lock or a snapshot.
     void endCancelled() {
-        var cancelled = Stream.concat(waitingForLock.values().stream().flatMap(List::stream), waits.lacking(Kind.LEASE).stream())
+        var cancelled = Stream.of(Kind.LOCK, Kind.LEASE, Kind.SNAPSHOT).flatMap(kind -> waits.lacking(kind).stream())
                 .filter(parked -> parked.operation().isCancelled()).toList();
         waitingForLock.values().forEach(queue -> queue.removeAll(cancelled));
         for (var parked : cancelled) if (waits.unpark(parked)) end(parked.operation(), parked.lacking(), Errno.EINTR);
@@ -314,6 +323,26 @@ final class Operations {
         over = true;
         waitingForLock.clear();
         return waits.sendAway().stream().map(Parked::operation).toList();
+    }
+
+    // ---- the pause for a snapshot
+
+    /// A write that has been planned is finished: a commit may be waiting for it.
+    private boolean pauses(Operation operation) {
+        return changesPaused && operation.hold() != Operation.Hold.READ && operation.pin() == null && !operation.passesPause();
+    }
+
+    void pauseChanges() {
+        changesPaused = true;
+        // Their lock may not come before the pause ends, and the write-back has to know which pages they hold meanwhile.
+        var waiters = waits.lacking(Kind.LOCK).stream().filter(parked -> pauses(parked.operation())).toList();
+        waitingForLock.values().forEach(queue -> queue.removeAll(waiters));
+        waiters.forEach(this::resume);
+    }
+
+    void resumeChanges() {
+        changesPaused = false;
+        resume(Kind.SNAPSHOT);
     }
 
     // ---- locks

@@ -71,7 +71,7 @@ final class Registration {
 
     private RegisterMount.Builder identity() {
         return RegisterMount.newBuilder().setNodeId(settings.nodeId()).setNodeIncarnation(settings.nodeIncarnation())
-                .setVersion(Formats.programVersion()).setFormatMax(Formats.NEWEST);
+                .setVersion(Formats.programVersion()).setFormatMax(Formats.NEWEST).setTakesPartInCuts(true);
     }
 
     void registered(MountRegistered answer, long askedAtNanos) {

@@ -21,7 +21,8 @@ public final class Prerequisites {
     public enum Kind {
         BLOCKS(Waiting.BLOCKS), MANIFEST(Waiting.MANIFEST), LOCK(Waiting.LOCK), COMMIT(Waiting.COMMIT), MERGE(Waiting.MERGE),
         SPACE(Waiting.SPACE), DISCARD(Waiting.SPACE), FREED(Waiting.FREED),
-        LEASE(Waiting.SERVER), SEQ(Waiting.SERVER), ANSWER(Waiting.SERVER), HORIZON(Waiting.HORIZON), LIMIT(Waiting.HORIZON);
+        LEASE(Waiting.SERVER), SEQ(Waiting.SERVER), ANSWER(Waiting.SERVER), HORIZON(Waiting.HORIZON), LIMIT(Waiting.HORIZON),
+        SNAPSHOT(Waiting.SNAPSHOT);
 
         /// Its name in the status and in metrics.
         public final Waiting shownAs;

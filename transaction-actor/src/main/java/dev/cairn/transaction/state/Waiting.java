@@ -19,7 +19,9 @@ public enum Waiting {
     MERGE("merging, which it is outrunning"),
     SERVER("the server"),
     /// Commits of other mounts, so that an index can be read up to now.
-    HORIZON("commits of other mounts");
+    HORIZON("commits of other mounts"),
+    /// The end of the pause in which all mounts commit for a snapshot.
+    SNAPSHOT("a snapshot to be made");
 
     /// What somebody reads who asks why nothing moves.
     public final String words;

@@ -6,6 +6,7 @@ import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.text.Bytes;
 import dev.cairn.proto.ChangeSnapshots;
+import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.proto.SpaceReport;
@@ -39,6 +40,10 @@ final class SnapshotCommand extends Cairn.Subcommand {
         return changed;
     }
 
+    private static void printCaveat(VolumeCommand command, SnapshotInfo info) {
+        if (!info.getCaveat().isEmpty()) command.print("%s may not be exactly one moment: %s", info.getName(), info.getCaveat());
+    }
+
     private static String describe(SnapshotSchedule schedule) {
         return "the schedule keeps %d hourly, %d daily and %d monthly snapshots"
                 .formatted(schedule.getHourly(), schedule.getDaily(), schedule.getMonthly());
@@ -49,7 +54,7 @@ final class SnapshotCommand extends Cairn.Subcommand {
         String name;
     }
 
-    @Command(name = "create", description = "Makes a snapshot of everything that has been written so far, on all machines.")
+    @Command(name = "create", description = "Makes a snapshot of the volume at one moment, the same on all machines.")
     static final class Create extends Named {
         @Option(names = "--until", paramLabel = "DATE", description = "Retain the snapshot until this date, as 'cairn retain' takes it.")
         String until;
@@ -64,6 +69,7 @@ final class SnapshotCommand extends Cairn.Subcommand {
                 return;
             }
             print("made .snapshots/%s with %d files and directories", name, made.getFiles());
+            printCaveat(this, made);
             if (changed.getHidden()) print("your own .snapshots in the volume's root hides the snapshots: rename it to see them");
         }
     }
@@ -106,6 +112,7 @@ final class SnapshotCommand extends Cairn.Subcommand {
                     amount(one.getUniqueMetadataBlocks(), SpacePools.METADATA_BLOCK_BYTES),
                     Long.toString(one.getSeq()), RetainCommand.date(one.getRetainedUntil())});
             table(rows);
+            all.getSnapshotsList().forEach(one -> printCaveat(this, one));
             if (!all.getSchedule().equals(SnapshotSchedule.getDefaultInstance())) print("%s", describe(all.getSchedule()));
         }
 

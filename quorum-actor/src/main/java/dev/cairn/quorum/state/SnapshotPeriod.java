@@ -1,0 +1,54 @@
+package dev.cairn.quorum.state;
+
+import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.proto.SnapshotSchedule;
+import java.time.LocalDateTime;
+import java.time.ZoneOffset;
+import java.time.temporal.ChronoUnit;
+import java.util.Arrays;
+import java.util.Optional;
+import java.util.function.ToIntFunction;
+
+/// The kinds of scheduled snapshots. A name has the hour at which its period begins in UTC, in one form for all kinds, because Samba
+/// takes only one form for a share.
+public enum SnapshotPeriod {
+    MONTHLY("monthly-", ChronoUnit.MONTHS, SnapshotSchedule::getMonthly),
+    DAILY("daily-", ChronoUnit.DAYS, SnapshotSchedule::getDaily),
+    HOURLY("hourly-", ChronoUnit.HOURS, SnapshotSchedule::getHourly);
+
+    private final String prefix;
+    private final ChronoUnit length;
+    private final ToIntFunction<SnapshotSchedule> count;
+
+    SnapshotPeriod(String prefix, ChronoUnit length, ToIntFunction<SnapshotSchedule> count) {
+        this.prefix = prefix;
+        this.length = length;
+        this.count = count;
+    }
+
+    /// Empty for a snapshot that was made by hand, whatever its name.
+    public static Optional<SnapshotPeriod> of(SnapshotInfo info) {
+        return Arrays.stream(values()).filter(period -> info.getScheduled() && info.getName().startsWith(period.prefix)).findFirst();
+    }
+
+    /// How many snapshots of this kind the schedule keeps.
+    public int kept(SnapshotSchedule schedule) {
+        return count.applyAsInt(schedule);
+    }
+
+    /// The name of the snapshot for the period that has this time.
+    public String nameAt(long unixSeconds) {
+        var start = start(unixSeconds).toString();
+        return prefix + start.substring(0, start.indexOf(':'));
+    }
+
+    /// How many periods have begun after the first time, up to the second.
+    public long between(long fromSeconds, long toSeconds) {
+        return length.between(start(fromSeconds), start(toSeconds));
+    }
+
+    private LocalDateTime start(long unixSeconds) {
+        var time = LocalDateTime.ofEpochSecond(unixSeconds, 0, ZoneOffset.UTC);
+        return this == MONTHLY ? time.truncatedTo(ChronoUnit.DAYS).withDayOfMonth(1) : time.truncatedTo(length);
+    }
+}
