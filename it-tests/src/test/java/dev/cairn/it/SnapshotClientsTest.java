@@ -104,6 +104,8 @@ class SnapshotClientsTest extends OnTwoMounts {
         for (var dir : List.of(".snapshots", ".snapshots/one")) {
             assertThat(cairn(a, "snapshot", "list", dir).orFail().out()).contains("one");
         }
+        var ino = shell("stat -c %i b/.snapshots/one/file").orFail().out().strip();
+        assertThat(cairn(a, "ino-path", ino).orFail().out().lines()).containsExactly(".snapshots/one/file");
         Scratch.refused(cairn(a, "stat", ".snapshots"), "only lists the snapshots");
         assertThat(cairn(a, "release", ".snapshots/one/file", "-V", "1").err()).containsOnlyOnce("EROFS");
     }

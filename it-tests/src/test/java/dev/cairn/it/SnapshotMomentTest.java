@@ -5,7 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import org.junit.jupiter.api.AfterEach;
@@ -16,7 +15,6 @@ import org.junit.jupiter.api.Test;
 /// and the rest the value before it.
 @Tag("slow")
 class SnapshotMomentTest extends OnTwoMounts {
-    private static final Duration LIMIT = Duration.ofMinutes(1);
     private static final String PROGRAM = """
             import itertools, mmap, os, sys
             def place(how, path, offset):
@@ -54,11 +52,6 @@ class SnapshotMomentTest extends OnTwoMounts {
         for (int n = 0; n < 8; n++) {
             assertThat(cairn(n % 2 == 0 ? a : b, "snapshot", "create", "s" + n).orFail().out()).doesNotContain("may not be");
             check(a.resolve(".snapshots/s" + n), places);
-        }
-        cairn(a, "snapshot", "schedule", "--monthly", "1").orFail();
-        Scratch.await(LIMIT, "a scheduled snapshot", () -> cairn(a, "snapshot", "list").out().contains("monthly-"));
-        try (var scheduled = Files.newDirectoryStream(a.resolve(".snapshots"), "monthly-*")) {
-            check(scheduled.iterator().next(), places);
         }
     }
 

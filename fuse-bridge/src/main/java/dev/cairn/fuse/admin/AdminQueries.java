@@ -16,20 +16,25 @@ import dev.cairn.filesystem.feed.Indexes;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Page;
 import dev.cairn.fuse.calls.Program;
+import dev.cairn.fuse.calls.Snapshots;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.InodeIndex;
 import dev.cairn.proto.MapExtentsReply;
 import dev.cairn.proto.Note;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.StatMoreReply;
 import dev.cairn.proto.WalkInodesReply;
 import dev.cairn.proto.XattrPosition;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.Tx;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.BiConsumer;
+import java.util.function.Function;
 
 /// Admin requests that one reading operation answers.
 final class AdminQueries {
@@ -130,13 +135,27 @@ final class AdminQueries {
 
     static void inoPath(AdminCall call, AdminReply.Builder reply) {
         var asked = call.asked.getInoPath();
-        var path = call.run(OperationKind.INO_PATH, tx -> Indexes.path(tx, asked.getIno(), asked.getAfterDir(), asked.getAfterPos()));
+        var snapshot = snapshotOf(call, asked.getIno());
+        long ino = snapshot.isPresent() ? SnapshotNodes.ino(asked.getIno()) : asked.getIno();
+        Function<Tx, Indexes.Path> find = tx -> Indexes.path(tx, ino, asked.getAfterDir(), asked.getAfterPos());
+        var path = snapshot.isPresent() ? find.apply(call.request.calls.snapshots.open(snapshot.get().getNr()))
+                : call.run(OperationKind.INO_PATH, find);
         var found = reply.getInoPathBuilder();
         if (path == null) return;
         byte[] bytes = path.bytes();
         int from = asked.getOnlyName() ? bytes.length : 0;
         while (from > 0 && bytes[from - 1] != '/') from--;
-        found.setFound(true).setPath(ByteString.copyFrom(bytes, from, bytes.length - from)).setDir(path.dir()).setPos(path.pos());
+        var above = snapshot.filter(_ -> !asked.getOnlyName()).map(info -> Snapshots.DIRECTORY + "/" + info.getName() + "/").orElse("");
+        found.setFound(true).setPath(ByteString.copyFromUtf8(above).concat(ByteString.copyFrom(bytes, from, bytes.length - from)))
+                .setDir(path.dir()).setPos(path.pos());
+    }
+
+    /// The snapshot that a st_ino belongs to; empty for a live file.
+    private static Optional<SnapshotInfo> snapshotOf(AdminCall call, long stIno) {
+        long bits = stIno - SnapshotNodes.ino(stIno);
+        if (bits == 0) return Optional.empty();
+        call.request.mayWait();
+        return call.request.calls.snapshots.all().stream().filter(info -> SnapshotNodes.stInoBits(info) == bits).findFirst();
     }
 
     static void replyPart(AdminCall call, AdminReply.Builder reply) {

@@ -41,6 +41,8 @@ public final class Coherence {
     private static final int PRUNE_PARTS = 8;
 
     public final Growth growth;
+    public final MappedFiles mappedFiles;
+    private final FileHandles handles;
     private int prunePart;
     private final KnownInodes known;
     private final KernelCache kernelCache;
@@ -54,8 +56,12 @@ public final class Coherence {
     private final Map<Long, Integer> waitingPages = new HashMap<>();
     private final Set<PageDrop> pageDrops = new HashSet<>();
 
-    public Coherence(KnownInodes known, KernelCache kernelCache, Reclaimer reclaimer, Growth growth) {
+    public Coherence(KnownInodes known, FileHandles handles, KernelCache kernelCache, Reclaimer reclaimer, Growth growth) {
         this.growth = growth;
+        this.handles = handles;
+        mappedFiles = new MappedFiles(kernelCache::contentsChanged, task -> {
+            if (!tell(task)) task.run();
+        });
         this.known = known;
         this.kernelCache = kernelCache;
         this.reclaimer = reclaimer;
@@ -110,6 +116,14 @@ public final class Coherence {
     public boolean writeBack(long ino, long offset, long bytes) {
         var written = new CompletableFuture<Boolean>().completeOnTimeout(false, WRITTEN_BACK_WITHIN.toMillis(), TimeUnit.MILLISECONDS);
         return tell(() -> written.complete(kernelCache.contentsChanged(ino, offset, bytes))) && written.join();
+    }
+
+    /// Has the kernel write back what all mappings have stored.
+    public void writeBackMappings(Runnable then) {
+        if (!tell(() -> {
+            mappedFiles.writeBack(handles.mappableForWriting());
+            then.run();
+        })) then.run();
     }
 
     /// Keeps the number of inodes that the kernel knows bounded until the mount ends.

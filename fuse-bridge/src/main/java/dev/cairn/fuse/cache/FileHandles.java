@@ -79,6 +79,12 @@ public final class FileHandles {
         return file != null && file.accessMode != FuseProtocol.O_RDONLY;
     }
 
+    /// The files that a program on this machine can store into through a shared mapping.
+    long[] mappableForWriting() {
+        return files.values().stream().filter(file -> file.accessMode == FuseProtocol.O_RDWR).mapToLong(file -> file.ino)
+                .distinct().toArray();
+    }
+
     /// Whether a program on this machine can store into the file's cached pages through a shared mapping. Looks at all open files.
     public boolean mayBeMappedForWriting(long ino) {
         return files.values().stream().anyMatch(file -> file.ino == ino && file.accessMode == FuseProtocol.O_RDWR);

@@ -128,7 +128,7 @@ public final class Calls implements RequestHandler {
         snapshots = new Snapshots(submitter);
         recallFiles = new RecallFiles(snapshots, reclaimer::delete);
         losses = new Losses(settings.mount(), handles, lockOwners, registry);
-        coherence = new Coherence(known, kernelCache, reclaimer, new Growth(submitter));
+        coherence = new Coherence(known, handles, kernelCache, reclaimer, new Growth(submitter));
         coherence.keepPruning();
     }
 

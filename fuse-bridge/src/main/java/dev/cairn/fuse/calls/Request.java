@@ -95,8 +95,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         boolean whole = buffer.readHeader(bytes);
         calls.requestCame(!isOneWay(buffer.opcode()));
         // Dirty pages belong to the file, whichever process has them written back.
-        boolean writeBack = buffer.opcode() == WRITE && buffer.has(IO_BYTES) && (buffer.argU32(IO_FLAGS) & IO_CACHE) != 0;
-        watched.open(buffer.unique(), writeBack || isOneWay(buffer.opcode()) ? 0 : buffer.pid());
+        watched.open(buffer.unique(), isWriteBack() || isOneWay(buffer.opcode()) ? 0 : buffer.pid());
         onReader = true;
         lossCheck.begin();
         privilegesTaken = false;
@@ -351,6 +350,11 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
 
     String name() {
         return FuseProtocol.name(buffer.opcode());
+    }
+
+    /// Whether it writes pages that a mapping has changed.
+    boolean isWriteBack() {
+        return buffer.opcode() == WRITE && buffer.has(IO_BYTES) && (buffer.argU32(IO_FLAGS) & IO_CACHE) != 0;
     }
 
     /// Whether it goes through the kernel's cache.

@@ -30,6 +30,8 @@ final class RequestOperation extends Operation {
     private Object result;
     private Offline offline;
     private Errno error;
+    /// It is a buffered write, and has been paused for a snapshot.
+    private boolean holdsPagesInPause;
     private volatile boolean ended;
     private volatile Thread sleeper;
 
@@ -121,6 +123,8 @@ final class RequestOperation extends Operation {
     }
 
     private void end(Errno outcome) {
+        if (holdsPagesInPause) request.calls.coherence.mappedFiles.writeResumed(request.buffer.node());
+        holdsPagesInPause = false;
         error = outcome;
         ended = true;
         LockSupport.unpark(sleeper);
@@ -154,6 +158,19 @@ final class RequestOperation extends Operation {
     @Override
     public boolean locksPages() {
         return request.locksPages() || request.calls.kernelSizes.isProbe(request.buffer.pid());
+    }
+
+    @Override
+    public boolean passesPause() {
+        return kind == OperationKind.NOTE_ACCESS || request.isWriteBack();
+    }
+
+    @Override
+    public void paused() {
+        var buffer = request.buffer;
+        holdsPagesInPause = buffer.opcode() == FuseProtocol.WRITE && request.locksPages();
+        if (holdsPagesInPause) request.calls.coherence.mappedFiles.writePaused(buffer.node(), buffer.argU64(FuseProtocol.IO_OFFSET),
+                buffer.argU32(FuseProtocol.IO_SIZE));
     }
 
     @Override

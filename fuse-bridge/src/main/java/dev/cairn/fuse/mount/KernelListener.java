@@ -51,6 +51,12 @@ public abstract class KernelListener implements MountListener {
     }
 
     @Override
+    public final void writeBackMappings(Runnable then) {
+        if (kernel == null) then.run();
+        else kernel.writeBackMappings(then);
+    }
+
+    @Override
     public final void reapOrphans() {
         if (kernel != null) kernel.reapOrphans();
     }

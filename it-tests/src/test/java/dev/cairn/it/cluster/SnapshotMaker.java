@@ -29,7 +29,7 @@ final class SnapshotMaker extends Cluster.Process {
     /// By name, when the snapshot was asked for.
     private final Map<String, Long> askedNanos = new HashMap<>();
     /// The requests that have no answer yet, with the processes that made them.
-    private final Map<ChangeSnapshots.Builder, Cluster.Process> waiting = new HashMap<>();
+    private final Map<Object, Cluster.Process> waiting = new HashMap<>();
     private boolean scheduled;
     int checked;
 

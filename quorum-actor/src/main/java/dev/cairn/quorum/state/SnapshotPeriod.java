@@ -7,23 +7,20 @@ import java.time.ZoneOffset;
 import java.time.temporal.ChronoUnit;
 import java.util.Arrays;
 import java.util.Optional;
-import java.util.function.ToIntFunction;
 
 /// The kinds of scheduled snapshots. A name has the hour at which its period begins in UTC, in one form for all kinds, because Samba
 /// takes only one form for a share.
 public enum SnapshotPeriod {
-    MONTHLY("monthly-", ChronoUnit.MONTHS, SnapshotSchedule::getMonthly),
-    DAILY("daily-", ChronoUnit.DAYS, SnapshotSchedule::getDaily),
-    HOURLY("hourly-", ChronoUnit.HOURS, SnapshotSchedule::getHourly);
+    MONTHLY("monthly-", ChronoUnit.MONTHS),
+    DAILY("daily-", ChronoUnit.DAYS),
+    HOURLY("hourly-", ChronoUnit.HOURS);
 
     private final String prefix;
     private final ChronoUnit length;
-    private final ToIntFunction<SnapshotSchedule> count;
 
-    SnapshotPeriod(String prefix, ChronoUnit length, ToIntFunction<SnapshotSchedule> count) {
+    SnapshotPeriod(String prefix, ChronoUnit length) {
         this.prefix = prefix;
         this.length = length;
-        this.count = count;
     }
 
     /// Empty for a snapshot that was made by hand, whatever its name.
@@ -33,7 +30,11 @@ public enum SnapshotPeriod {
 
     /// How many snapshots of this kind the schedule keeps.
     public int kept(SnapshotSchedule schedule) {
-        return count.applyAsInt(schedule);
+        return switch (this) {
+            case HOURLY -> schedule.getHourly();
+            case DAILY -> schedule.getDaily();
+            case MONTHLY -> schedule.getMonthly();
+        };
     }
 
     /// The name of the snapshot for the period that has this time.
