@@ -27,6 +27,13 @@ public final class Attributes {
     public static final int EXTENTS_PER_STEP = 1000;
     private static final long BLOCK = Sizes.BLOCK_BYTES;
 
+    /// As [#get], for a caller that is told the data_version: the operation is answered only when that version is committed.
+    public static Inode getWithVersion(Tx tx, long ino) {
+        var inode = get(tx, ino);
+        Inodes.publishVersion(tx, inode);
+        return inode;
+    }
+
     /// ESTALE when there is no such inode (any more): numbers are never used again.
     public static Inode get(Tx tx, long ino) {
         tx.lockInode(ino, LockMode.READ);

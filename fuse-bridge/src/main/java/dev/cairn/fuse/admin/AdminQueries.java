@@ -6,7 +6,6 @@ import com.google.protobuf.MessageLite;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Digests;
 import dev.cairn.filesystem.Extents;
-import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.Retention;
 import dev.cairn.filesystem.Xattrs;
@@ -197,10 +196,9 @@ final class AdminQueries {
     }
 
     private static StatMoreReply stat(AdminCall call, Tx tx) {
-        var inode = Attributes.get(tx, call.ino());
+        var inode = Attributes.getWithVersion(tx, call.ino());
         // The caller may have read the lost contents, and the version would not show that.
         if (inode.isRegular() && call.asked.getIno() == 0 && call.request.hasUntoldLoss()) throw Errno.EIO.failure();
-        Inodes.publishVersion(tx, inode);
         var stat = StatMoreReply.newBuilder().setIno(inode.ino).setMetaSeq(inode.metaSeq)
                 .setDataSeq(inode.dataSeq).setDataVersion(inode.dataVersion).setOnlineBlocks(inode.onlineBlocks)
                 .setOfflineBlocks(inode.offlineBlocks).setCrtimeSec(inode.crtimeSec).setCrtimeNsec(inode.crtimeNsec)
