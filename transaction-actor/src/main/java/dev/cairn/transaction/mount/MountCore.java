@@ -321,10 +321,6 @@ public final class MountCore {
     /// The uncommitted changes cannot become durable: the server has given the mount up, or the blocks that they refer to are lost.
     private void mountAgain(String why) {
         if (failure != null) return;
-        var again = new ArrayList<Operation>();
-        for (var operation : close(why))
-            if (operation.pin() == null) again.add(operation);
-            else operation.failed(Errno.EIO);
         var lost = new ArrayList<Key>();
         for (var transaction : Arrays.asList(transactions.frozen, transactions.open))
             if (transaction != null) for (var item : transaction.items.inOrder()) lost.add(item.key());
@@ -332,7 +328,12 @@ public final class MountCore {
         log.warn("mount {} has been given up: {}; {} changed items that were not committed and {} file locks are lost. "
                 + "It mounts again by itself", "%016x".formatted(settings.rid()), why, lost.size(), fileLocks.size());
         settings.meters().recoveries.increment();
+        // Before the waiters get their EIO, which then counts as the report of this loss.
         settings.listener().lost(new Loss(why, lost, fileLocks));
+        var again = new ArrayList<Operation>();
+        for (var operation : close(why))
+            if (operation.pin() == null) again.add(operation);
+            else operation.failed(Errno.EIO);
         effects.add(new MountEffect.MountAgain(again, Duration.ofNanos(Math.max(0, registration.leaseEndNanos() - effects.nowNanos))));
     }
 
