@@ -115,6 +115,20 @@ class RefusedWritesTest extends OnTwoMounts {
         assertThat(mounts.a.meters.get("cairn_fuse_failed_write_backs").counter().count()).isPositive();
     }
 
+    /// Python's mmap closes a duplicate of the descriptor, and ignores the result.
+    @Test
+    void a_failed_write_back_is_told_to_close() throws IOException {
+        fileInSnapshot("mapped");
+        assertThat(python("""
+                fd = os.open('mapped', os.O_RDWR)
+                view = mmap.mmap(fd, 0)
+                fill()
+                view[:] = b'm' * len(view)
+                view.close()
+                print(failure(os.close, fd))
+                """)).isEqualTo("ENOSPC\n");
+    }
+
     @Test
     void retained_files_and_those_of_snapshots_do_not_open_for_writing() throws IOException {
         Files.writeString(a.resolve("f"), "kept");

@@ -1,6 +1,7 @@
 package dev.cairn.fuse.cache;
 
 import dev.cairn.fuse.wire.FuseProtocol;
+import dev.cairn.transaction.Errno;
 import java.time.Duration;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
@@ -20,6 +21,7 @@ public final class FileHandles {
         private final int accessMode;
         private long failedEnd = Long.MAX_VALUE;
         private long failedAtNanos;
+        private Errno writeBackError;
 
         /// @param flags    of open(2)
         /// @param openedAs the FOPEN_ flags of the reply
@@ -42,6 +44,17 @@ public final class FileHandles {
             long end = System.nanoTime() - failedAtNanos < UNDONE_WITHIN.toNanos() ? failedEnd : Long.MAX_VALUE;
             failedEnd = Long.MAX_VALUE;
             return end;
+        }
+
+        /// Returns, once, why a write-back of the file failed while this handle could map it; null if none did.
+        public synchronized Errno takeWriteBackError() {
+            Errno error = writeBackError;
+            writeBackError = null;
+            return error;
+        }
+
+        private synchronized void writeBackFailed(Errno cause) {
+            writeBackError = cause;
         }
     }
 
@@ -77,6 +90,13 @@ public final class FileHandles {
     public boolean writes(long handle) {
         OpenFile file = files.get(handle);
         return file != null && file.accessMode != FuseProtocol.O_RDONLY;
+    }
+
+    /// The kernel gives the error of a write-back to one close(2) only, which may be that of a duplicate whose result nobody looks at.
+    public void writeBackFailed(long ino, Errno cause) {
+        for (OpenFile file : files.values()) {
+            if (file.ino == ino && file.accessMode == FuseProtocol.O_RDWR) file.writeBackFailed(cause);
+        }
     }
 
     /// The files that a program on this machine can store into through a shared mapping.

@@ -23,7 +23,7 @@ final class Dispatch {
             case FuseProtocol.LSEEK -> new SeekCall(request);
             case FuseProtocol.FSYNC, FuseProtocol.FSYNCDIR, FuseProtocol.SYNCFS -> () -> sync(request);
             case FuseProtocol.GETLK, FuseProtocol.SETLK, FuseProtocol.SETLKW -> LockCall.lock(request);
-            case FuseProtocol.FLUSH -> LockCall.flush(request);
+            case FuseProtocol.FLUSH -> OpenCall.flush(request);
             case FuseProtocol.RELEASE -> OpenCall.release(request);
             case FuseProtocol.IOCTL -> Ioctls.isAdmin(buffer) ? calls.admin.apply(request) : new PlainCall(request);
             case FuseProtocol.OPEN -> new OpenCall(request, buffer.node());
@@ -46,6 +46,9 @@ final class Dispatch {
 
     /// Makes all changes durable, of whatever file.
     private static void sync(Request request) {
+        // The kernel sends FSYNC only when it has reported every failed write-back through this handle, so close need not.
+        if (request.buffer.opcode() == FuseProtocol.FSYNC && request.buffer.has(Long.BYTES))
+            OpenCall.takeWriteBackError(request.calls, request.buffer.argU64(0));
         request.replyAfter(request.calls.submitter.commit().thenApply(error -> request.lossCheck.failsFsync() ? Errno.EIO : error));
     }
 

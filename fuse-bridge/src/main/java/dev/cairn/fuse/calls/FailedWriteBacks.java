@@ -16,7 +16,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// Names the files whose stores through a mapping were lost, in the log and for `status`. The kernel writes such pages back by itself,
-/// so only a program that calls msync or fsync hears of the error.
+/// so only a program that checks msync, fsync or close hears of the error.
 public final class FailedWriteBacks {
     private static final Logger LOG = LoggerFactory.getLogger(FailedWriteBacks.class);
     /// An operator who looks once a day sees the failure.

@@ -39,16 +39,9 @@ record LockCall(Request request, CompletableFuture<FileLockAnswer> answered, Fil
 
     static Call flush(Request request) {
         var buffer = arguments(request, CLOSE_BYTES);
-        Call unlock;
         synchronized (request.calls.lockOwners) {
-            unlock = unlock(request, request.calls.lockOwners.flushed(buffer.node(), buffer.argU64(CLOSE_LOCK_OWNER)));
+            return unlock(request, request.calls.lockOwners.flushed(buffer.node(), buffer.argU64(CLOSE_LOCK_OWNER)));
         }
-        long handle = buffer.argU64(CLOSE_HANDLE);
-        return () -> {
-            unlock.serve();
-            // This does not count as telling the handle: a child that closes its inherited copy ignores the error.
-            if (request.calls.losses.isUntold(handle) && request.calls.handles.writes(handle)) throw Errno.EIO.failure();
-        };
     }
 
     static Call release(Request request) {

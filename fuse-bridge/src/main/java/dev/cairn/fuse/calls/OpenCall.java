@@ -13,6 +13,7 @@ import static dev.cairn.fuse.wire.FuseProtocol.O_ACCMODE;
 import static dev.cairn.fuse.wire.FuseProtocol.O_APPEND;
 import static dev.cairn.fuse.wire.FuseProtocol.O_DIRECT;
 import static dev.cairn.fuse.wire.FuseProtocol.O_RDONLY;
+import static dev.cairn.fuse.wire.FuseProtocol.O_RDWR;
 import static dev.cairn.fuse.wire.FuseProtocol.O_WRONLY;
 import static dev.cairn.fuse.wire.FuseProtocol.POSIX_LOCKS;
 
@@ -24,7 +25,7 @@ import dev.cairn.fuse.cache.FileHandles.OpenFile;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 
-/// Serves OPEN and RELEASE. It decides for OPEN, CREATE and TMPFILE whether a file may be opened, and how the kernel caches it.
+/// Serves OPEN, FLUSH and RELEASE. It decides for OPEN, CREATE and TMPFILE whether a file may be opened, and how the kernel caches it.
 ///
 /// Only a refused open keeps a program from changing the kernel's pages: FUSE does not report a store through a mapping.
 final class OpenCall implements Call {
@@ -70,8 +71,9 @@ final class OpenCall implements Call {
         int openedAs = directIo(calls, inode, flags);
         // A mapping that is older than the retention may have changed cached pages. The kernel drops them when it opens the file.
         if (!retained || !calls.handles.mayBeMappedForWriting(node)) openedAs |= FOPEN_KEEP_CACHE;
-        // Otherwise a reader's close(2) would take the error of a failed write-back away from the writer.
-        if (!writes && !calls.has(POSIX_LOCKS)) openedAs |= FOPEN_NOFLUSH;
+        // FLUSH costs a round trip at each close(2), so only locks and the errors of a mapping's write-back get one. A reader's
+        // close would also take such an error away from the writer.
+        if ((flags & O_ACCMODE) != O_RDWR && !calls.has(POSIX_LOCKS)) openedAs |= FOPEN_NOFLUSH;
         request.buffer.replyOpened(openedAs);
         return new OpenFile(node, flags, openedAs);
     }
@@ -88,6 +90,25 @@ final class OpenCall implements Call {
         if ((flags & O_DIRECT) != 0) return FOPEN_DIRECT_IO;
         // Only the node knows where a shared file ends, so the kernel would cache appended bytes in the wrong place.
         return (flags & O_APPEND) != 0 && calls.settings.cache().shared() ? FOPEN_DIRECT_IO : 0;
+    }
+
+    static Call flush(Request request) {
+        request.buffer.need(CLOSE_BYTES);
+        Calls calls = request.calls;
+        long handle = request.buffer.argU64(CLOSE_HANDLE);
+        Call unlock = calls.has(POSIX_LOCKS) ? LockCall.flush(request) : () -> {};
+        return () -> {
+            unlock.serve();
+            // This does not count as telling the handle: a child that closes its inherited copy ignores the error.
+            if (calls.losses.isUntold(handle) && calls.handles.writes(handle)) throw Errno.EIO.failure();
+            Errno failed = takeWriteBackError(calls, handle);
+            if (failed != null) throw failed.failure();
+        };
+    }
+
+    static Errno takeWriteBackError(Calls calls, long handle) {
+        OpenFile file = calls.handles.get(handle);
+        return file == null ? null : file.takeWriteBackError();
     }
 
     static Call release(Request request) {

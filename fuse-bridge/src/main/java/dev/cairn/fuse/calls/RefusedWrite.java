@@ -38,6 +38,7 @@ record RefusedWrite(Request request, long offset, long bytes, long written, bool
             return written == 0;
         }
         calls.metrics.writeBackFailed();
+        calls.handles.writeBackFailed(ino, cause);
         calls.failedWriteBacks.add(ino, cause, Instant.now());
         calls.refusedPages.restore(ino, offset + written, bytes - written, stored(ino));
         return true;

@@ -189,7 +189,7 @@ final class ProtocolTest {
 
     @Test
     void flush_and_what_is_not_served_answer_ENOSYS() {
-        for (int opcode : new int[] {FLUSH, ACCESS, BMAP, POLL, GETLK, SETLK, SETLKW,
+        for (int opcode : new int[] {ACCESS, BMAP, POLL, GETLK, SETLK, SETLKW,
             SETUPMAPPING, REMOVEMAPPING, INIT, 4711, 0, -1}) {
             buffer.asSlice(0, 200).fill((byte) 0);
             assertThat(call(opcode, ROOT, 64)).as(FuseProtocol.name(opcode)).isEqualTo(38);
