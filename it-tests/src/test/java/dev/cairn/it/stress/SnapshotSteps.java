@@ -4,16 +4,21 @@ import static dev.cairn.it.posix.Linux.EROFS;
 import static dev.cairn.it.posix.Linux.O_DIRECTORY;
 import static dev.cairn.it.posix.Linux.O_RDONLY;
 import static dev.cairn.it.posix.Linux.O_RDWR;
+import static dev.cairn.it.posix.Linux.O_WRONLY;
 import static dev.cairn.it.posix.Posix.SELF;
 import static dev.cairn.it.stress.Answers.ok;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicBoolean;
 
 /// Makes snapshots, and compares each with the model of its moment.
 final class SnapshotSteps {
-    private static final int SNAPSHOTS_MAX = 4;
+    private static final int SNAPSHOTS_MAX = 4, RACING_SNAPSHOTS = 3;
 
     private SnapshotSteps() {}
 
@@ -74,5 +79,52 @@ final class SnapshotSteps {
                 var found = new Descriptor((int) ok("handle of " + path, SELF.openByHandle(root.fd(), handle, O_DIRECTORY)), path)) {
             assertThat(SELF.fstat(found.fd()).ino()).as("inode of %s", path).isEqualTo(ino);
         }
+    }
+
+    /// A snapshot has what a running program has stored through a mapping.
+    static void withDirtyMapping(Run run) throws IOException {
+        SpaceSteps.makeRoom(run);
+        var target = run.anyChangeableFile();
+        ReadSteps.compare(run, target);
+        var data = run.anyBytes(run.anyLength(target.file().bytes.length));
+        String name;
+        try (var file = Descriptor.open(target.path(), O_RDWR); var mapping = Mapping.writable(file, data.length)) {
+            mapping.store(0, data);
+            target.file().bytes = target.file().with(0, data);
+            name = create(run);
+        }
+        ReadSteps.compareContents(run.snapshot(run.anyNode(), name).resolve("tree").resolve(target.name()), target.file().bytes);
+    }
+
+    /// A program writes a counter to one file and then to another, on different mounts if there are several.
+    /// No snapshot has the second write without the first.
+    static void race(Run run) throws IOException {
+        SpaceSteps.makeRoom(run);
+        // Each directory has a lock of its own, so neither mount makes the other commit.
+        var names = List.of(run.newName() + "/counter", run.newName() + "/counter");
+        int node = run.anyNode();
+        Path first = run.side(node).resolve(names.get(0)), second = run.side(run.nodes.after(node)).resolve(names.get(1));
+        for (var path : List.of(first, second)) {
+            Files.createDirectory(path.getParent());
+            Descriptor.create(path, new byte[Long.BYTES]);
+        }
+        var stop = new AtomicBoolean();
+        var program = Task.start(() -> {
+            try (var one = Descriptor.open(first, O_WRONLY); var other = Descriptor.open(second, O_WRONLY)) {
+                for (var count = new byte[Long.BYTES]; !stop.get(); count = LockSteps.plus(count, 1)) {
+                    one.writeAll(0, count);
+                    other.writeAll(0, count);
+                }
+            }
+        });
+        for (int i = 0; i < RACING_SNAPSHOTS; i++) {
+            if (run.snapshots.size() == SNAPSHOTS_MAX) delete(run, run.snapshots.firstEntry().getKey());
+            var side = run.snapshot(node, create(run)).resolve("side");
+            var counts = names.stream().map(name -> ByteBuffer.wrap(Descriptor.readAll(side.resolve(name), O_RDONLY)).getLong()).toList();
+            assertThat(counts.get(0)).as("the first counter in %s", side).isBetween(counts.get(1), counts.get(1) + 1);
+        }
+        stop.set(true);
+        program.join();
+        for (var path : List.of(first, first.getParent(), second, second.getParent())) Files.delete(path);
     }
 }

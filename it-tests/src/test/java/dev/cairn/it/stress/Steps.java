@@ -47,6 +47,8 @@ final class Steps {
             new Kind("delete-snapshot", 4, SnapshotSteps::delete),
             new Kind("change-snapshot", 3, SnapshotSteps::change),
             new Kind("snapshot-handle", 2, SnapshotSteps::handle),
+            new Kind("snapshot-mapping", 2, SnapshotSteps::withDirtyMapping),
+            new Kind("snapshot-race", 2, SnapshotSteps::race),
             new Kind("version", 10, ArchiveSteps::version),
             new Kind("release", 10, ArchiveSteps::release),
             new Kind("agent-release", 3, ArchiveSteps::agentRelease),
