@@ -507,7 +507,8 @@ class FuseMountTest {
 
     @Test
     void a_mount_in_use_is_unmounted_only_by_force() throws Exception {
-        var channel = FileChannel.open(at.resolve("file"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
+        // Only a descriptor that can map the file has anything to flush when it is closed.
+        var channel = FileChannel.open(at.resolve("file"), StandardOpenOption.CREATE, StandardOpenOption.READ, StandardOpenOption.WRITE);
         assertThatThrownBy(session::unmount).isInstanceOf(IOException.class).hasMessageContaining("in use");
         channel.write(ByteBuffer.wrap(new byte[10]));
         assertThat(session.stop(Duration.ofSeconds(10))).isTrue();
