@@ -151,6 +151,34 @@ class LossTest extends OnTwoMounts {
     }
 
     @Test
+    void a_former_lock_holder_changes_nothing_through_its_mapping() throws Exception {
+        synced("mapped", "0");
+        var program = new ProcessBuilder("python3", "-uc", """
+                import fcntl, mmap, os, sys
+                held = os.open('mapped', os.O_RDWR)
+                fcntl.flock(held, fcntl.LOCK_EX)
+                view = mmap.mmap(held, 0)
+                print('locked')
+                sys.stdin.readline()
+                # The kernel writes back through the handle that was mapped last.
+                other = mmap.mmap(os.open('mapped', os.O_RDWR), 0)
+                other[0]
+                view[:1] = b'X'
+                view.flush()
+                """).directory(a.toFile()).redirectErrorStream(true).start();
+        try (BufferedReader said = program.inputReader()) {
+            assertThat(said.readLine()).isEqualTo("locked");
+            lose();
+            program.getOutputStream().close();
+            said.lines().forEach(System.out::println);
+            assertThat(program.waitFor()).isNotZero();
+        } finally {
+            program.destroyForcibly().waitFor();
+        }
+        assertThat(b.resolve("mapped")).hasContent("0");
+    }
+
+    @Test
     void a_write_that_waited_through_the_loss_of_its_lock_is_not_carried_out() throws Exception {
         var counter = synced("counter", "0");
         try (var channel = FileChannel.open(counter, WRITE)) {

@@ -5,8 +5,10 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -79,6 +81,21 @@ class SnapshotMomentTest extends OnTwoMounts {
     @Test
     void a_store_on_one_mount_and_a_write_on_the_other() throws IOException {
         checkSnapshots("store a/of-a/file 0", "write b/of-b/file 0");
+    }
+
+    @Test
+    void a_store_into_the_page_of_a_paused_write() throws IOException {
+        checkSnapshots("store a/of-a/file 0", "write a/of-a/file 100");
+    }
+
+    @Test
+    void a_reader_that_waits_for_an_archive_does_not_hold_a_snapshot_up() throws IOException {
+        var file = Files.write(a.resolve("offline"), new byte[1 << 20]);
+        cairn(a, "release", "-V", cairn(a, "stat", "-s", "data_version", "offline").orFail().out().strip(), "offline").orFail();
+        program = new ProcessBuilder("python3", "-c", "import mmap, os, sys; mmap.mmap(os.open(sys.argv[1], os.O_RDWR), 0)[5000]",
+                file.toString()).inheritIO().start();
+        Awaitility.await().atMost(Duration.ofMinutes(1)).until(() -> cairn(a, "data-waiting", ".").orFail().out().contains("python"));
+        assertThat(cairn(a, "snapshot", "create", "s").orFail().out()).doesNotContain("may not be");
     }
 
     @Test

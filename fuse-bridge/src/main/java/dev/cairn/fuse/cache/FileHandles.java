@@ -92,6 +92,11 @@ public final class FileHandles {
         return file != null && file.accessMode != FuseProtocol.O_RDONLY;
     }
 
+    public boolean mayMapForWriting(long handle) {
+        OpenFile file = files.get(handle);
+        return file != null && file.accessMode == FuseProtocol.O_RDWR;
+    }
+
     /// The kernel gives the error of a write-back to one close(2) only, which may be that of a duplicate whose result nobody looks at.
     public void writeBackFailed(long ino, Errno cause) {
         for (OpenFile file : files.values()) {

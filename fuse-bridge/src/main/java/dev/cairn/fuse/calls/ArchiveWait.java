@@ -26,7 +26,7 @@ final class ArchiveWait {
         var buffer = request.buffer;
         long waiter = buffer.unique();
         int pid = buffer.pid();
-        boolean locksPages = request.locksPages(), readsPage = locksPages && !writes;
+        boolean locksPages = request.blocksPageDrop(), readsPage = request.locksPages() && !writes;
         endIfInterrupted(request, readsPage);
         var program = Program.of(pid);
         // The kernel asks for one page, because its read-ahead has failed. An archive should not be read page by page.
@@ -37,9 +37,12 @@ final class ArchiveWait {
         boolean mayBeBackground = buffer.opcode() == FuseProtocol.READ || buffer.opcode() == FuseProtocol.WRITE;
         if (mayBeBackground) calls.backgroundLimit.addWaiting(1);
         if (locksPages) calls.coherence.pagesWait(blocks.ino);
+        Runnable readWaitsNoMore = !readsPage ? () -> {} : calls.coherence.mappedFiles.readWaits(buffer.node(),
+                buffer.argU64(FuseProtocol.IO_OFFSET), buffer.argU32(FuseProtocol.IO_SIZE));
         var answered = calls.ask(waiter, ServerRequest.newBuilder().setAwaitContents(AwaitContents.newBuilder().setWaiter(waiter).setWait(wait)));
         if (readsPage && !program.name().isEmpty()) endWithProgram(calls, waiter, pid, answered);
         var answer = answered.join();
+        readWaitsNoMore.run();
         if (locksPages) calls.coherence.pagesWaitNoMore(blocks.ino);
         if (mayBeBackground) calls.backgroundLimit.addWaiting(-1);
         endIfInterrupted(request, readsPage);

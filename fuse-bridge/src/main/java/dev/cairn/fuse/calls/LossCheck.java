@@ -34,7 +34,10 @@ final class LossCheck {
         if (losses.count() == 0) return;
         requireChangesKept();
         boolean copies = buffer.opcode() == FuseProtocol.COPY_FILE_RANGE || buffer.opcode() == FuseProtocol.COPY_FILE_RANGE_64;
-        if (losses.hasLostLock(handle()) || (copies && losses.hasLostLock(argument(FuseProtocol.COPY_TO_HANDLE)))
+        // Nothing tells whose stores a page has, so no mapping of the file may change it while one belongs to a former lock holder.
+        boolean writesBack = buffer.opcode() == FuseProtocol.WRITE && !isProgramsWrite();
+        if ((writesBack ? losses.mayBeMappedWithLostLock(buffer.node()) : losses.hasLostLock(handle()))
+                || (copies && losses.hasLostLock(argument(FuseProtocol.COPY_TO_HANDLE)))
                 || (isProgramsWrite() && isUntold())) {
             throw Errno.EIO.failure();
         }

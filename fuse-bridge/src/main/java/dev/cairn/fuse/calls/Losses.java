@@ -125,6 +125,10 @@ public final class Losses {
         return !unlockedHandles.isEmpty() && unlockedHandles.containsValue(ino);
     }
 
+    boolean mayBeMappedWithLostLock(long ino) {
+        return unlockedHandles.entrySet().stream().anyMatch(lost -> lost.getValue() == ino && files.mayMapForWriting(lost.getKey()));
+    }
+
     /// Whether the handle was open when changes of its inode were lost, and has not heard of that.
     boolean isUntold(long handle) {
         return untoldHandles.contains(handle);

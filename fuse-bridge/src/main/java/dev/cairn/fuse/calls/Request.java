@@ -60,6 +60,8 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     /// Not null: operations look at this snapshot instead of the live volume.
     private Tx snapshot;
     private WriteGate.Turn turn;
+    /// Not null: the turn that [#yieldTurn] has given up.
+    private WriteGate.Turn yieldedTurn;
     /// Not null: operations may use these locks although they are wanted back.
     LockHold lockHold;
     // What the call has left for the reply.
@@ -209,6 +211,11 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
                 return operation.perform(kind, pin, onReader, attempt, done);
             } catch (Offline blocks) {
                 awaitContents(blocks, kind);
+            } catch (Errno.Failure e) {
+                var left = yieldedTurn;
+                yieldedTurn = null;
+                if (left == null || e.errno() != Errno.EAGAIN) throw e;
+                enter(calls.gate.enterAgain(left));
             }
         }
     }
@@ -293,6 +300,17 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         await(taken.admitted);
     }
 
+    /// Lets other writes of the same blocks go first while this request's operation is parked. The operation then has to fail with
+    /// EAGAIN, and runs again when the request has a new turn.
+    void yieldTurn() {
+        if (turn != null) yieldedTurn = turn;
+        leaveGate();
+    }
+
+    boolean hasYieldedTurn() {
+        return yieldedTurn != null;
+    }
+
     boolean isAloneAtGate() {
         return turn.isAlone();
     }
@@ -360,6 +378,16 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     /// Whether it goes through the kernel's cache.
     boolean locksPages() {
         return (buffer.opcode() == READ || buffer.opcode() == WRITE) && (buffer.argU32(IO_FLAGS) & IO_LOCK_OWNER) == 0;
+    }
+
+    /// Whether the kernel cannot drop the file's pages before this is answered. It holds all write-backs back during a truncation.
+    boolean blocksPageDrop() {
+        return locksPages() || (buffer.opcode() == FuseProtocol.SETATTR && buffer.has(Integer.BYTES)
+                && (buffer.argU32(FuseProtocol.SETATTR_VALID) & FuseProtocol.FATTR_SIZE) != 0);
+    }
+
+    long beganNanos() {
+        return beganAt;
     }
 
     /// Null for root. The kernel does not say of every request whether the caller may keep suid and sgid.

@@ -67,6 +67,7 @@ final class RequestOperation extends Operation {
 
     @Override
     public void run(Tx tx) {
+        if (request.hasYieldedTurn()) throw Errno.EAGAIN.failure();
         boolean closed = mustBeAnswered() && watched.close();
         if (isCancelled()) throw Errno.EINTR.failure();
         try {
@@ -157,7 +158,7 @@ final class RequestOperation extends Operation {
 
     @Override
     public boolean locksPages() {
-        return request.locksPages() || request.calls.kernelSizes.isProbe(request.buffer.pid());
+        return request.blocksPageDrop() || request.calls.kernelSizes.isProbe(request.buffer.pid());
     }
 
     @Override
@@ -169,7 +170,10 @@ final class RequestOperation extends Operation {
     public void paused() {
         var buffer = request.buffer;
         holdsPagesInPause = buffer.opcode() == FuseProtocol.WRITE && request.locksPages();
-        if (holdsPagesInPause) request.calls.coherence.mappedFiles.writePaused(buffer.node(), buffer.argU64(FuseProtocol.IO_OFFSET),
+        if (!holdsPagesInPause) return;
+        // The snapshot waits for the write-back of these very pages.
+        request.yieldTurn();
+        request.calls.coherence.mappedFiles.writePaused(buffer.node(), buffer.argU64(FuseProtocol.IO_OFFSET),
                 buffer.argU32(FuseProtocol.IO_SIZE));
     }
 

@@ -34,6 +34,7 @@ final class WriteCall implements Call {
         appends = calls.settings.cache().shared() && (openFlags & O_APPEND) != 0 && (flags & IO_CACHE) == 0;
         writing = new Writing(request, ino, offset, size, appends ? Writing.Mode.AT_END : Writing.Mode.AT_OFFSET,
                 (flags & WRITE_KILL_SUIDGID) != 0 ? request : null);
+        if (request.isWriteBack()) calls.coherence.mappedFiles.writeBackCame(ino);
         if (appends) writing.more = More.after(offset, size, direct);
     }
 
@@ -74,6 +75,8 @@ final class WriteCall implements Call {
             // After an asynchronous direct write the kernel keeps the old pages and attributes that somebody has read meanwhile.
             if (calls.known.mayHavePages(ino)) request.dropPages(ino, offset, writing.written);
             else calls.kernelCache.attributesChanged(ino);
+        } else if (!request.isWriteBack() && calls.coherence.mappedFiles.droppedDuringWrite(ino, request.beganNanos())) {
+            calls.stalePages.dropLater(ino, offset, writing.written);
         }
     }
 
