@@ -78,7 +78,7 @@ public final class Checksums {
         update(tx, inode.ino, first, first + sums.length, sums, inode.onlineBlocks > 0);
     }
 
-    public static void remove(Tx tx, long ino, Extents.Mapping blocks) {
+    public static void remove(Tx tx, long ino, Mapping blocks) {
         if (blocks.online()) {
             update(tx, ino, blocks.first(), blocks.end(), null, true);
         }
@@ -114,7 +114,7 @@ public final class Checksums {
     static long firstStray(Items items, long ino, long group, byte[] value) {
         var sums = decode(ino, value);
         var extents = items.scan(Keys.extent(ino, group * GROUP_BLOCKS), Keys.extent(ino, Extents.BLOCKS_MAX));
-        Extents.Mapping mapping = null;
+        Mapping mapping = null;
         for (int i = 0; i < GROUP_BLOCKS; i++) {
             long block = group * GROUP_BLOCKS + i;
             if (sums[i] == NONE) {

@@ -1,6 +1,5 @@
 package dev.cairn.filesystem;
 
-import dev.cairn.block.Extent;
 import dev.cairn.filesystem.values.Offline;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Tx;
@@ -39,57 +38,12 @@ public final class Extents {
     private static final int VERSION_AT = 0, FLAGS_AT = 1, COUNT_AT = 2, PLACE_AT = 10;
     private static final VarHandle U64 = MethodHandles.byteArrayViewVarHandle(long[].class, ByteOrder.LITTLE_ENDIAN);
 
-    /// One extent of a file: blocks `first` up to but without `end()`.
-    ///
-    /// @param place on the data device, or in the archive: see above
-    public record Mapping(long first, long count, long place, int flags) {
-        /// Blocks whose contents had this data_version when they were released.
-        public static Mapping offline(long first, long count, long version) {
-            return new Mapping(first, count, version, OFFLINE);
-        }
-
-        public long end() {
-            return first + count;
-        }
-
-        public boolean unwritten() {
-            return (flags & UNWRITTEN) != 0;
-        }
-
-        public boolean offline() {
-            return (flags & OFFLINE) != 0;
-        }
-
-        /// It has blocks on the device.
-        public boolean mapped() {
-            return !offline();
-        }
-
-        /// Mapped and written: the device has the contents.
-        public boolean online() {
-            return flags == 0;
-        }
-
-        public long physicalAt(long block) {
-            return place + (block - first);
-        }
-
-        /// The part between two blocks that it covers, `end` excluded.
-        public Mapping slice(long from, long end) {
-            return new Mapping(from, end - from, offline() ? place : physicalAt(from), flags);
-        }
-
-        public Extent blocks() {
-            return new Extent(place, count);
-        }
-    }
-
     static byte[] encode(Mapping mapping) {
         var to = new byte[BYTES];
         to[VERSION_AT] = VERSION;
-        to[FLAGS_AT] = (byte) mapping.flags;
-        U64.set(to, COUNT_AT, mapping.count);
-        U64.set(to, PLACE_AT, mapping.place);
+        to[FLAGS_AT] = (byte) mapping.flags();
+        U64.set(to, COUNT_AT, mapping.count());
+        U64.set(to, PLACE_AT, mapping.place());
         return to;
     }
 
@@ -121,15 +75,15 @@ public final class Extents {
         /// The next extent if it begins before `end`, else null.
         public Mapping nextBefore(long end) {
             var mapping = seen + 1 < end ? next() : null;
-            return mapping != null && mapping.first < end ? mapping : null;
+            return mapping != null && mapping.first() < end ? mapping : null;
         }
 
         /// The next extent, or null after the last.
         public Mapping next() {
             if (cursor == null || !cursor.next()) return null;
             var mapping = decode(cursor.key(), cursor.value());
-            if (mapping.first <= seen)
-                throw Inode.damaged(cursor.key().first(), "extents overlap at block " + mapping.first);
+            if (mapping.first() <= seen)
+                throw Inode.damaged(cursor.key().first(), "extents overlap at block " + mapping.first());
             seen = mapping.end() - 1;
             return mapping;
         }
@@ -144,13 +98,13 @@ public final class Extents {
     public static void requireContents(Tx tx, Inode inode, long block) {
         if (inode.offlineBlocks == 0) return;
         var mapping = at(tx, inode, block);
-        if (mapping != null && mapping.offline()) throw new Offline(inode.ino, block, 1, mapping.place);
+        if (mapping != null && mapping.offline()) throw new Offline(inode.ino, block, 1, mapping.place());
     }
 
     /// The extent that covers `block`, or null in a hole.
     public static Mapping at(Tx tx, Inode inode, long block) {
         var mapping = atOrAfter(tx, inode, block);
-        return mapping != null && mapping.first <= block ? mapping : null;
+        return mapping != null && mapping.first() <= block ? mapping : null;
     }
 
     // What follows keeps the inode's count of extents; storing it is the caller's.
@@ -163,7 +117,7 @@ public final class Extents {
     /// Maps reserved blocks in place of whatever the file has there, and frees that. The caller sets the checksums.
     public static void replace(Tx tx, Inode inode, Mapping fresh) {
         boolean overwrites = false;
-        for (var old : take(tx, inode, fresh.first, fresh.end(), Integer.MAX_VALUE, _ -> true).parts) {
+        for (var old : take(tx, inode, fresh.first(), fresh.end(), Integer.MAX_VALUE, _ -> true).parts) {
             if (old.mapped()) tx.freeData(old.blocks());
             overwrites |= old.online();
         }
@@ -175,20 +129,20 @@ public final class Extents {
     private static void insert(Tx tx, Inode inode, Mapping mapping, long joinBelowBlocks) {
         count(inode, mapping, 1);
         inode.extentsEnd = Math.max(inode.extentsEnd, mapping.end());
-        long first = mapping.first, count = mapping.count, place = mapping.place;
+        long first = mapping.first(), count = mapping.count(), place = mapping.place();
         var walk = new Walk(tx, inode, Math.max(0, first - 1));
         var before = walk.next();
         var after = before != null && before.end() <= first ? walk.next() : before;
-        if (before != after && before.end() == first && before.count < joinBelowBlocks && goesOn(before, mapping)) {
+        if (before != after && before.end() == first && before.count() < joinBelowBlocks && goesOn(before, mapping)) {
             tx.delete(Keys.extent(inode.ino, first - 1));
             inode.extents--;
-            first = before.first;
-            count += before.count;
-            place = before.place;
+            first = before.first();
+            count += before.count();
+            place = before.place();
         }
         // Keyed by its last block, the joined extent takes the place of the one after it.
-        boolean joins = after != null && after.first == mapping.end() && after.count < joinBelowBlocks && goesOn(mapping, after);
-        var joined = new Mapping(first, joins ? count + after.count : count, place, mapping.flags);
+        boolean joins = after != null && after.first() == mapping.end() && after.count() < joinBelowBlocks && goesOn(mapping, after);
+        var joined = new Mapping(first, joins ? count + after.count() : count, place, mapping.flags());
         if (joins) {
             put(tx, inode, joined);
         } else {
@@ -198,7 +152,7 @@ public final class Extents {
     }
 
     private static boolean goesOn(Mapping before, Mapping after) {
-        return before.flags == after.flags && after.place == (before.offline() ? before.place : before.place + before.count);
+        return before.flags() == after.flags() && after.place() == (before.offline() ? before.place() : before.place() + before.count());
     }
 
     private static void create(Tx tx, Inode inode, Mapping mapping) {
@@ -218,8 +172,8 @@ public final class Extents {
             tx.delete(Keys.extent(inode.ino, mapping.end() - 1));
             inode.extents--;
         }
-        if (from > mapping.first) {
-            create(tx, inode, mapping.slice(mapping.first, from));
+        if (from > mapping.first()) {
+            create(tx, inode, mapping.slice(mapping.first(), from));
             inode.extents++;
         }
     }
@@ -229,7 +183,7 @@ public final class Extents {
         cut(tx, inode, mapping, from, end);
         var part = mapping.slice(from, end);
         count(inode, part, -1);
-        add(tx, inode, new Mapping(part.first, part.count, part.place, flags));
+        add(tx, inode, new Mapping(part.first(), part.count(), part.place(), flags));
     }
 
     /// What was cut out of a file, and the block up to which that is done.
@@ -251,12 +205,12 @@ public final class Extents {
         for (Mapping mapping; (mapping = walk.nextBefore(done)) != null; ) {
             if (!which.test(mapping)) continue;
             if (items >= itemsMax) {
-                done = mapping.first;
+                done = mapping.first();
                 break;
             }
             found.add(mapping);
             if (mapping.online() && Checksums.areKept(tx)) {
-                long group = Math.max(from, mapping.first) / Checksums.GROUP_BLOCKS;
+                long group = Math.max(from, mapping.first()) / Checksums.GROUP_BLOCKS;
                 long reach = (group + itemsMax - items) * Checksums.GROUP_BLOCKS;
                 if (reach < mapping.end()) done = Math.min(done, reach);
                 items += (int) ((Math.min(done, mapping.end()) - 1) / Checksums.GROUP_BLOCKS - group);
@@ -265,7 +219,7 @@ public final class Extents {
         }
         for (int i = 0; i < found.size(); i++) {
             var mapping = found.get(i);
-            long cutFrom = Math.max(mapping.first, from), cutEnd = Math.min(mapping.end(), done);
+            long cutFrom = Math.max(mapping.first(), from), cutEnd = Math.min(mapping.end(), done);
             cut(tx, inode, mapping, cutFrom, cutEnd);
             found.set(i, mapping.slice(cutFrom, cutEnd));
             count(inode, found.get(i), -1);
@@ -286,9 +240,9 @@ public final class Extents {
 
     /// Keeps the counts of blocks in step with a mapping that comes (+1) or goes (-1).
     static void count(Inode inode, Mapping mapping, int sign) {
-        if (mapping.online()) inode.onlineBlocks += sign * mapping.count;
-        else if (mapping.offline()) inode.offlineBlocks += sign * mapping.count;
-        else inode.unwrittenBlocks += sign * mapping.count;
+        if (mapping.online()) inode.onlineBlocks += sign * mapping.count();
+        else if (mapping.offline()) inode.offlineBlocks += sign * mapping.count();
+        else inode.unwrittenBlocks += sign * mapping.count();
         if (inode.onlineBlocks < 0 || inode.offlineBlocks < 0 || inode.unwrittenBlocks < 0)
             throw Inode.damaged(inode.ino, "more blocks are mapped than it counts");
     }

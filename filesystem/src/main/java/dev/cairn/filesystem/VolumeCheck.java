@@ -75,7 +75,7 @@ public final class VolumeCheck {
     private long entries, positions, subdirectories, backrefs, nameBytes, xattrs, copies, extents, online, offline, unwritten, targetBytes = -1;
     private boolean isAtHome;
     private Key previous;
-    private Extents.Mapping lastMapping;
+    private Mapping lastMapping;
 
     private VolumeCheck(CommittedItems items, Account account) {
         this.items = items;
@@ -285,7 +285,7 @@ public final class VolumeCheck {
             if (TreeUsage.counted(items, all.key().first(), all.key().second())[Total.FILES] == 0) wrongTree(all.key().first(), all.key().second());
     }
 
-    private void extent(Extents.Mapping mapping) {
+    private void extent(Mapping mapping) {
         extents++;
         extentCount++;
         if (lastMapping != null && lastMapping.end() > mapping.first())

@@ -50,7 +50,7 @@ final class Checker {
         var extents = new TreeMap<Long, Long>();
         var withoutSum = new TreeSet<Key>();
         var referred = new BitSet();
-        Extents.Mapping[] before = {null};
+        Mapping[] before = {null};
         long[] beforeIno = {0};
         Key[] previous = {null};
 

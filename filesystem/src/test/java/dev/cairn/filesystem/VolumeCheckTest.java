@@ -135,7 +135,7 @@ class VolumeCheckTest {
         var theirs = Extents.decode(firstExtent(file).getKey(), firstExtent(file).getValue());
         var mine = Extents.decode(firstExtent(other).getKey(), firstExtent(other).getValue());
         volume.items.put(firstExtent(other).getKey(),
-                Extents.encode(new Extents.Mapping(mine.first(), mine.count(), theirs.place(), 0)));
+                Extents.encode(new Mapping(mine.first(), mine.count(), theirs.place(), 0)));
         reports("data block " + theirs.place() + " belongs to inode ", "are lost");
     }
 
@@ -143,7 +143,7 @@ class VolumeCheckTest {
     void data_blocks_that_the_device_does_not_have() {
         var key = firstExtent(file).getKey();
         var mapping = Extents.decode(key, firstExtent(file).getValue());
-        volume.items.put(key, Extents.encode(new Extents.Mapping(mapping.first(), mapping.count(), BLOCKS - 1, 0)));
+        volume.items.put(key, Extents.encode(new Mapping(mapping.first(), mapping.count(), BLOCKS - 1, 0)));
         if (mapping.count() > 1) reports("which lie outside the device");
         else reports("and has another place as well");
     }

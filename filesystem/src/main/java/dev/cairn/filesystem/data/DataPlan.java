@@ -4,6 +4,7 @@ import dev.cairn.block.BlockDevice;
 import dev.cairn.filesystem.Checksums;
 import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.Mapping;
 import dev.cairn.transaction.DataPin;
 import java.util.ArrayList;
 import java.util.List;
@@ -36,12 +37,12 @@ public final class DataPlan {
     /// Consecutive blocks of the file that a write puts in consecutive blocks of the device. [DataIo#write] fills in the sums.
     static final class Piece {
         final Target target;
-        final Extents.Mapping blocks;
+        final Mapping blocks;
         final long[] sums;
 
         Piece(Target target, long first, long count, long place) {
             this.target = target;
-            blocks = new Extents.Mapping(first, count, place, 0);
+            blocks = new Mapping(first, count, place, 0);
             sums = new long[(int) count];
         }
 
@@ -63,7 +64,7 @@ public final class DataPlan {
     private DataPin pin;
 
     /// Of a read: the online blocks in the order of the file, and the sums from the block with the first byte on.
-    final List<Extents.Mapping> stored = new ArrayList<>();
+    final List<Mapping> stored = new ArrayList<>();
     long[] sums;
     /// Of a scrub's read, else null: [DataIo] reads past the page cache, and computes here the sums of the blocks that have none.
     long[] firstSums;
@@ -75,7 +76,7 @@ public final class DataPlan {
     /// How many of the file's extents a write touches.
     int extentsTouched;
     /// The replaced block that the finish parks instead of freeing it, or null: see [ScratchWrites].
-    Extents.Mapping toPark;
+    Mapping toPark;
 
     public long ino() {
         return ino;

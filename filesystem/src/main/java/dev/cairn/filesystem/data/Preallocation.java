@@ -1,6 +1,6 @@
 package dev.cairn.filesystem.data;
 
-import dev.cairn.filesystem.Extents;
+import dev.cairn.filesystem.Mapping;
 
 /// How much room a growing file is given on the data device, so that files which are written at the same time come to lie
 /// in few pieces each. Room is kept in the mount's memory and named by no item: a file never has blocks that nobody wrote
@@ -28,7 +28,7 @@ public record Preallocation(long blocks, boolean contigOnly) {
     /// @param before the mapped extent before the hole, or null
     /// @param at     the first new block, `end` behind the last one
     /// @param after  the extent behind the hole, or null
-    Wish of(long online, Extents.Mapping before, long at, long end, Extents.Mapping after) {
+    Wish of(long online, Mapping before, long at, long end, Mapping after) {
         boolean goesOn = before != null && before.mapped() && before.end() == at;
         long goal = goesOn ? before.place() + before.count() : 0;
         long holeEnd = after == null ? Long.MAX_VALUE : after.first();

@@ -1,8 +1,8 @@
 package dev.cairn.filesystem.data;
 
 import dev.cairn.filesystem.Extents;
-import dev.cairn.filesystem.Extents.Mapping;
 import dev.cairn.filesystem.Inodes;
+import dev.cairn.filesystem.Mapping;
 import dev.cairn.transaction.Tx;
 import java.util.ArrayList;
 import java.util.List;

@@ -11,6 +11,7 @@ import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Keys;
+import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.Paths;
 import dev.cairn.filesystem.Retention;
 import dev.cairn.filesystem.Xattrs;
@@ -104,7 +105,7 @@ public final class DeletedFiles {
         if (copy != null) {
             inode.dataVersion = copy.version();
             inode.size = copy.size();
-            if (copy.size() > 0) Extents.add(tx, inode, Extents.Mapping.offline(0, Extents.blocks(copy.size()), copy.version()));
+            if (copy.size() > 0) Extents.add(tx, inode, Mapping.offline(0, Extents.blocks(copy.size()), copy.version()));
         } else if (old.isSymlink()) {
             byte[] target = tx.get(Keys.symlink(ino));
             if (target == null) throw Inode.damaged(ino, "deleted symlink has no target");

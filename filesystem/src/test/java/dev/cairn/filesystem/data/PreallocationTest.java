@@ -3,7 +3,7 @@ package dev.cairn.filesystem.data;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import dev.cairn.filesystem.Extents.Mapping;
+import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.data.Preallocation.Wish;
 import org.junit.jupiter.api.Test;
 

@@ -5,7 +5,7 @@ import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.MessageLite;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Digests;
-import dev.cairn.filesystem.Extents;
+import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.Retention;
 import dev.cairn.filesystem.Xattrs;
@@ -86,7 +86,7 @@ final class AdminQueries {
     }
 
     private static void splitAtSnapshot(Tx snapshot, long ino, MapExtentsReply.Row row, MapExtentsReply.Builder into) {
-        var live = new Extents.Mapping(row.getLogical(), row.getCount(), row.getPhysical(), 0);
+        var live = new Mapping(row.getLogical(), row.getCount(), row.getPhysical(), 0);
         long at = live.first();
         for (var shared : SharedBlocks.of(snapshot, ino, live)) {
             if (at < shared.first()) into.addRows(part(row, live.slice(at, shared.first())));
@@ -96,7 +96,7 @@ final class AdminQueries {
         if (at < live.end()) into.addRows(part(row, live.slice(at, live.end())));
     }
 
-    private static MapExtentsReply.Row.Builder part(MapExtentsReply.Row row, Extents.Mapping blocks) {
+    private static MapExtentsReply.Row.Builder part(MapExtentsReply.Row row, Mapping blocks) {
         return row.toBuilder().setLogical(blocks.first()).setCount(blocks.count()).setPhysical(blocks.place());
     }
 

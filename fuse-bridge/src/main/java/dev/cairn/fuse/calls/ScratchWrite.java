@@ -1,7 +1,7 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.block.DeviceException;
-import dev.cairn.filesystem.Extents.Mapping;
+import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.ScratchWrites;

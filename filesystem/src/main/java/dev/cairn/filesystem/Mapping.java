@@ -1,0 +1,48 @@
+package dev.cairn.filesystem;
+
+import dev.cairn.block.Extent;
+
+/// One extent of a file: blocks `first` up to but without `end()`.
+///
+/// @param place on the data device, or in the archive: see [Extents]
+public record Mapping(long first, long count, long place, int flags) {
+    /// Blocks whose contents had this data_version when they were released.
+    public static Mapping offline(long first, long count, long version) {
+        return new Mapping(first, count, version, Extents.OFFLINE);
+    }
+
+    public long end() {
+        return first + count;
+    }
+
+    public boolean unwritten() {
+        return (flags & Extents.UNWRITTEN) != 0;
+    }
+
+    public boolean offline() {
+        return (flags & Extents.OFFLINE) != 0;
+    }
+
+    /// It has blocks on the device.
+    public boolean mapped() {
+        return !offline();
+    }
+
+    /// Mapped and written: the device has the contents.
+    public boolean online() {
+        return flags == 0;
+    }
+
+    public long physicalAt(long block) {
+        return place + (block - first);
+    }
+
+    /// The part between two blocks that it covers, `end` excluded.
+    public Mapping slice(long from, long end) {
+        return new Mapping(from, end - from, offline() ? place : physicalAt(from), flags);
+    }
+
+    public Extent blocks() {
+        return new Extent(place, count);
+    }
+}
