@@ -25,14 +25,14 @@ class ClusterTest {
     void every_answer_is_explained_by_one_order_of_all_calls() {
         var asked = Long.getLong("cairn.seed");
         if (asked != null) play(asked, true);
-        else LongStream.rangeClosed(1, HISTORIES / 3).parallel().forEach(seed -> play(seed, false));
+        else LongStream.rangeClosed(1, HISTORIES / 10).parallel().forEach(seed -> play(seed, false));
     }
 
     @Test
     @Tag("slow")
-    void so_it_is_in_twice_as_many_other_histories() {
+    void so_it_is_in_nine_times_as_many_other_histories() {
         assumeTrue(Long.getLong("cairn.seed") == null, "one history was asked for");
-        LongStream.rangeClosed(HISTORIES / 3 + 1, HISTORIES).parallel().forEach(seed -> play(seed, false));
+        LongStream.rangeClosed(HISTORIES / 10 + 1, HISTORIES).parallel().forEach(seed -> play(seed, false));
     }
 
     /// Whatever was lost, repeated or given up: items, blocks and totals agree.
