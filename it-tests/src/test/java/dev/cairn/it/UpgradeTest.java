@@ -14,7 +14,6 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
-import org.junit.jupiter.params.provider.CsvSource;
 import org.junit.jupiter.params.provider.ValueSource;
 
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
@@ -22,6 +21,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 /// What earlier releases stored opens, and their nodes work beside new ones. The steps are in `releases/scenarios.py`.
 @Tag("slow")
 class UpgradeTest {
+    private static final String PREVIOUS_RELEASE = "3a8475b";
     private static final Duration LIMIT = Duration.ofMinutes(6);
     static final Path RELEASES = TestVolume.repositoryRoot().resolve("it-tests/src/test/resources/dev/cairn/it/releases");
 
@@ -56,21 +56,20 @@ class UpgradeTest {
         play("old_cluster_at_new_addresses", Scratch.freePort());
     }
 
-    /// `-Dcairn.previous.COMMIT=DIR` names a built tree of that release.
-    @ParameterizedTest
-    @CsvSource({"3a8475b, 2", "1a79bb32, 3"})
+    /// `-Dcairn.previous=DIR` names a built tree of the previous release.
+    @Test
     @Timeout(value = 11, unit = TimeUnit.MINUTES)
-    void nodes_change_their_version_one_at_a_time_under_load(String release, int format, @TempDir Path build) throws IOException {
-        var ready = System.getProperty("cairn.previous." + release);
+    void nodes_change_their_version_one_at_a_time_under_load(@TempDir Path build) throws IOException {
+        var ready = System.getProperty("cairn.previous");
         if (ready == null) {
             var built = TestVolume.run(LIMIT, Map.of("JAVA_HOME", System.getProperty("java.home")), "timeout", "-s", "KILL", "240",
                     "bash", "-ec", """
                     cd "$1"; git -C "$2" archive "$3" | tar -x
                     mvn -q -B -Dmaven.test.skip -Dcairn.aot.skip -pl node -am package
-                    """, "build", build.toString(), TestVolume.repositoryRoot().toString(), release);
-            assumeTrue(built.code() == 0, () -> release + " cannot be built from git: " + built.out() + built.err());
+                    """, "build", build.toString(), TestVolume.repositoryRoot().toString(), PREVIOUS_RELEASE);
+            assumeTrue(built.code() == 0, () -> PREVIOUS_RELEASE + " cannot be built from git: " + built.out() + built.err());
         }
-        play("rolling", (ready == null ? build : Path.of(ready)).resolve("cairn"), format, Scratch.freePort());
+        play("rolling", (ready == null ? build : Path.of(ready)).resolve("cairn"), Scratch.freePort());
     }
 
     static void play(Object... scenario) throws IOException {

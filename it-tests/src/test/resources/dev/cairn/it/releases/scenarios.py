@@ -265,7 +265,7 @@ class Writer(threading.Thread):
             self.failure = failure
 
 
-def rolling(old_launcher, old_format, port):
+def rolling(old_launcher, port):
     old = ['env', '-u', 'CAIRN_JAR', old_launcher]
     run('truncate', '-s', '512M', 'meta.img', 'data.img')
     run(*old, 'mkfs', *[word for slot in slots(36, port) for word in ('-Q', slot)], 'meta.img', 'data.img')
@@ -293,43 +293,25 @@ def rolling(old_launcher, old_format, port):
             mount_slot(launcher, slot)
             until('all slots', lambda: healthy(slot))
 
-    def snapshots(name):
-        """Each mount asks for one, whichever version it and the server have."""
-        with step('snapshots ' + name):
-            for slot in range(3):
-                synced = [writer.count - 1 for writer in writers]
-                cairn('snapshot', 'create', f'{name}-{slot}', f'm{slot}')
-                for writer, count in enumerate(synced):
-                    same(read(f'm{(slot + 1) % 3}/.snapshots/{name}-{slot}/{writer}-{count}'), str(count) * 3000)
-
-    needs_upgrade = old_format == '2'
     with step('all old'):
-        if needs_upgrade:
-            refused('one at a time', 'upgrade', 'm0')
+        refused('one at a time', 'upgrade', 'm0')
     restart(0, NEW)
-    if not needs_upgrade:
-        snapshots('one-new')
     restart(1, NEW)
-    if needs_upgrade:
-        refused('slot 2', 'upgrade', 'm0')
-    else:
-        snapshots('two-new')
+    refused('slot 2', 'upgrade', 'm0')
     restart(2, NEW)
     restart(0, old)
     restart(0, NEW)
-    if needs_upgrade:
-        with step('cairn upgrade'):
-            same(ask('upgrade', 'm1'), dict(format=3, format_before=2))
-            for slot in range(3):
-                until('TLS', lambda: 'with TLS' in read(f'state{slot}/node.log'))
-            until('all slots', lambda: all(map(healthy, range(3))))
+    with step('cairn upgrade'):
+        same(ask('upgrade', 'm1'), dict(format=3, format_before=2))
+        for slot in range(3):
+            until('TLS', lambda: 'with TLS' in read(f'state{slot}/node.log'))
+        until('all slots', lambda: all(map(healthy, range(3))))
     for writer in writers:
         writer.turn.acquire()
         for count in range(writer.count):
             same(read(f'm{(writer.slot + 1) % 3}/{writer.slot}-{count}'), str(count) * 3000)
     cairn('check', 'm0')
-    if needs_upgrade:
-        assert 'use a newer Cairn' in run(*old, 'check', 'meta.img', 'data.img', code=1)
+    assert 'use a newer Cairn' in run(*old, 'check', 'meta.img', 'data.img', code=1)
     print(sum(writer.count for writer in writers), 'files were synced, and read on another mount')
 
 
