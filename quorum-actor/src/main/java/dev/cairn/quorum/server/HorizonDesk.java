@@ -37,9 +37,11 @@ final class HorizonDesk {
         seqs.computeIfAbsent(rid, _ -> new TreeSet<>()).addAll(more);
     }
 
+    /// A mount commits in the order of its seqs, so the earlier ones have passed too. After a change of servers it may have named one
+    /// whose commit was journalled already, and nothing else would remove that while the mount stays busy.
     void passed(long rid, long seq) {
         var left = seqs.get(rid);
-        if (left != null) left.remove(seq);
+        if (left != null) left.headSet(seq, true).clear();
     }
 
     void exchange(DecisionDraft draft, ServerRequest request) {
