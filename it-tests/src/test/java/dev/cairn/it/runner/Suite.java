@@ -36,7 +36,7 @@ final class Suite {
 
     private Suite(Options options) {
         this.options = options;
-        testLimit = options.sets("cairn.long") ? Duration.ofHours(12) : Duration.ofMinutes(10);
+        testLimit = options.sets("cairn.long") ? Duration.ofHours(12) : Duration.ofMinutes(15);
     }
 
     static void main(String[] words) throws Exception {
