@@ -35,7 +35,7 @@ final class AdminOrders {
     private AdminOrders() {}
 
     static void syncMount(AdminCall call, AdminReply.Builder reply) {
-        var failure = "the node's log says why";
+        var failure = "Input/output error; 'cairn status' says why";
         try {
             call.request.commit();
             failure = null;
