@@ -383,7 +383,8 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     /// Whether the kernel cannot drop the file's pages before this is answered. It holds all write-backs back during a truncation.
     boolean blocksPageDrop() {
         return locksPages() || (buffer.opcode() == FuseProtocol.SETATTR && buffer.has(Integer.BYTES)
-                && (buffer.argU32(FuseProtocol.SETATTR_VALID) & FuseProtocol.FATTR_SIZE) != 0);
+                && (buffer.argU32(FuseProtocol.SETATTR_VALID) & FuseProtocol.FATTR_SIZE) != 0
+                && calls.handles.mayBeMappedForWriting(buffer.node()));
     }
 
     long beganNanos() {
