@@ -9,8 +9,10 @@ public final class Formats {
     public static final int V2 = 2;
     /// Needs Cairn 0.2 on every node.
     public static final int V3 = 3;
+    /// Needs Cairn 0.3 on every node.
+    public static final int V4 = 4;
     /// The format of new volumes, and the highest one that this program opens.
-    public static final int NEWEST = V3;
+    public static final int NEWEST = V4;
 
     private Formats() {}
 
