@@ -5,22 +5,29 @@ import dev.cairn.proto.NodeReport;
 import dev.cairn.quorum.journal.SlotTrouble;
 
 /// One thing that is wrong with a node: a stable name for alert rules, what was found, and what to do about it.
-public record Condition(Name name, String what) {
+///
+/// Both texts write commands as [Advice] describes, and the node completes them when it reports.
+public record Condition(Name name, String what, String action) {
     public enum Severity { WARNING, CRITICAL }
 
-    /// Every condition that there is, with its meaning in the action: the names are part of the interface.
+    /// With the usual action for this name.
+    public Condition(Name name, String what) {
+        this(name, what, name.action);
+    }
+
+    /// Every condition that there is, with its usual action. The names are part of the interface.
     public enum Name {
-        NOT_RUNNING(Severity.CRITICAL, "start it with: cairn up, or cairn mount for a volume on devices; its node.log says why it stopped"),
-        NOT_ANSWERING(Severity.CRITICAL, "look at its log; you can always stop it safely: cairn down, or kill -9"),
-        NOT_MOUNTED(Severity.CRITICAL, "mount it with: cairn up DIR"),
-        MOUNT_ENDED(Severity.CRITICAL, "the directory was unmounted; mount it again with: cairn up DIR"),
-        MOUNT_FAILED(Severity.CRITICAL, "the log says why; unmount and mount again: cairn down, then cairn up DIR"),
+        NOT_RUNNING(Severity.CRITICAL, "start it with 'cairn up --state STATE DIR'; its node.log says why it stopped"),
+        NOT_ANSWERING(Severity.CRITICAL, "look at its log; you can always stop it safely with 'cairn down --state STATE', or kill -9"),
+        NOT_MOUNTED(Severity.CRITICAL, "mount it with 'cairn up --state STATE DIR'"),
+        MOUNT_ENDED(Severity.CRITICAL, "the directory was unmounted; mount it again with 'cairn up --state STATE DIR'"),
+        MOUNT_FAILED(Severity.CRITICAL, "the log says why; run 'cairn down --lazy --state STATE', then 'cairn up --state STATE DIR'"),
         SERVER_TROUBLE(Severity.CRITICAL, "do what the message says; the log has details"),
         SERVER_UNREACHABLE(Severity.CRITICAL, "no server answers: look at the log of the quorum slot's node"),
         SLOTS_MISSING(Severity.CRITICAL, "start the named nodes; the volume then continues by itself"),
         SLOT_REMOVED(Severity.WARNING, "the mount keeps working; mount without quorum_slot_nr next time"),
         COMMIT_FAILED(Severity.CRITICAL, "changes are not becoming durable: look at the log for the device or server error"),
-        DATA_DAMAGED(Severity.CRITICAL, "'cairn scrub status' lists the files: restore or delete them, check the disk, and run 'cairn scrub start'"),
+        DATA_DAMAGED(Severity.CRITICAL, "'cairn scrub status DIR' lists the files: restore or delete them, check the disk, and run 'cairn scrub start DIR'"),
         DEVICE_ERROR(Severity.CRITICAL, "look at the log for the device and block, and at the kernel's log for the disk"),
         DEVICE_STALLED(Severity.CRITICAL, "the device does not answer: look at the kernel's log for the disk; nothing is lost, and work continues when it answers"),
         WAITING(Severity.CRITICAL, "the call continues as soon as the named resource is available; if no other condition explains the wait, look at the log"),
@@ -31,13 +38,13 @@ public record Condition(Name name, String what) {
         SLOT_OUT(Severity.WARNING, "free space on that slot's disk, or repair the disk or the named file; the slot then comes back by itself"),
         SLOT_RECOVERING(Severity.WARNING, "keep all other slots running; the slot votes again once it has copied their journal"),
         SLOT_BEHIND(Severity.WARNING, "the slot catches up by itself; if the number grows, restart its node: losing another slot may stop the volume"),
-        METADATA_LOW(Severity.WARNING, "creating files fails with ENOSPC: delete something, or enlarge the device and run 'cairn resize'"),
-        DATA_LOW(Severity.WARNING, "writing new data fails with ENOSPC: delete something, or enlarge the device and run 'cairn resize'"),
+        METADATA_LOW(Severity.WARNING, "creating files fails with ENOSPC: delete something, or enlarge the device and run 'cairn resize DIR'"),
+        DATA_LOW(Severity.WARNING, "writing new data fails with ENOSPC: delete something, or enlarge the device and run 'cairn resize DIR'"),
         WRITE_BACK_FAILED(Severity.WARNING, "remove the cause, then check or restore the files; the log names each of them"),
-        LIMIT_EXCEEDED(Severity.WARNING, "nothing is refused yet: delete something, or raise the limit with: cairn quota set"),
+        LIMIT_EXCEEDED(Severity.WARNING, "nothing is refused yet: delete something, or raise the limit; 'cairn quota list DIR' shows all limits"),
         SNAPSHOT_MISSED(Severity.WARNING, "do what the message says; the server keeps trying"),
-        TIER_TROUBLE(Severity.WARNING, "'cairn tier status' says what is not copied yet, which files cannot be read, and what to do"),
-        NO_AGENT(Severity.WARNING, "if the files are in a tier, start an agent: cairn tier run; 'cairn data-waiting' lists the waiting calls"),
+        TIER_TROUBLE(Severity.WARNING, "'cairn tier status DIR' says what is not copied yet, which files cannot be read, and what to do"),
+        NO_AGENT(Severity.WARNING, "'cairn tier status DIR' says how to start an agent; 'cairn data-waiting DIR' lists the waiting calls"),
         MERGE_BEHIND(Severity.WARNING, "writers are slowed down until merging has caught up");
 
         public final Severity severity;
@@ -66,6 +73,6 @@ public record Condition(Name name, String what) {
         if (name.severity == Severity.CRITICAL) report.setHealth("failed");
         else if (report.getHealth().equals("ok")) report.setHealth("warning");
         return report.addConditions(ConditionReport.newBuilder().setName(name.text())
-                .setSeverity(name.severity.name().toLowerCase(java.util.Locale.ROOT)).setWhat(what).setAction(name.action));
+                .setSeverity(name.severity.name().toLowerCase(java.util.Locale.ROOT)).setWhat(what).setAction(action));
     }
 }

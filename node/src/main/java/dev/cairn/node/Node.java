@@ -33,6 +33,7 @@ final class Node implements AutoCloseable {
     private final long startedNanos = System.nanoTime();
     private final CompletableFuture<Integer> end = new CompletableFuture<>();
     private volatile Path wanted;     // where the volume should be mounted, or null; written under this lock
+    private volatile Path lastDir;    // where it was last asked to mount, or null
     private volatile boolean lost;    // that mount has ended by itself; written under this lock
 
     private AdminHttp http;
@@ -91,6 +92,7 @@ final class Node implements AutoCloseable {
             if (wanted != null && !lost)
                 throw new IllegalStateException(wanted.equals(dir) ? dir + " is mounted already" : "the volume is mounted at " + wanted + " already");
             wanted = dir;
+            lastDir = dir;
             lost = false;
         }
         try {
@@ -171,7 +173,7 @@ final class Node implements AutoCloseable {
         if (started.getCount() > 0) conditions.add(new Condition(Condition.Name.STARTING, "it is about to mount"));
         else if (dir == null && !config.mounts().isEmpty())
             conditions.add(new Condition(Condition.Name.NOT_MOUNTED, "the volume is not mounted"));
-        return NodeStatus.of(report, conditions);
+        return new NodeStatus(advice().complete(NodeStatus.of(report, conditions).report().toBuilder()).build());
     }
 
     private static Condition starting(String what) {
@@ -191,7 +193,14 @@ final class Node implements AutoCloseable {
     NodeReport report() {
         var report = status().report().toBuilder();
         if (volume != null) new VolumeHealth(volume, meters).describe(report);
-        return report.build();
+        return advice().complete(report).build();
+    }
+
+    /// Completes the commands in what this node says.
+    Advice advice() {
+        var advice = Advice.NONE.of(config);
+        var dir = lastDir;
+        return dir == null ? advice : advice.withDir(dir);
     }
 
     @Override

@@ -3,6 +3,7 @@ package dev.cairn.node.cli;
 import com.google.protobuf.MessageOrBuilder;
 import dev.cairn.block.Formats;
 import dev.cairn.linux.FileNames;
+import dev.cairn.node.Advice;
 import dev.cairn.node.cli.archive.ArchiveCommands;
 import dev.cairn.node.cli.files.FileCommands;
 import dev.cairn.node.cli.nodes.NodeCommands;
@@ -18,6 +19,7 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.Map;
 import java.util.OptionalLong;
 import java.util.concurrent.Callable;
 import java.util.function.Supplier;
@@ -84,12 +86,12 @@ public final class Cairn implements Callable<Integer> {
                 .setOverwrittenOptionsAllowed(false)
                 .setParameterExceptionHandler((e, _) -> {
                     var command = e.getCommandLine().getCommandSpec().qualifiedName();
-                    err.println(command + ": " + oneLine(e.getMessage()) + " (see " + command + " --help)");
+                    err.println(command + ": " + completed(e.getCommandLine(), oneLine(e.getMessage())) + " (see " + command + " --help)");
                     if (environment.debug()) e.printStackTrace(err);
                     return USAGE;
                 })
                 .setExecutionExceptionHandler((e, line, _) -> {
-                    err.println(line.getCommandSpec().qualifiedName() + ": " + oneLine(describe(e)));
+                    err.println(line.getCommandSpec().qualifiedName() + ": " + completed(line, oneLine(describe(e))));
                     if (environment.debug()) e.printStackTrace(err);
                     return e instanceof CommandFailure failure ? failure.exitCode() : FAILED;
                 })
@@ -167,6 +169,10 @@ public final class Cairn implements Callable<Integer> {
         };
     }
 
+    private static String completed(CommandLine line, String message) {
+        return line.getCommand() instanceof Subcommand command ? command.advice().complete(message) : message;
+    }
+
     private static String oneLine(String text) {
         return text == null ? "no reason given" : text.strip().replaceAll("\\s*\\R\\s*", " ");
     }
@@ -210,6 +216,16 @@ public final class Cairn implements Callable<Integer> {
         public void print(String format, Object... args) {
             var texts = Arrays.stream(args).map(arg -> arg instanceof Path path ? FileNames.text(path) : arg).toArray();
             environment().out().writeBytes(FileNames.bytes(String.format(java.util.Locale.ROOT, format + "\n", texts)));
+        }
+
+        /// Completes the commands in what this command says. A command that knows its mount or its node adds their paths.
+        public Advice advice() {
+            return new Advice(environment().program(), Map.of());
+        }
+
+        /// As [#print], for a line that names a command.
+        public void advise(String format, Object... args) {
+            print("%s", advice().complete(String.format(java.util.Locale.ROOT, format, args)));
         }
 
         /// The first column is text, the others are numbers.

@@ -1,12 +1,16 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.node.Advice;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.ThisUser;
+import java.io.IOException;
 import java.io.PrintStream;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Map;
 import java.util.OptionalInt;
+import java.util.stream.Stream;
 
 /// What a command sees of the world, so that a test can give it another one.
 ///
@@ -21,6 +25,26 @@ public record Environment(PrintStream out, PrintStream err, Map<String, String> 
     public boolean debug() {
         var value = variables.get("CAIRN_DEBUG");
         return value != null && !value.isEmpty() && !value.equals("0");
+    }
+
+    /// How the user's shell finds this program: by its name, or else by the launcher's path.
+    public String program() {
+        var launcher = System.getProperty("cairn.launcher");
+        if (launcher == null || isOnPath(Path.of(launcher))) {
+            return "cairn";
+        }
+        var path = Path.of(launcher);
+        return cwd.equals(path.getParent()) ? "./" + Advice.quote(path.getFileName()) : Advice.quote(path);
+    }
+
+    private boolean isOnPath(Path launcher) {
+        var found = Stream.of(variables.getOrDefault("PATH", "").split(":"))
+                .map(dir -> Path.of(dir, "cairn")).filter(Files::isExecutable).findFirst();
+        try {
+            return found.isPresent() && Files.isSameFile(found.get(), launcher);
+        } catch (IOException _) {
+            return false;    // the full path is always right
+        }
     }
 
     /// Where the nodes that `cairn mount` starts for a volume keep their state, each in a directory of its own.

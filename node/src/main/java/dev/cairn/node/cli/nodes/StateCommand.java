@@ -1,14 +1,13 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.node.Advice;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.stream.Stream;
 import picocli.CommandLine.Option;
 
 /// A command about the volume of one state directory.
@@ -33,26 +32,24 @@ abstract class StateCommand extends Cairn.Subcommand {
         throw new CommandFailure("the devices are at " + volume.source() + ": run the command there");
     }
 
-    /// A command line for the user to copy: with --state exactly when this one had it.
-    String commandLine(String command) {
-        var launcher = System.getProperty("cairn.launcher");
-        var name = "cairn";
-        if (launcher != null && !isOnPath(launcher)) {
-            var path = Path.of(launcher);
-            name = path.getParent().equals(environment().cwd()) ? "./" + path.getFileName() : launcher;
-        }
-        return name + " " + command + (stateOption == null ? "" : " --state " + stateOption);
+    @Override
+    public Advice advice() {
+        return adviceFor(state());
     }
 
-    /// Whether the shell finds this launcher under the name `cairn`.
-    private boolean isOnPath(String launcher) {
-        var found = Stream.of(environment().variables().getOrDefault("PATH", "").split(":"))
-                .map(dir -> Path.of(dir, "cairn")).filter(Files::isExecutable).findFirst();
+    /// With the paths of that node, as far as its configuration can be read.
+    Advice adviceFor(StateDirectory state) {
+        var advice = super.advice().withState(state.dir());
         try {
-            return found.isPresent() && Files.isSameFile(found.get(), Path.of(launcher));
-        } catch (IOException _) {
-            return false;    // the full path is always right
+            return state.exists() ? advice.of(NodeConfig.load(state.config())) : advice;
+        } catch (NodeConfig.Invalid _) {
+            return advice;    // the message that is being completed may be about this very file
         }
+    }
+
+    /// A command line for the user to copy: with --state exactly when this one had it.
+    String commandLine(String command) {
+        return advice().command(command + (stateOption == null ? "" : " --state STATE"));
     }
 
     abstract static class Printing extends StateCommand {

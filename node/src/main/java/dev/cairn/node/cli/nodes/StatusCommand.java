@@ -38,7 +38,7 @@ final class StatusCommand extends StateCommand.Printing {
         try {
             var status = new NodeClient(running).status();
             if (json) json(status.report());
-            else render(status.report()).forEach(line -> print("%s", line));
+            else render(status.report()).stream().map(adviceFor(state)::complete).forEach(line -> print("%s", line));
             failIf(!status.healthy() || status.has(Condition.Name.STARTING));
         } catch (IOException e) {
             problem(state, new Condition(Condition.Name.NOT_ANSWERING,
@@ -53,13 +53,14 @@ final class StatusCommand extends StateCommand.Printing {
     }
 
     private void problem(StateDirectory state, Condition condition, int code) {
+        var advice = adviceFor(state);
         if (json) {
-            json(condition.addTo(NodeReport.newBuilder().setState(state.dir().toString())));
+            json(advice.complete(condition.addTo(NodeReport.newBuilder().setState(state.dir().toString()))));
         } else {
             print("health     failed");
             print("state      %s", state.dir());
-            print("problem    %s: %s", condition.name().text(), condition.what());
-            print("           what to do: %s", condition.name().action);
+            print("problem    %s: %s", condition.name().text(), advice.complete(condition.what()));
+            print("           what to do: %s", advice.complete(condition.action()));
         }
         exitWith(code);
     }
@@ -73,7 +74,7 @@ final class StatusCommand extends StateCommand.Printing {
             if (!mount.getVersion().isEmpty() && !mount.getVersion().equals(status.getVersion()))
                 lines.add("version    %s on %s".formatted(mount.getVersion(), mount.getNode()));
         if (status.hasFormat()) lines.add("format     " + status.getFormat() + (status.getFormat() < Formats.NEWEST
-                ? "; when every node runs Cairn %s, 'cairn upgrade' raises it to %d".formatted(Formats.programVersion(), Formats.NEWEST) : ""));
+                ? "; when every node runs Cairn %s, 'cairn upgrade DIR' raises it to %d".formatted(Formats.programVersion(), Formats.NEWEST) : ""));
         lines.add("server     %s, %s, %s".formatted(status.hasSlot() ? "slot " + status.getSlot() : "no slot here",
                 status.hasTerm() ? "term " + status.getTerm() : "no term yet", status.getServer()));
         if (status.getSlotsCount() > 1) for (var slot : status.getSlotsList())
@@ -90,7 +91,7 @@ final class StatusCommand extends StateCommand.Printing {
         }
         int waits = status.getVolumeMountsList().stream().mapToInt(mount -> (int) mount.getContentsWaits()).sum();
         long longest = status.getVolumeMountsList().stream().mapToLong(MountsSeen.Mount::getContentsWaitsMillis).max().orElse(0);
-        if (waits > 0) lines.add("archive    %d call%s wait%s for contents, the first for %d s: see cairn data-waiting".formatted(waits, waits == 1 ? "" : "s",
+        if (waits > 0) lines.add("archive    %d call%s wait%s for contents, the first for %d s: see 'cairn data-waiting DIR'".formatted(waits, waits == 1 ? "" : "s",
                 waits == 1 ? "s" : "", longest / 1000));
         for (var mount : status.getVolumeMountsList()) {
             if (status.getMountsList().stream().anyMatch(own -> own.getRid().equals("%016x".formatted(mount.getRid()))) && status.getVolumeMountsCount() == 1) break;
