@@ -111,7 +111,7 @@ class RefusedWritesTest extends OnTwoMounts {
                     failure(view.flush)
                 """)).isEqualTo("ENOSPC True\n".repeat(3));
         Awaitility.await().untilAsserted(() -> assertThat(mounts.a.session.failedWriteBack()).get().asString()
-                .contains(a + "/mapped (inode ", "the volume is full"));
+                .contains(a + "/mapped", "inode ", "the volume is full"));
         assertThat(mounts.a.meters.get("cairn_fuse_failed_write_backs").counter().count()).isPositive();
     }
 

@@ -1,5 +1,6 @@
 package dev.cairn.node;
 
+import com.google.protobuf.Message;
 import com.google.protobuf.MessageOrBuilder;
 import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
@@ -15,7 +16,6 @@ import java.net.InetSocketAddress;
 import java.net.URLDecoder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
-import java.security.MessageDigest;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
@@ -39,6 +39,8 @@ import org.slf4j.LoggerFactory;
 ///     /fence?rid=RID, /slots?do=add|replace|remove&slot=SLOT, /upgrade
 ///                     only with `Authorization: Bearer` and the token of the state directory, which only its owner can
 ///                     read; the answer comes when it is done
+///
+/// Without the token, a report passes through [Redaction], and [HttpGuard] checks the Host of every request but a scrape.
 final class AdminHttp implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(AdminHttp.class);
     private static final String TEXT = "text/plain; version=0.0.4; charset=utf-8";
@@ -50,18 +52,19 @@ final class AdminHttp implements AutoCloseable {
 
     private final HttpServer listener;
     private final Node node;
-    private final byte[] authorization;
+    private final HttpGuard guard;
 
-    private AdminHttp(HttpServer listener, Node node, String token) {
+    private AdminHttp(HttpServer listener, Node node, HttpGuard guard) {
         this.listener = listener;
         this.node = node;
-        authorization = ("Bearer " + token).getBytes(StandardCharsets.UTF_8);
+        this.guard = guard;
     }
 
     static AdminHttp start(NodeConfig.Http config, StateDirectory state, Node node) throws IOException {
+        HttpGuard.limitConnections();
         var listener = listen(config, state);
         if (config.port() == 0) state.rememberPort(listener.getAddress().getPort());
-        var http = new AdminHttp(listener, node, state.token());
+        var http = new AdminHttp(listener, node, new HttpGuard(config, listener.getAddress().getAddress(), state.token()));
         listener.setExecutor(Executors.newVirtualThreadPerTaskExecutor());
         listener.createContext("/", http::handle);
         listener.start();
@@ -125,14 +128,19 @@ final class AdminHttp implements AutoCloseable {
     private Answer answer(HttpExchange exchange) throws IOException {
         var path = exchange.getRequestURI().getPath();
         var order = order(path);
+        // Prometheus may scrape through a proxy or a tunnel of any name, and metrics name no file.
+        if (!path.equals("/metrics") && !guard.acceptsHost(exchange.getRequestHeaders()))
+            return refusal(421, "this port is for its own machine: ask for localhost or an address, or set http.address");
+        // Until its body has been read, the time limit for a request's arrival would also end a long order.
+        exchange.getRequestBody().close();
         return switch (exchange.getRequestMethod()) {
             case "GET", "HEAD" -> switch (path) {
                 case "/metrics" -> new Answer(200, TEXT, node.meters.scrape());
-                case "/status" -> json(200, node.report());
-                case "/health" -> status(NodeStatus::healthy);
+                case "/status" -> report(exchange, 200, node.report());
+                case "/health" -> status(exchange, NodeStatus::healthy);
                 case "/ready" -> {
-                    node.awaitStart(Duration.ofMillis(millis(query(exchange), "within")));
-                    yield status(NodeStatus::ready);
+                    node.awaitStart(Duration.ofMillis(Math.min(millis(query(exchange), "within"), HttpGuard.WAIT_MAX.toMillis())));
+                    yield status(exchange, NodeStatus::ready);
                 }
                 case "/history" -> json(200, node.history.since(millis(query(exchange), "since")));
                 case "/" -> page(exchange);
@@ -197,9 +205,14 @@ final class AdminHttp implements AutoCloseable {
         return json(code, OrderReply.newBuilder().setRefused(why));
     }
 
-    private Answer status(Predicate<NodeStatus> well) {
+    private Answer status(HttpExchange exchange, Predicate<NodeStatus> well) {
         var status = node.status();
-        return json(well.test(status) ? 200 : 503, status.report());
+        return report(exchange, well.test(status) ? 200 : 503, status.report());
+    }
+
+    /// Every answer that needs no token and has more than numbers goes through here.
+    private Answer report(HttpExchange exchange, int code, Message report) {
+        return json(code, authorized(exchange) ? report : Redaction.of(report));
     }
 
     private static Answer json(int code, MessageOrBuilder message) {
@@ -233,8 +246,7 @@ final class AdminHttp implements AutoCloseable {
     }
 
     private boolean authorized(HttpExchange exchange) {
-        var given = exchange.getRequestHeaders().getFirst("Authorization");
-        return given != null && MessageDigest.isEqual(given.getBytes(StandardCharsets.UTF_8), authorization);
+        return guard.hasToken(exchange.getRequestHeaders());
     }
 
     private static long millis(Map<String, String> query, String name) {

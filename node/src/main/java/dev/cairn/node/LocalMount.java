@@ -1,6 +1,7 @@
 package dev.cairn.node;
 
 import dev.cairn.filesystem.TreeUsage;
+import dev.cairn.fuse.calls.FailedWriteBacks;
 import dev.cairn.fuse.calls.Losses;
 import dev.cairn.fuse.mount.FuseSession;
 import dev.cairn.fuse.mount.MountOptions;
@@ -96,7 +97,7 @@ final class LocalMount {
         return client.mount().status();
     }
 
-    Optional<String> failedWriteBack() {
+    Optional<FailedWriteBacks.Latest> failedWriteBack() {
         return session.failedWriteBack();
     }
 

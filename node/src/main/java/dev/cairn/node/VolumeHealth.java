@@ -135,7 +135,8 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         if (status.slowDownPercent() > 0) {
             found.add(new Condition(Name.MERGE_BEHIND, status.slowDownPercent() + " % of allocating operations are delayed"));
         }
-        mount.failedWriteBack().ifPresent(what -> found.add(new Condition(Name.WRITE_BACK_FAILED, what)));
+        mount.failedWriteBack().ifPresent(latest ->
+                found.add(new Condition(Name.WRITE_BACK_FAILED, Redaction.withDetails(latest.text(), latest.path()))));
         mount.scrubber.trouble().ifPresent(what -> found.add(new Condition(Name.DATA_DAMAGED, what)));
     }
 
@@ -144,6 +145,7 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
             return List.of(new Condition(Name.NO_AGENT, "calls wait for contents from an archive, and no tier agent is running"));
         }
         return agents.stream().filter(agent -> !agent.getTrouble().isEmpty()).map(agent -> new Condition(Name.TIER_TROUBLE,
-                "tier %s, %s: %s".formatted(agent.getTier(), agent.getNode(), agent.getTrouble()))).toList();
+                Redaction.withDetails("tier %s has a problem on %s".formatted(agent.getTier(), agent.getNode()), agent.getTrouble())))
+                .toList();
     }
 }

@@ -24,10 +24,15 @@ public final class FailedWriteBacks {
     private static final Duration LOGGED_EVERY = Duration.ofMinutes(1);
     private static final int FILES_MAX = 1000;
 
+    /// @param text names the file by its inode number
+    /// @param path empty if it is not known
+    public record Latest(String text, String path) {}
+
     private static final class Failure {
         final Instant at;
         final Errno cause;
-        volatile String file;
+        final String file;
+        volatile String path = "";
 
         Failure(Instant at, Errno cause, String file) {
             this.at = at;
@@ -66,8 +71,8 @@ public final class FailedWriteBacks {
         if (!isNews(ino, failure)) return;
         var _ = submitter.start("name a file", Hold.READ, null, tx -> Indexes.path(tx, ino, 0, 0)).whenComplete((path, _) -> {
             // A deleted file has only its number, and so has every file of a failed mount.
-            if (path != null) failure.file = mount + "/" + new String(path.bytes(), StandardCharsets.UTF_8) + " (inode " + ino + ")";
-            LOG.error("{}; check or restore the file", failure.text());
+            if (path != null) failure.path = mount + "/" + new String(path.bytes(), StandardCharsets.UTF_8);
+            LOG.error("{}; check or restore {}", failure.text(), path == null ? "the file" : failure.path);
         });
     }
 
@@ -80,10 +85,11 @@ public final class FailedWriteBacks {
     }
 
     /// Describes the latest failure of the last day, and counts the other files.
-    public synchronized Optional<String> recent(Instant now) {
+    public synchronized Optional<Latest> recent(Instant now) {
         failures.values().removeIf(failure -> now.isAfter(failure.at.plus(SHOWN_FOR)));
         if (failures.isEmpty()) return Optional.empty();
         int others = failures.size() - 1;
-        return Optional.of(failures.lastEntry().getValue().text() + (others == 0 ? "" : "; other files with this loss: " + others));
+        var latest = failures.lastEntry().getValue();
+        return Optional.of(new Latest(latest.text() + (others == 0 ? "" : "; other files with this loss: " + others), latest.path));
     }
 }

@@ -5,6 +5,7 @@ import static dev.cairn.fuse.wire.FuseProtocol.*;
 import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.fuse.admin.AdminCall;
 import dev.cairn.fuse.calls.Calls;
+import dev.cairn.fuse.calls.FailedWriteBacks;
 import dev.cairn.fuse.calls.Losses;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.DeviceReaders;
@@ -204,7 +205,7 @@ public final class FuseSession {
     }
 
     /// What programs have stored through mappings and lost within the last day.
-    public Optional<String> failedWriteBack() {
+    public Optional<FailedWriteBacks.Latest> failedWriteBack() {
         return calls.failedWriteBacks.recent(Instant.now());
     }
 

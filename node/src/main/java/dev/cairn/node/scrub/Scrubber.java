@@ -2,6 +2,7 @@ package dev.cairn.node.scrub;
 
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.linux.FileNames;
+import dev.cairn.node.Redaction;
 import dev.cairn.node.text.Json;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.ScrubProgress;
@@ -177,9 +178,10 @@ public final class Scrubber implements AutoCloseable {
         var left = status.getDamageList().stream().filter(one -> !isRepaired(one)).toList();
         var snapshots = left.stream().map(Damage::getSnapshotName).filter(name -> !name.isEmpty()).distinct().toList();
         return left.stream().findFirst()
-                .map(first -> describe(first.toBuilder().clearPathBase64().build())
+                .map(first -> Redaction.withDetails((first.getIno() == 0 ? "metadata" : "inode " + first.getIno()) + " is damaged"
                         + (count == 1 ? "" : " (and %d more)".formatted(count - 1))
-                        + (snapshots.isEmpty() ? "" : "; damaged snapshots: " + String.join(", ", snapshots)))
+                        + (snapshots.isEmpty() ? "" : "; damaged snapshots: " + String.join(", ", snapshots)),
+                        describe(first.toBuilder().clearPathBase64().build())))
                 .or(() -> Optional.of(count + " damaged places are not listed; scrub again"));
     }
 

@@ -129,8 +129,8 @@ record NodeClient(StateDirectory.Running node) {
         connection.setRequestMethod(method);
         connection.setConnectTimeout((int) ANSWER_WITHIN.toMillis());
         connection.setReadTimeout((int) within.toMillis());
+        connection.setRequestProperty("Authorization", "Bearer " + node.token());
         if (method.equals("POST")) {
-            connection.setRequestProperty("Authorization", "Bearer " + node.token());
             connection.setDoOutput(true);
             connection.setFixedLengthStreamingMode(0);
             connection.getOutputStream().close();
