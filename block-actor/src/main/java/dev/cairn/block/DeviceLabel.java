@@ -8,7 +8,9 @@ import java.security.SecureRandom;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
 import java.util.HexFormat;
+import java.util.List;
 import java.util.UUID;
+import java.util.stream.Stream;
 
 /// Who a device is: its volume, its role there, its counterpart, and what must be known before the server's journal is
 /// read. Both labels of a volume say the same but for their role.
@@ -21,9 +23,13 @@ import java.util.UUID;
 /// @param exclusive only one mount at a time
 /// @param compliance not even root shortens a retention
 /// @param format see [Formats]
+/// @param leftOut ids of the nodes that a change of the secret has left out, the latest last
 public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Part data, Instant created,
-        SlotTable slots, boolean journalBorn, long dataAllocZoneBlocks, String secret, boolean exclusive, boolean compliance, int format) {
+        SlotTable slots, boolean journalBorn, long dataAllocZoneBlocks, String secret, boolean exclusive, boolean compliance, int format,
+        List<String> leftOut) {
     private static final int SECRET_BYTES = 32;
+    /// So many node ids of 64 characters leave room for the rest of a label.
+    private static final int LEFT_OUT_MAX = 16;
     public static final int METADATA_BLOCK_BYTES = MetadataBlock.BYTES;
     public static final int DATA_BLOCK_BYTES = 4096;
 
@@ -71,6 +77,13 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
 
     public DeviceLabel {
         created = created.truncatedTo(ChronoUnit.MILLIS);      // as it is stored, so a label read equals the one written
+        leftOut = List.copyOf(leftOut);
+    }
+
+    /// The label of a volume that has left out no node.
+    public DeviceLabel(Role role, long fsid, long sequence, Part metadata, Part data, Instant created, SlotTable slots, boolean journalBorn,
+            long dataAllocZoneBlocks, String secret, boolean exclusive, boolean compliance, int format) {
+        this(role, fsid, sequence, metadata, data, created, slots, journalBorn, dataAllocZoneBlocks, secret, exclusive, compliance, format, List.of());
     }
 
     public Part part(Role of) {
@@ -80,28 +93,42 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
     /// The same volume's label for the device of this role.
     public DeviceLabel withRole(Role other) {
         return new DeviceLabel(other, fsid, sequence, metadata, data, created, slots, journalBorn,
-                dataAllocZoneBlocks, secret, exclusive, compliance, format);
+                dataAllocZoneBlocks, secret, exclusive, compliance, format, leftOut);
     }
 
     DeviceLabel withJournalBorn() {
-        return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, slots, true, dataAllocZoneBlocks, secret, exclusive, compliance, format);
+        return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, slots, true, dataAllocZoneBlocks, secret, exclusive, compliance, format, leftOut);
     }
 
     DeviceLabel withBlocks(long metadataBlocks, long dataBlocks) {
         return new DeviceLabel(role, fsid, sequence + 1, metadata.withBlocks(metadataBlocks), data.withBlocks(dataBlocks),
-                created, slots, journalBorn, dataAllocZoneBlocks, secret, exclusive, compliance, format);
+                created, slots, journalBorn, dataAllocZoneBlocks, secret, exclusive, compliance, format, leftOut);
     }
 
     DeviceLabel withSlots(SlotTable next) {
-        return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, next, journalBorn, dataAllocZoneBlocks, secret, exclusive, compliance, format);
+        return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, next, journalBorn, dataAllocZoneBlocks, secret, exclusive, compliance, format, leftOut);
     }
 
     DeviceLabel withFormat(int next) {
         return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, slots, journalBorn, dataAllocZoneBlocks,
-                secret.isEmpty() ? newSecret() : secret, exclusive, compliance, next);
+                secret.isEmpty() ? newSecret() : secret, exclusive, compliance, next, leftOut);
     }
 
-    static String newSecret() {
+    DeviceLabel withSecret(String next, List<String> alsoLeftOut) {
+        var all = Stream.concat(leftOut.stream().filter(node -> !alsoLeftOut.contains(node)), alsoLeftOut.stream()).toList();
+        return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, slots, journalBorn, dataAllocZoneBlocks, next, exclusive, compliance,
+                format, all.subList(Math.max(0, all.size() - LEFT_OUT_MAX), all.size()));
+    }
+
+    /// What other nodes are told. From format 4 on the secret can change, and a node with the former one must not learn the new one.
+    /// Zeros take its place, because a label without a secret reads as format 1.
+    public DeviceLabel forOtherNodes() {
+        if (format < Formats.V4) return this;
+        return new DeviceLabel(role, fsid, sequence, metadata, data, created, slots, journalBorn, dataAllocZoneBlocks, "00".repeat(SECRET_BYTES),
+                exclusive, compliance, format, List.of());
+    }
+
+    public static String newSecret() {
         var bytes = new byte[SECRET_BYTES];
         new SecureRandom().nextBytes(bytes);
         return HexFormat.of().formatHex(bytes);
@@ -123,6 +150,7 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
                 .setJournalBorn(journalBorn).setDataAllocZoneBlocks(dataAllocZoneBlocks)
                 .setSecret(ByteString.copyFrom(HexFormat.of().parseHex(secret))).setExclusive(exclusive).setCompliance(compliance).setSlots(slots.toMessage());
         if (format > Formats.V2) message.setFormat(format);
+        message.addAllLeftOut(leftOut);
         return format == Formats.V1 ? Format1Label.toBytes(message.build()) : message.build().toByteArray();
     }
 
@@ -152,7 +180,7 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
                     fromMessage(Role.METADATA, message.getMetadata()), fromMessage(Role.DATA, message.getData()),
                     Instant.ofEpochMilli(message.getCreatedUnixMillis()), SlotTable.of(message.getSlots()), message.getJournalBorn(),
                     message.getDataAllocZoneBlocks(), HexFormat.of().formatHex(message.getSecret().toByteArray()), message.getExclusive(), message.getCompliance(),
-                    Formats.ofField(message.getFormat()));
+                    Formats.ofField(message.getFormat()), message.getLeftOutList());
         } catch (InvalidProtocolBufferException e) {
             throw new IllegalArgumentException("is not a label message: " + e.getMessage(), e);
         }

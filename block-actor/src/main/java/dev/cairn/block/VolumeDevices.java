@@ -10,7 +10,8 @@ import java.util.function.UnaryOperator;
 /// The two devices of one volume, open, locked for this process, and known to belong together.
 public final class VolumeDevices implements AutoCloseable {
     private final LocalDevice metadata, data;
-    private DeviceLabel label;
+    /// Read without the lock, which is held while a device may hang.
+    private volatile DeviceLabel label;
 
     private VolumeDevices(LocalDevice metadata, LocalDevice data, DeviceLabel label) {
         this.metadata = metadata;
@@ -127,7 +128,7 @@ public final class VolumeDevices implements AutoCloseable {
         return data;
     }
 
-    public synchronized DeviceLabel label() {
+    public DeviceLabel label() {
         return label;
     }
 
@@ -159,6 +160,14 @@ public final class VolumeDevices implements AutoCloseable {
     /// Writes new addresses of slots to both labels, see [SlotTable#at]. No node of the volume may run.
     public synchronized void move(List<QuorumSlot> moved) throws DeviceException {
         change(now -> now.withSlots(now.slots().at(moved)));
+    }
+
+    /// Writes a secret to both labels, and adds nodes to those that are left out.
+    ///
+    /// @throws DeviceException when the labels do not have the secret `before` any more; nothing has changed then
+    public synchronized void changeSecret(String before, String next, List<String> leftOut) throws DeviceException {
+        if (!reread().secret().equals(before)) throw new DeviceException("another command has changed the secret at the same moment; try again");
+        change(now -> now.withSecret(next, leftOut));
     }
 
     /// Writes a higher format to both labels. Programs that do not know it refuse the devices from then on.

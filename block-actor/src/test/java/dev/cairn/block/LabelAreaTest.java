@@ -49,8 +49,11 @@ class LabelAreaTest {
         for (int nr = 0; nr <= QuorumSlot.NR_MAX; nr++)
             slots.add(new QuorumSlot(nr, "2001:db8:1111:2222:3333:4444:5555:" + nr, 65535, Long.MAX_VALUE));
         var small = label(Role.DATA, -1);
-        var large = new DeviceLabel(Role.DATA, -1, Long.MAX_VALUE, small.metadata(), small.data(), small.created(), new SlotTable(Long.MAX_VALUE, slots),
+        var large = new DeviceLabel(Role.DATA, -1, Long.MAX_VALUE - 1, small.metadata(), small.data(), small.created(), new SlotTable(Long.MAX_VALUE, slots),
                 true, Long.MAX_VALUE, DeviceLabel.newSecret(), true, true, Formats.NEWEST);
+        var nodes = java.util.stream.IntStream.range(0, 100).mapToObj("%064d"::formatted).toList();
+        large = large.withSecret(DeviceLabel.newSecret(), nodes);
+        assertThat(large.leftOut()).as("the latest nodes that were left out").isEqualTo(nodes.subList(84, 100));
         var device = device();
         LabelArea.write(device, large);
         assertThat(LabelArea.read(device)).isEqualTo(large);
