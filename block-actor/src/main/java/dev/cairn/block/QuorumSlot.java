@@ -3,6 +3,8 @@ package dev.cairn.block;
 import io.netty.util.NetUtil;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
+import java.net.UnknownHostException;
+import java.util.stream.Stream;
 
 /// A member of the volume's quorum, as mkfs or `cairn quorum` was told; see [SlotTable].
 ///
@@ -12,6 +14,7 @@ import java.net.InetSocketAddress;
 /// @param since   version of the table that brought it: tells it from an earlier slot of its number, whose machine may come back
 public record QuorumSlot(int nr, String address, int port, long since) {
     public static final int NR_MAX = 14;
+    public static final int DEFAULT_PORT = 12345;
 
     public QuorumSlot {
         if (nr < 0 || nr > NR_MAX)
@@ -31,16 +34,27 @@ public record QuorumSlot(int nr, String address, int port, long since) {
         this(nr, address, port, 0);
     }
 
-    /// Reads `NR,ADDR,PORT`. @throws IllegalArgumentException saying in words what is wrong
+    /// Reads `NR,HOST[,PORT]`. A host name is looked up now, and the slot keeps the address.
+    ///
+    /// @throws IllegalArgumentException saying in words what is wrong
     public static QuorumSlot parse(String text) {
         var parts = text.split(",", -1);
-        if (parts.length != 3)
-            throw new IllegalArgumentException("quorum slot '" + text + "' is not NR,ADDR,PORT, as 0,127.0.0.1,12345");
+        if (parts.length < 2 || parts.length > 3 || parts[1].isEmpty())
+            throw new IllegalArgumentException("quorum slot '" + text + "' is not NR,ADDR,PORT or NR,ADDR, as 0,127.0.0.1,12345");
         try {
-            return new QuorumSlot(Integer.parseInt(parts[0]), parts[1], Integer.parseInt(parts[2]));
+            int nr = Integer.parseInt(parts[0]), port = parts.length == 3 ? Integer.parseInt(parts[2]) : DEFAULT_PORT;
+            return new QuorumSlot(nr, addressOf(InetAddress.getAllByName(parts[1])), port);
         } catch (NumberFormatException e) {
             throw new IllegalArgumentException("quorum slot '" + text + "': number and port must be decimal numbers", e);
+        } catch (UnknownHostException e) {
+            throw new IllegalArgumentException("quorum slot '%s': '%s' is neither a numeric IPv4 or IPv6 address nor a known host name"
+                    .formatted(text, parts[1]), e);
         }
+    }
+
+    /// Many machines resolve their own name to a loopback address as well, which is of no use to the others.
+    static String addressOf(InetAddress... found) {
+        return Stream.of(found).filter(address -> !address.isLoopbackAddress()).findFirst().orElse(found[0]).getHostAddress();
     }
 
     /// Whether only its own machine can reach it.

@@ -187,10 +187,12 @@ class VolumeFormatTest {
         refused(request(false, false, new QuorumSlot(1, "::1", 1), new QuorumSlot(2, "0:0:0:0:0:0:0:1", 1)),
                 "same address");
         for (var text : List.of("15,127.0.0.1,1", "-1,127.0.0.1,1", "0,127.0.0.1,0", "0,127.0.0.1,65536",
-                "0,localhost,1", "0,,1", "0,127.0.0.1", "x,127.0.0.1,1", "0,1.2.3.4,y", "0,1.2.3.4,5,6", ""))
+                "0,[no-host],1", "0,,1", "0", "0,127.0.0.1,", "x,127.0.0.1,1", "0,1.2.3.4,y", "0,1.2.3.4,5,6", ""))
             assertThatThrownBy(() -> QuorumSlot.parse(text)).isInstanceOf(IllegalArgumentException.class)
                     .hasMessageContaining("slot");
         assertThat(QuorumSlot.parse("3,127.0.0.1,99")).isEqualTo(new QuorumSlot(3, "127.0.0.1", 99));
+        assertThat(QuorumSlot.parse("3,localhost")).matches(QuorumSlot::isLoopback).extracting(QuorumSlot::port).isEqualTo(12345);
+        assertThat(QuorumSlot.addressOf(java.net.InetAddress.ofLiteral("127.0.1.1"), java.net.InetAddress.ofLiteral("10.0.0.1"))).isEqualTo("10.0.0.1");
     }
 
     @Test

@@ -36,7 +36,7 @@ import org.slf4j.LoggerFactory;
 ///     GET  /history   [?since=MILLIS] the samples that the page draws, as JSON
 ///     POST /mount?dir=DIR, /unmount?dir=DIR[&lazy=true], /sync, /check[?recount=true], /stop[?lazy=true], /resize[?meta=BYTES][&data=BYTES],
 ///     /scrub?do=start|status|stop[&rate=BYTES][&restart=true],
-///     /fence?rid=RID, /slots?do=add|replace|remove&slot=SLOT, /upgrade
+///     /fence?rid=RID, /fence?slot=NR, /slots?do=add|replace|remove&slot=SLOT, /upgrade
 ///                     only with `Authorization: Bearer` and the token of the state directory, which only its owner can
 ///                     read; the answer comes when it is done
 ///
@@ -106,7 +106,7 @@ final class AdminHttp implements AutoCloseable {
             try {
                 answer = answer(exchange);
             } catch (IOException | QuorumException | IllegalStateException | IllegalArgumentException refused) {
-                answer = refusal(409, refused.getMessage());
+                answer = refusal(409, node.advice().complete(String.valueOf(refused.getMessage())));
             } catch (RuntimeException | Error e) {
                 LOG.error("HTTP {} {} failed", exchange.getRequestMethod(), exchange.getRequestURI(), e);
                 answer = refusal(500, e.toString());
@@ -170,7 +170,8 @@ final class AdminHttp implements AutoCloseable {
             case "/check" -> query -> orders().check(flag(query, "recount"));
             case "/resize" -> query -> orders().resize(bytes(query, "meta"), bytes(query, "data"));
             case "/fence" -> query -> {
-                orders().fence(rid(query));
+                if (query.containsKey("slot")) orders().fenceSlot(Integer.parseInt(query.get("slot")));
+                else orders().fenceMount(rid(query));
                 return done(Optional.empty());
             };
             case "/upgrade" -> _ -> orders().upgrade();

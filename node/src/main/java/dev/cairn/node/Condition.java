@@ -24,7 +24,7 @@ public record Condition(Name name, String what, String action) {
         MOUNT_FAILED(Severity.CRITICAL, "the log says why; run 'cairn down --lazy --state STATE', then 'cairn up --state STATE DIR'"),
         SERVER_TROUBLE(Severity.CRITICAL, "do what the message says; the log has details"),
         SERVER_UNREACHABLE(Severity.CRITICAL, "no server answers: look at the log of the quorum slot's node"),
-        SLOTS_MISSING(Severity.CRITICAL, "start the named nodes; the volume then continues by itself"),
+        SLOTS_MISSING(Severity.CRITICAL, "start the missing nodes, or repair the network to them; the volume then continues by itself"),
         SLOT_REMOVED(Severity.WARNING, "the mount keeps working; mount without quorum_slot_nr next time"),
         COMMIT_FAILED(Severity.CRITICAL, "changes are not becoming durable: look at the log for the device or server error"),
         DATA_DAMAGED(Severity.CRITICAL, "'cairn scrub status DIR' lists the files: restore or delete them, check the disk, and run 'cairn scrub start DIR'"),
@@ -35,6 +35,8 @@ public record Condition(Name name, String what, String action) {
         CHANGES_LOST(Severity.WARNING,
                 "the mount works again, and what was fsynced is safe: write the other changes again; the log lists the inodes"),
         SLOT_DOWN(Severity.WARNING, "start the named node: losing another slot may stop the volume"),
+        SLOTS_CUT(Severity.WARNING, "repair the network or the firewall between the two, for each slot's port and the next two: "
+                + "losing another slot may stop the volume"),
         SLOT_OUT(Severity.WARNING, "free space on that slot's disk, or repair the disk or the named file; the slot then comes back by itself"),
         SLOT_RECOVERING(Severity.WARNING, "keep all other slots running; the slot votes again once it has copied their journal"),
         SLOT_BEHIND(Severity.WARNING, "the slot catches up by itself; if the number grows, restart its node: losing another slot may stop the volume"),

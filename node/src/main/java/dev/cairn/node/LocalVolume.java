@@ -92,6 +92,7 @@ final class LocalVolume {
                     var fencing = new NodeFencing(local.label().slots().isShared(), () -> node.join().voters(), slot, identity, neighbours, local::fence, fence);
                     node.complete(QuorumNode.start(quorumSettings(slot, state, local, fencing), mounts.join()));
                     node.join().believe(neighbours);
+                    node.join().watchSlots(identity, neighbours);
                     server = node.join();
                 } else server = guest(local.label(), List.of(), mounts.join());
                 opened.push(server::stop);
@@ -106,7 +107,7 @@ final class LocalVolume {
             devices.start(server.system(), meters);
             var label = devices.label();
             state.keepSecret(VolumeSecret.of(label));
-            var service = new NodeService(() -> new NodeService.Description(devices.label(), server.waitsFor()), neighbours, devices::fence);
+            var service = new NodeService(() -> new NodeService.Description(devices.label(), server), neighbours, devices::fence);
             var door = Optional.<SlotDoor>empty();
             if (config.slot().isPresent()) {
                 door = Optional.of(SlotDoor.open(label, config.slot().getAsInt(), server, devices.metadata(), devices.data(), service, neighbours, identity));

@@ -64,8 +64,6 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
     /// @param hosts  HOST or HOST:PORT, with the port that mkfs was given for the slot
     /// @param secret a file with what `cairn secret` has printed
     public record Served(List<String> hosts, Path secret) implements Volume {
-        private static final int PORT = 12345;
-
         public Served {
             hosts = List.copyOf(hosts);
             absolute(secret, "volume.secret");
@@ -82,7 +80,7 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
             // An IPv6 address is in brackets.
             var parts = HOST.matcher(text);
             if (!parts.matches()) throw new Invalid("'" + text + "' is not a host: want HOST or HOST:PORT, an IPv6 address in brackets");
-            int port = parts.group("port") == null ? PORT : Integer.parseInt(parts.group("port"));
+            int port = parts.group("port") == null ? QuorumSlot.DEFAULT_PORT : Integer.parseInt(parts.group("port"));
             if (port < 1 || port > 65535) throw new Invalid("'" + text + "': want a port from 1 to 65535");
             var name = parts.group("v6") == null ? parts.group("name") : parts.group("v6");
             return InetSocketAddress.createUnresolved(name, QuorumSlot.linkPort(port));

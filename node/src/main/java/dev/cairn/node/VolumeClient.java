@@ -13,6 +13,7 @@ import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.client.MountClient;
+import dev.cairn.transaction.mount.MountStatus;
 import dev.cairn.transaction.mount.Operation;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
@@ -37,7 +38,7 @@ import org.slf4j.LoggerFactory;
 /// @param listener   hears of locks and lease; nobody else, as long as it serves no kernel
 record VolumeClient(MountClient mount, KernelListener listener) {
     private static final Logger LOG = LoggerFactory.getLogger(VolumeClient.class);
-    private static final Duration REGISTERED_WITHIN = Duration.ofSeconds(60);
+    private static final Duration REGISTERED_WITHIN = Duration.ofSeconds(60), LOOK_AGAIN = Duration.ofSeconds(1);
     /// What a power cut may cost those who do not sync.
     private static final Duration COMMIT_INTERVAL = Duration.ofSeconds(5);
     /// Uncommitted items beside the cache and everything else in the heap.
@@ -72,12 +73,14 @@ record VolumeClient(MountClient mount, KernelListener listener) {
             // volume must mount.
             var now = Time.now();
             var old = new AtomicBoolean();
-            client.run("make-root", Operation.Hold.MODIFY, tx -> {
+            var root = mount.start("make-root", Operation.Hold.MODIFY, null, tx -> {
                 tx.lockInode(Inode.ROOT_INO, LockMode.WRITE);
                 old.set(Format1Items.remain(tx));
                 if (!old.get()) Namespace.makeRoot(tx, now, ThisUser.uid(), ThisUser.gid());
-            }, REGISTERED_WITHIN,
-                    () -> "the volume's root directory cannot be read from " + devices.metadata().name() + "; the log says which block");
+                return null;
+            });
+            client.awaitRoot(root, who, server, new ServerQuestion(server.system(), devices.label().fsid()), cancelled);
+            await(root, Duration.ZERO, () -> "the volume's root directory cannot be read from " + devices.metadata().name() + "; the log says which block");
             if (old.get()) Format1Conversion.items(client, () -> {
                 if (devices instanceof LocalDevices local) new ServerQuestion(server.system(), local.label().fsid())
                         .resize(Resize.newBuilder().setMetadataBlocks(local.capacity().getMetadataBlocks()).build(), REGISTERED_WITHIN);
@@ -88,6 +91,22 @@ record VolumeClient(MountClient mount, KernelListener listener) {
         } catch (IOException | RuntimeException e) {
             mount.stop();
             throw e;
+        }
+    }
+
+    /// Returns when the operation has ended, well or not. A dead machine may hold the root's lock. That wait has no limit, because
+    /// `status` and the command that mounts say how to end it.
+    private void awaitRoot(CompletableFuture<?> root, String who, ServerAccess server, ServerQuestion question, BooleanSupplier cancelled)
+            throws IOException {
+        long latest = System.nanoTime() + REGISTERED_WITHIN.toNanos();
+        while (!root.handle((_, _) -> true).completeOnTimeout(false, LOOK_AGAIN.toMillis(), TimeUnit.MILLISECONDS).join()) {
+            if (cancelled.getAsBoolean()) throw new CancellationException("the node was stopped before " + who + " was mounted");
+            boolean blocked = server.waitsFor().isPresent() || question.mounts(LOOK_AGAIN)
+                    .thenApply(seen -> seen.getMountsList().stream().anyMatch(other -> !other.getInTheWay().isEmpty()))
+                    .exceptionally(_ -> false).toCompletableFuture().join();
+            if (blocked) latest = System.nanoTime() + REGISTERED_WITHIN.toNanos();
+            if (System.nanoTime() - latest > 0) throw new IOException("%s cannot be mounted: %s".formatted(who, mount.status().waits().stream()
+                    .map(MountStatus.Wait::text).findFirst().orElse("the root directory was not read within " + REGISTERED_WITHIN.toSeconds() + " s")));
         }
     }
 

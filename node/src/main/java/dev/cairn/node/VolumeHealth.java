@@ -9,6 +9,7 @@ import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.quorum.QuorumStatus;
+import dev.cairn.quorum.server.Fencing;
 import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.transaction.mount.MountStatus;
 import io.micrometer.core.instrument.Counter;
@@ -94,11 +95,21 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
     private void addOfSlots(List<Condition> found) {
         var slots = volume.server().slots();
         volume.server().waitsFor().map(why -> new Condition(Name.SLOTS_MISSING, why))
-                .or(() -> slots.flatMap(QuorumStatus::missing).map(why -> new Condition(Name.SLOT_DOWN, why))).ifPresent(found::add);
+                .or(() -> slots.flatMap(this::slotDown)).ifPresent(found::add);
+        slots.flatMap(QuorumStatus::cuts).ifPresent(why -> found.add(new Condition(Name.SLOTS_CUT, why)));
         slots.ifPresent(quorum -> quorum.troubles().forEach(trouble -> found.add(Condition.of(trouble))));
         slots.flatMap(QuorumStatus::behind).ifPresent(why -> found.add(new Condition(Name.SLOT_BEHIND, why)));
         volume.lostSlot().ifPresent(lost -> found.add(new Condition(Name.SLOT_REMOVED,
                 "slot %d has been removed from the volume, or replaced".formatted(lost.nr()))));
+    }
+
+    private Optional<Condition> slotDown(QuorumStatus quorum) {
+        var action = quorum.silent().stream()
+                .map(slot -> ". If the machine of slot %d is off, confirm that with %s, so that nobody waits for it"
+                        .formatted(slot.nr(), Fencing.confirmation(slot.nr(), volume.devices().label().fsid())))
+                .reduce(Name.SLOT_DOWN.action, String::concat);
+        return quorum.missing().map(why -> new Condition(Name.SLOT_DOWN, why,
+                quorum.silent().isEmpty() ? "wait; if the slot does not join, its node's log says why" : action));
     }
 
     private static void addOfServer(ServerStatus server, List<Condition> found) {

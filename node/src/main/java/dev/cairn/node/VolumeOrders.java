@@ -2,13 +2,16 @@ package dev.cairn.node;
 
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.DeviceUser;
+import dev.cairn.block.QuorumSlot;
 import dev.cairn.proto.CheckReport;
+import dev.cairn.proto.FenceMount;
 import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.Resize;
 import dev.cairn.proto.Resized;
 import dev.cairn.proto.SlotsChanged;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotChange;
+import dev.cairn.quorum.state.SlotId;
 import dev.cairn.transaction.CommittedItems;
 import java.io.IOException;
 import java.time.Duration;
@@ -44,9 +47,23 @@ record VolumeOrders(LocalVolume volume) {
         return done;
     }
 
-    void fence(long rid) {
-        volume.question().fence(rid, ANSWERED_WITHIN);
+    void fenceMount(long rid) {
+        volume.question().fence(FenceMount.newBuilder().setRid(rid).build(), ANSWERED_WITHIN);
         LOG.warn("the operator confirmed that the machine of mount {} is off; its locks and space are released", "%016x".formatted(rid));
+    }
+
+    void fenceSlot(int nr) {
+        var table = volume.server().table();
+        var slot = table.slot(nr).orElseThrow(() -> new QuorumException("the volume has no slot " + nr));
+        if (!table.isShared()) {
+            throw new QuorumException("slot %d is the volume's only one, so nobody can go on without it: start its node".formatted(nr));
+        }
+        fence(slot);
+    }
+
+    private void fence(QuorumSlot slot) {
+        volume.question().fence(FenceMount.newBuilder().setSlot(SlotId.of(slot).toMessage()).build(), ANSWERED_WITHIN);
+        LOG.warn("the operator confirmed that the machine of slot {} at {} is off", slot.nr(), slot.hostAndPort());
     }
 
     FormatRaised upgrade() throws IOException {
@@ -55,10 +72,18 @@ record VolumeOrders(LocalVolume volume) {
         return raised;
     }
 
+    /// Replacing or removing a slot that is down also confirms that its machine is off.
     SlotsChanged change(SlotChange change) {
+        var down = volume.server().slots().stream().flatMap(quorum -> quorum.silent().stream())
+                .filter(slot -> slot.nr() == change.nr()).findFirst();
         var changed = volume.server().change(change, SLOTS_CHANGED_WITHIN);
         LOG.info("the volume has these quorum slots now: {}", String.join("  ", changed.getSlotsList()));
-        return changed;
+        try {
+            down.ifPresent(this::fence);
+            return changed.toBuilder().setFenced(down.isPresent()).build();
+        } catch (QuorumException e) {
+            return changed.toBuilder().setNotFenced(e.getMessage()).build();
+        }
     }
 
     /// Commits, and checks the volume as of then. Merges go on meanwhile. The blocks that they free rest for a while before they are

@@ -3,6 +3,7 @@ package dev.cairn.quorum;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
 import dev.cairn.quorum.journal.SlotTrouble;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
@@ -15,7 +16,8 @@ import java.util.stream.Stream;
 /// @param server the slot that hosts the volume's server; empty while there is none
 /// @param term   of the latest server that was heard; 0: none yet
 /// @param troubles of slots that are up
-public record QuorumStatus(List<Slot> slots, OptionalInt leader, OptionalInt server, long term, List<SlotTrouble> troubles) {
+/// @param reach  which slots run, in the cluster or not, and which cannot reach each other
+public record QuorumStatus(List<Slot> slots, OptionalInt leader, OptionalInt server, long term, List<SlotTrouble> troubles, SlotReach reach) {
     /// @param up    it is in the cluster and answers
     /// @param votes  it has caught up with the others since it was added
     /// @param behind journal entries that it has not heard of yet
@@ -30,19 +32,45 @@ public record QuorumStatus(List<Slot> slots, OptionalInt leader, OptionalInt ser
         troubles = troubles.stream().filter(trouble -> up.contains(trouble.slot())).toList();
     }
 
+    public QuorumStatus(List<Slot> slots, OptionalInt leader, OptionalInt server, long term, List<SlotTrouble> troubles) {
+        this(slots, leader, server, term, troubles, SlotReach.UNKNOWN);
+    }
+
     /// The slot runs, but its journal counts towards no majority.
     public boolean isOut(int slot) {
         return troubles.stream().anyMatch(trouble -> trouble.slot() == slot && trouble.health() != SlotMark.Health.CATCHING_UP);
     }
 
+    /// The slots that no slot reaches, as far as this one knows.
+    public List<QuorumSlot> silent() {
+        return slots.stream().filter(slot -> !slot.up && !reach.running().contains(slot.slot.nr())).map(Slot::slot).toList();
+    }
+
     /// Which slots are missing, and what that means; empty when all are there.
     public Optional<String> missing() {
-        var missing = slots.stream().filter(slot -> !slot.up).map(slot -> "slot %d at %s"
-                .formatted(slot.slot.nr(), slot.slot.hostAndPort())).collect(Collectors.joining(", "));
-        if (missing.isEmpty()) return Optional.empty();
+        var silent = silent();
+        var outside = slots.stream().filter(slot -> !slot.up).map(Slot::slot).filter(slot -> !silent.contains(slot)).toList();
+        var parts = new ArrayList<String>();
+        if (!silent.isEmpty()) parts.add("missing: " + named(silent));
+        if (!outside.isEmpty()) parts.add("running, but not in a cluster with this slot yet: " + named(outside));
+        if (parts.isEmpty()) return Optional.empty();
         boolean served = slots.stream().anyMatch(slot -> slot.up && server.equals(OptionalInt.of(slot.slot.nr())));
-        return Optional.of(hasMajority() ? "missing: %s. %s".formatted(missing, served ? "The volume is served without it" : "The others choose a server among them")
-                : "missing: %s. The volume is served when %d of its %d slots run".formatted(missing, majority(), voters()));
+        var meaning = hasMajority() ? served ? "The volume is served without it" : "The others choose a server among them"
+                : slots.stream().filter(slot -> slot.votes && !silent.contains(slot.slot)).count() >= majority()
+                ? "This node continues when it has joined them" : "The volume is served when %d of its %d slots run".formatted(majority(), voters());
+        return Optional.of(String.join("; ", parts) + ". " + meaning);
+    }
+
+    /// Which running slots cannot reach each other; empty when all can.
+    public Optional<String> cuts() {
+        return reach.cuts().stream().map(cut -> slots.stream().map(Slot::slot).filter(slot -> cut.has(slot.nr())).toList())
+                .filter(pair -> pair.size() == 2)
+                .map(pair -> "%s and %s both run, but cannot reach each other".formatted(named(pair.subList(0, 1)), named(pair.subList(1, 2))))
+                .reduce((one, next) -> one + "; " + next);
+    }
+
+    private static String named(List<QuorumSlot> some) {
+        return some.stream().map(slot -> "slot %d at %s".formatted(slot.nr(), slot.hostAndPort())).collect(Collectors.joining(", "));
     }
 
     /// Slots that are there, but do not hear the journal: one that is lost now may stop the volume.

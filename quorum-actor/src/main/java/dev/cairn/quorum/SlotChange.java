@@ -9,10 +9,23 @@ import java.util.stream.Collectors;
 
 /// One change of the volume's quorum slots, as an operator asks for it, and what speaks against it. No clock, no I/O.
 public sealed interface SlotChange {
-    record Add(QuorumSlot slot) implements SlotChange {}
+    /// The number of the slot that changes.
+    int nr();
+
+    record Add(QuorumSlot slot) implements SlotChange {
+        @Override
+        public int nr() {
+            return slot.nr();
+        }
+    }
 
     /// Another address, or a slot that begins anew at the same one: its journal was lost.
-    record Replace(QuorumSlot slot) implements SlotChange {}
+    record Replace(QuorumSlot slot) implements SlotChange {
+        @Override
+        public int nr() {
+            return slot.nr();
+        }
+    }
 
     record Remove(int nr) implements SlotChange {}
 
@@ -40,7 +53,7 @@ public sealed interface SlotChange {
         var next = switch (this) {
             case Add(var slot) -> {
                 now.slot(slot.nr()).ifPresent(there -> {
-                    throw new QuorumException("slot %d is there already, at %s port %d. To move it: cairn quorum replace %s"
+                    throw new QuorumException("slot %d is there already, at %s port %d. To move it, run 'cairn quorum replace %s DIR'"
                             .formatted(there.nr(), there.address(), there.port(), slot));
                 });
                 yield with(now, slot);
@@ -60,7 +73,7 @@ public sealed interface SlotChange {
         var here = next.all().stream().filter(QuorumSlot::isLoopback).findFirst();
         var elsewhere = next.all().stream().filter(slot -> !slot.isLoopback()).findFirst();
         if (here.isPresent() && elsewhere.isPresent() && !(this instanceof Remove)) throw new QuorumException(
-                "slot %d at %s cannot be reached from the machine of slot %d. Move it first: cairn quorum replace %d,ADDR,%d"
+                "slot %d at %s cannot be reached from the machine of slot %d. Move it first to an address that can: 'cairn quorum replace %d,ADDR,%d DIR'"
                         .formatted(here.get().nr(), here.get().address(), elsewhere.get().nr(), here.get().nr(), here.get().port()));
         return next;
     }

@@ -19,7 +19,6 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
-import java.util.Map;
 import java.util.OptionalLong;
 import java.util.concurrent.Callable;
 import java.util.function.Supplier;
@@ -220,7 +219,7 @@ public final class Cairn implements Callable<Integer> {
 
         /// Completes the commands in what this command says. A command that knows its mount or its node adds their paths.
         public Advice advice() {
-            return new Advice(environment().program(), Map.of());
+            return environment().advice();
         }
 
         /// As [#print], for a line that names a command.

@@ -27,8 +27,12 @@ public record Environment(PrintStream out, PrintStream err, Map<String, String> 
         return value != null && !value.isEmpty() && !value.equals("0");
     }
 
-    /// How the user's shell finds this program: by its name, or else by the launcher's path.
-    public String program() {
+    /// Advice that names this program as the user's shell finds it, and knows no paths yet.
+    public Advice advice() {
+        return new Advice(program(), Map.of());
+    }
+
+    private String program() {
         var launcher = System.getProperty("cairn.launcher");
         if (launcher == null || isOnPath(Path.of(launcher))) {
             return "cairn";

@@ -5,6 +5,7 @@ import dev.cairn.proto.Introduce;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.server.Fencing;
 import dev.cairn.quorum.server.Incarnations;
+import dev.cairn.quorum.state.SlotId;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
@@ -12,6 +13,7 @@ import java.util.Optional;
 import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.TimeUnit;
@@ -24,6 +26,7 @@ import java.util.function.Supplier;
 ///     its own gates refuse ... it says so over its link, when all that had begun has ended
 ///     its process has ended .. its kernel says so, or its next incarnation
 ///     a command has done it .. a persistent reservation, a power switch: whatever the operator has configured
+///     its machine is off ..... an operator has confirmed that
 public final class NodeFencing implements Fencing {
     private static final Duration ANSWERS_WITHIN = Duration.ofSeconds(1);
 
@@ -73,7 +76,7 @@ public final class NodeFencing implements Fencing {
     }
 
     private CompletionStage<Void> withoutItsNode(Mount mount) {
-        if (mount.served()) return CompletableFuture.allOf(slots.get().stream().filter(slot -> slot.nr() != self)
+        if (mount.served()) return CompletableFuture.allOf(slots.get().stream().filter(slot -> slot.nr() != self && !mount.slotsOff().contains(SlotId.of(slot)))
                 .map(slot -> servedBy(slot, mount.rid()).toCompletableFuture()).toArray(CompletableFuture[]::new));
         if (mount.processEnded() || neighbours.hasEnded(mount.nodeIncarnation())) return CompletableFuture.completedFuture(null);
         if (running(mount.nodeId()).stream().anyMatch(other -> Incarnations.replaces(other, mount.nodeIncarnation())))
@@ -88,11 +91,13 @@ public final class NodeFencing implements Fencing {
 
     private CompletionStage<Void> servedBy(QuorumSlot slot, long rid) {
         var node = neighbours.ofSlot(slot);
-        if (node.isEmpty()) return CompletableFuture.failedFuture(new QuorumException(
-                "slot %d may be writing for it, and has not been heard since this node started".formatted(slot.nr())));
+        if (node.isEmpty()) return CompletableFuture.failedFuture(new SilentSlot(slot.nr(),
+                "slot %d may be writing for it, and has not been heard since the server's node started".formatted(slot.nr())));
         long incarnation = node.get().getNodeIncarnation();
         if (neighbours.hasEnded(incarnation)) return CompletableFuture.completedFuture(null);
-        return asked(incarnation, rid).exceptionallyCompose(_ -> commanded(incarnation, node.get().getNodeId(), node.get().getHost(), rid));
+        return asked(incarnation, rid).exceptionallyCompose(_ -> commanded(incarnation, node.get().getNodeId(), node.get().getHost(), rid))
+                .exceptionallyCompose(failure -> CompletableFuture.failedFuture(new SilentSlot(slot.nr(), "slot %d may be writing for it; %s"
+                        .formatted(slot.nr(), (failure instanceof CompletionException ? failure.getCause() : failure).getMessage()))));
     }
 
     private CompletionStage<Void> commanded(long incarnation, String nodeId, String host, long rid) {

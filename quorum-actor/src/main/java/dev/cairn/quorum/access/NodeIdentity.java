@@ -1,8 +1,11 @@
 package dev.cairn.quorum.access;
 
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.proto.SlotNode;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.journal.FileTree;
 import dev.cairn.quorum.server.Incarnations;
+import dev.cairn.quorum.state.SlotId;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -92,6 +95,11 @@ public final class NodeIdentity implements AutoCloseable {
     /// Of this start; see [Incarnations].
     public long incarnation() {
         return incarnation;
+    }
+
+    /// This node as the one that has the slot.
+    public SlotNode taking(QuorumSlot slot) {
+        return SlotId.of(slot).toMessage().setNodeId(nodeId).setIncarnation(incarnation).build();
     }
 
     @Override

@@ -14,6 +14,7 @@ import dev.cairn.proto.NodeRequest;
 import dev.cairn.proto.RefuseMount;
 import dev.cairn.proto.VolumeDescribed;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletionStage;
 import java.util.function.LongFunction;
 import java.util.function.Supplier;
@@ -24,10 +25,11 @@ public final class NodeService implements LinkService {
     public static final int NUMBER = 3;
 
     /// @param waitsFor see [ServerAccess#waitsFor]
-    public record Description(DeviceLabel label, Optional<String> waitsFor, String version, int formatMax) {
+    /// @param reaches  the other slots that answer this node; empty if it has no slot or does not say
+    public record Description(DeviceLabel label, Optional<String> waitsFor, Optional<Set<Integer>> reaches, String version, int formatMax) {
         /// Of this node.
-        public Description(DeviceLabel label, Optional<String> waitsFor) {
-            this(label, waitsFor, Formats.programVersion(), Formats.NEWEST);
+        public Description(DeviceLabel label, ServerAccess server) {
+            this(label, server.waitsFor(), server.slots().map(quorum -> quorum.reach().answering()), Formats.programVersion(), Formats.NEWEST);
         }
     }
 
@@ -47,7 +49,9 @@ public final class NodeService implements LinkService {
     public static CompletionStage<Description> describe(Link link) {
         return link.ask(NUMBER, NodeRequest.newBuilder().setDescribeVolume(DescribeVolume.getDefaultInstance()).build(), VolumeDescribed.parser())
                 .thenApply(said -> new Description(DeviceLabel.fromBytes(said.getLabel().toByteArray()),
-                        Optional.of(said.getWaitsFor()).filter(why -> !why.isEmpty()), Formats.versionOfField(said.getVersion()), Formats.ofField(said.getFormatMax())));
+                        Optional.of(said.getWaitsFor()).filter(why -> !why.isEmpty()),
+                        said.hasReaches() ? Optional.of(Set.copyOf(said.getReaches().getSlotsList())) : Optional.empty(),
+                        Formats.versionOfField(said.getVersion()), Formats.ofField(said.getFormatMax())));
     }
 
     /// Asks the other side to refuse the mount's I/O. Done when it does, and all that had begun has ended.
@@ -62,8 +66,10 @@ public final class NodeService implements LinkService {
         switch (asked.getBodyCase()) {
             case DESCRIBE_VOLUME -> {
                 var said = description.get();
-                request.reply(VolumeDescribed.newBuilder().setLabel(ByteString.copyFrom(said.label.toBytes())).setWaitsFor(said.waitsFor.orElse(""))
-                        .setVersion(said.version).setFormatMax(said.formatMax).build());
+                var reply = VolumeDescribed.newBuilder().setLabel(ByteString.copyFrom(said.label.toBytes())).setWaitsFor(said.waitsFor.orElse(""))
+                        .setVersion(said.version).setFormatMax(said.formatMax);
+                said.reaches.ifPresent(slots -> reply.getReachesBuilder().addAllSlots(slots));
+                request.reply(reply.build());
             }
             case INTRODUCE -> {
                 neighbours.introduced(request.link(), asked.getIntroduce());

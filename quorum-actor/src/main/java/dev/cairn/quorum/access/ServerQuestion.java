@@ -11,11 +11,13 @@ import dev.cairn.proto.MountFound;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.RaiseFormat;
 import dev.cairn.proto.ReadState;
+import dev.cairn.proto.Refused;
 import dev.cairn.proto.Resize;
 import dev.cairn.proto.Resized;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.ServerSnapshot;
+import dev.cairn.proto.SlotsHeard;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.server.ServerCore;
@@ -28,6 +30,8 @@ import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
+import java.util.concurrent.locks.LockSupport;
+import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.ActorSystem;
 import org.apache.pekko.actor.typed.javadsl.AskPattern;
 import org.apache.pekko.actor.typed.receptionist.Receptionist;
@@ -37,7 +41,9 @@ import org.apache.pekko.actor.typed.receptionist.Receptionist;
 ///
 /// Those that wait for the answer throw a [QuorumException] with the server's words when it refuses, or when no server answers.
 public final class ServerQuestion {
-    private static final Duration STATE_WITHIN = Duration.ofSeconds(30);
+    private static final Duration STATE_WITHIN = Duration.ofSeconds(30), LISTED_WITHIN = Duration.ofSeconds(1);
+    /// For so long a machine that has just been switched off may still count as heard: a lease, and the slots' delay in noticing.
+    private static final Duration SILENT_WITHIN = Duration.ofSeconds(12), FENCE_AGAIN = Duration.ofMillis(500);
 
     private final ActorSystem<?> system;
     private final long fsid;
@@ -50,21 +56,42 @@ public final class ServerQuestion {
 
     /// Fails when there is no server at the moment, or no answer in time.
     private CompletionStage<ServerReply> ask(ServerRequest.Builder body, Duration within) {
-        var request = body.setProtocol(ServerCore.PROTOCOL).setFsid(fsid).setRid(new SecureRandom().nextLong()).setRequestNr(1).build();
+        var request = request(body);
+        return server(within).thenCompose(server -> AskPattern.<ServerProtocol.FromMount, ServerProtocol.ToMount>ask(server,
+                replyTo -> new ServerProtocol.FromMount(request, replyTo), within, system.scheduler()))
+                .thenApply(answer -> answer.message().getReply());
+    }
+
+    private ServerRequest request(ServerRequest.Builder body) {
+        return body.setProtocol(ServerCore.PROTOCOL).setFsid(fsid).setRid(new SecureRandom().nextLong()).setRequestNr(1).build();
+    }
+
+    private CompletionStage<ActorRef<ServerProtocol.FromMount>> server(Duration within) {
         var key = ServerProtocol.serviceKey(fsid);
         return AskPattern.<Receptionist.Command, Receptionist.Listing>ask(system.receptionist(),
-                replyTo -> Receptionist.find(key, replyTo), within, system.scheduler()).thenCompose(listing -> {
-                    var server = listing.getServiceInstances(key).stream().findFirst()
-                            .orElseThrow(() -> new QuorumException("no server serves the volume at the moment; try again"));
-                    return AskPattern.<ServerProtocol.FromMount, ServerProtocol.ToMount>ask(server,
-                            replyTo -> new ServerProtocol.FromMount(request, replyTo), within, system.scheduler());
-                }).thenApply(answer -> answer.message().getReply());
+                replyTo -> Receptionist.find(key, replyTo), within, system.scheduler())
+                .thenApply(listing -> listing.getServiceInstances(key).stream().findFirst()
+                        .orElseThrow(() -> new QuorumException("no server serves the volume at the moment; try again")));
+    }
+
+    /// Tells the server, if there is one. The next report makes up for one that is lost.
+    public void tell(SlotsHeard heard) {
+        var request = request(ServerRequest.newBuilder().setSlotsHeard(heard));
+        server(LISTED_WITHIN).thenAccept(server -> server.tell(new ServerProtocol.FromMount(request, system.ignoreRef())));
     }
 
     private ServerReply answer(ServerRequest.Builder body, Duration within) {
-        ServerReply reply;
+        return unlessRefused(reply(body, within));
+    }
+
+    private static ServerReply unlessRefused(ServerReply reply) {
+        if (reply.hasRefused()) throw new QuorumException(reply.getRefused().getWhy());
+        return reply;
+    }
+
+    private ServerReply reply(ServerRequest.Builder body, Duration within) {
         try {
-            reply = ask(body, within).toCompletableFuture().get(2 * within.toMillis(), TimeUnit.MILLISECONDS);
+            return ask(body, within).toCompletableFuture().get(2 * within.toMillis(), TimeUnit.MILLISECONDS);
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
             throw new QuorumException("interrupted", e);
@@ -74,8 +101,6 @@ public final class ServerQuestion {
         } catch (TimeoutException e) {
             throw new QuorumException("the server has not answered, so the outcome is unknown; repeating the command is safe", e);
         }
-        if (reply.hasRefused()) throw new QuorumException(reply.getRefused().getWhy());
-        return reply;
     }
 
     /// Whether the server knows the mount and has not given it up.
@@ -121,8 +146,15 @@ public final class ServerQuestion {
         answer(ServerRequest.newBuilder().setMendTotals(MendTotals.newBuilder().setEventNr(eventNr).addAllMissing(missing)), within);
     }
 
-    /// An operator knows that the mount, which was given up, writes no more: what it holds is free.
-    public void fence(long rid, Duration within) {
-        answer(ServerRequest.newBuilder().setFenceMount(FenceMount.newBuilder().setRid(rid)), within);
+    /// Passes on an operator's confirmation that a machine is off. It waits until the server has stopped hearing the machine.
+    public void fence(FenceMount machine, Duration within) {
+        var request = ServerRequest.newBuilder().setFenceMount(machine);
+        long latestNanos = System.nanoTime() + SILENT_WITHIN.toNanos();
+        var reply = reply(request, within);
+        while (reply.getRefused().getKind() == Refused.Kind.IN_USE && System.nanoTime() - latestNanos < 0) {
+            LockSupport.parkNanos(FENCE_AGAIN.toNanos());
+            reply = reply(request, within);
+        }
+        unlessRefused(reply);
     }
 }

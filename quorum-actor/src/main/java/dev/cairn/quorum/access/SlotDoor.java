@@ -46,8 +46,9 @@ public final class SlotDoor implements AutoCloseable {
         var io = Executors.newFixedThreadPool(IO_THREADS, Thread.ofPlatform().name("cairn-served-", 0).daemon(true).factory());
         try {
             var self = DeviceSession.newBuilder().setNodeId(identity.nodeId()).setNodeIncarnation(identity.incarnation()).build();
+            var asker = identity.taking(own);
             var devices = new DeviceService(metadata, data, Optional.of(self).filter(_ -> label.slots().isShared()),
-                    mount -> admits(access, label.fsid(), mount, QUESTIONS_MAX), io, LinkBudget.ofDirectMemory());
+                    mount -> admits(access, label.fsid(), mount.toBuilder().setAsker(asker).build(), QUESTIONS_MAX), io, LinkBudget.ofDirectMemory());
             var settings = new LinkSettings(label.fsid(), new Secret(HexFormat.of().parseHex(label.secret())),
                     Map.of(DeviceService.NUMBER, devices, ServerService.NUMBER, new ServerService(access.system(), label.fsid(), neighbours), NodeService.NUMBER, node));
             return new SlotDoor(LinkServer.start(settings, new InetSocketAddress(own.address(), own.linkPort())), io);

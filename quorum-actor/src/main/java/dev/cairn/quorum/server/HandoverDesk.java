@@ -2,6 +2,7 @@ package dev.cairn.quorum.server;
 
 import dev.cairn.proto.DeviceSession;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
 
 /// Fences the session that a served mount has left behind with unanswered writes, before the mount writes through another slot.
@@ -54,7 +55,7 @@ final class HandoverDesk {
     private static void fence(DecisionDraft draft, Handover handover, long nowNanos) {
         var session = handover.session;
         draft.fence(new Fencing.Mount(session.getId(), session.getNodeId(), session.getNodeIncarnation(), false, false,
-                nowNanos - handover.beganNanos < COMMAND_AFTER_NANOS));
+                nowNanos - handover.beganNanos < COMMAND_AFTER_NANOS, Set.of()));
     }
 
     void fenced(long id) {
@@ -73,13 +74,12 @@ final class HandoverDesk {
         }
         var before = handover.trouble;
         handover.trouble = ("mount %016x waits, because the slot of node %s may still be writing for it: %s. "
-                + "When that machine is off, run: cairn fence %016x").formatted(handover.rid, handover.session.getNodeId(), why, id);
+                + "When that machine is off, run 'cairn fence %016x'").formatted(handover.rid, handover.session.getNodeId(), why, id);
         return Optional.of(handover.trouble).filter(text -> !text.equals(before));
     }
 
-    /// The incarnation of the node that has this session, if the session could not be fenced.
-    Optional<Long> nodeInTheWay(long id) {
-        return Optional.ofNullable(handovers.get(id)).filter(one -> !one.trouble.isEmpty()).map(one -> one.session.getNodeIncarnation());
+    Optional<DeviceSession> session(long id) {
+        return Optional.ofNullable(handovers.get(id)).map(one -> one.session);
     }
 
     /// An operator has confirmed that the node's machine is off.

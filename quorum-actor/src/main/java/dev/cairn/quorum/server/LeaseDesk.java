@@ -2,6 +2,7 @@ package dev.cairn.quorum.server;
 
 import dev.cairn.proto.ServerEvent.MountGone.Cause;
 import dev.cairn.quorum.state.ServerState;
+import dev.cairn.quorum.state.SlotId;
 import java.time.Duration;
 import java.util.Comparator;
 import java.util.HashMap;
@@ -11,11 +12,12 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Supplier;
+import java.util.stream.Collectors;
 
 /// Which mounts live. Soft state: a new server gives each of them what may be left of its lease, and half of one at least.
 ///
 ///     heard <--> silent --others need what it holds--> given up --its I/O is refused--> gone
-///       '--its process has ended--------------------------^  '--nobody can tell--> in the way, until an operator confirms
+///       '--its process has ended--------------------------^  '--nobody can tell--> in the way, until an operator confirms ([ConfirmationDesk])
 ///
 /// What a mount holds goes to others when it is gone, and not before.
 final class LeaseDesk {
@@ -25,11 +27,14 @@ final class LeaseDesk {
     private final ServerState state;
     private final ServerSettings settings;
     private final LockTable locks;
+    private final SlotDesk slots;
     private final Map<Long, Long> heardNanos = new HashMap<>();     // asked by rid only, never walked
     /// Mounts whose I/O is not refused yet, for all that is known.
     private final TreeMap<Long, Cause> givenUp = new TreeMap<>();
     /// Of these, why nobody can tell that their I/O is refused, and what an operator can do.
     private final TreeMap<Long, String> inTheWay = new TreeMap<>();
+    /// Of these, the served mounts for which a silent slot may be writing.
+    private final Set<Long> waitingForSlot = new HashSet<>();
     /// By rid, each incarnation that wanted to register with this mount's node id, and whether the mount has spoken since.
     private final Map<Long, Map<Long, Boolean>> challenged = new HashMap<>();
     /// Mounts that were given up before their lease ended. Their kernels answer from their caches until it does.
@@ -40,7 +45,8 @@ final class LeaseDesk {
     /// When a network returns, its mounts return one by one. The first must not cost the others their locks.
     private long reprieveEnds;
 
-    LeaseDesk(ServerState state, ServerSettings settings, LockTable locks) {
+    LeaseDesk(ServerState state, ServerSettings settings, LockTable locks, SlotDesk slots) {
+        this.slots = slots;
         this.state = state;
         this.settings = settings;
         this.locks = locks;
@@ -134,16 +140,24 @@ final class LeaseDesk {
     private void fence(DecisionDraft draft, long rid) {
         fenced.add(rid);
         var mount = state.mounts().get(rid);
-        draft.fence(new Fencing.Mount(rid, mount.nodeId, mount.nodeIncarnation, mount.served, givenUp.get(rid) != Cause.LEASE_ENDED));
+        draft.fence(new Fencing.Mount(rid, mount.nodeId, mount.nodeIncarnation, mount.served, givenUp.get(rid) != Cause.LEASE_ENDED, false,
+                slots.off().stream().map(SlotId::of).collect(Collectors.toSet())));
     }
 
     /// Nobody can tell whether the mount still writes. What it holds stays shut until that is known, by whatever means.
     ///
     /// @return what that means, for the log; empty when it has been said before, or the mount is in nobody's way any more
-    Optional<String> notFenced(long rid, String why) {
+    Optional<String> notFenced(long rid, Throwable why) {
         if (!givenUp.containsKey(rid)) return Optional.empty();
+        var command = "'cairn fence %016x'".formatted(rid);
+        waitingForSlot.remove(rid);
+        if (why instanceof Fencing.SilentSlot slot) {
+            command = Fencing.confirmation(slot.nr, state.geometry().getFsid());
+            waitingForSlot.add(rid);
+        }
         var text = ("mount %016x of node %s is given up, but it may still be writing: %s. Its locks and space cannot be reused until it has certainly stopped. "
-                + "When that machine is off, confirm it on any machine that has the volume mounted: cairn fence %016x").formatted(rid, state.mounts().get(rid).nodeId, why, rid);
+                + "When %s is off, confirm it on any machine that has the volume mounted: %s").formatted(rid, state.mounts().get(rid).nodeId,
+                why.getMessage(), waitsForSlot(rid) ? "that slot's machine" : "that machine", command);
         return text.equals(inTheWay.put(rid, text)) ? Optional.empty() : Optional.of(text);
     }
 
@@ -157,15 +171,17 @@ final class LeaseDesk {
         return inTheWay.getOrDefault(rid, "");
     }
 
-    /// An operator's word counts only where nothing else can be had: one who mistakes a mount for another one does no harm.
-    ///
-    /// @return why it does not; null: it does
-    String notByHand(long rid, long nowNanos) {
-        if (inTheWay.containsKey(rid)) return null;
-        if (lives(rid) && isSilent(rid, nowNanos))
-            return "mount %016x is silent, but nobody waits for it: 'cairn status' says when it is in the way".formatted(rid);
-        if (!state.mounts().containsKey(rid)) return "no mount %016x is registered".formatted(rid);
-        return lives(rid) ? "mount %016x works: it is in nobody's way".formatted(rid) : "mount %016x is being fenced; try again in some seconds".formatted(rid);
+    boolean waitsForSlot(long rid) {
+        return waitingForSlot.contains(rid);
+    }
+
+    /// Whether the mount's lease may still run. It looks at the last tick, which has allowed for a pause of the server.
+    boolean isHeard(long rid) {
+        return !isSilent(rid, lastTick);
+    }
+
+    void fencedByHand(long rid) {
+        fenced.add(rid);
     }
 
     boolean wasFenced(long rid) {
@@ -183,5 +199,6 @@ final class LeaseDesk {
         challenged.remove(rid);
         shutOut.remove(rid);
         inTheWay.remove(rid);
+        waitingForSlot.remove(rid);
     }
 }

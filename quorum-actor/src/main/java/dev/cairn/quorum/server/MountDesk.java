@@ -3,7 +3,6 @@ package dev.cairn.quorum.server;
 import dev.cairn.proto.FindMount;
 import dev.cairn.proto.LeaseRenewed;
 import dev.cairn.proto.LockMode;
-import dev.cairn.proto.MountFenced;
 import dev.cairn.proto.MountFound;
 import dev.cairn.proto.MountRegistered;
 import dev.cairn.proto.MountsSeen;
@@ -21,7 +20,7 @@ import java.util.List;
 
 /// Registers mounts, and frees all that a mount has held when it is gone. [LeaseDesk] decides when a mount is given up.
 record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, FormatDesk formats, LeaseDesk leases,
-        HandoverDesk handovers, ManifestNews manifest, LockDesk locks, HorizonDesk horizon, FileLockDesk fileLocks,
+        HandoverDesk handovers, SlotDesk slots, ManifestNews manifest, LockDesk locks, HorizonDesk horizon, FileLockDesk fileLocks,
         OpenFilesDesk openFiles, ArchiveDesk archive, FreeingDesk freeing) {
     // ---- coming
 
@@ -122,9 +121,12 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
     }
 
     MountFound.Builder find(DecisionDraft draft, FindMount find, long nowNanos) {
+        slots.serves(draft, find);
         boolean known = leases.lives(find.getRid());
+        var former = find.getUnsettled();
+        boolean unsettled = known && find.hasUnsettled() && !slots.isOff(former.getNodeId(), former.getNodeIncarnation());
         return MountFound.newBuilder().setKnown(known)
-                .setAskAgain(known && find.hasUnsettled() && !handovers.isFenced(draft, find.getRid(), find.getUnsettled(), nowNanos));
+                .setAskAgain(unsettled && !handovers.isFenced(draft, find.getRid(), former, nowNanos));
     }
 
     MountsSeen seen(long nowNanos) {
@@ -151,18 +153,6 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
         for (var mount : List.copyOf(state.mounts().values())) for (var node : nodes)
             if (mount.nodeIncarnation == node.getIncarnation() && mount.nodeId.equals(node.getId()))
                 leases.giveUp(draft, mount.rid, Cause.PROCESS_ENDED);
-    }
-
-    void fencedByHand(DecisionDraft draft, ServerRequest request, long rid, long nowNanos) {
-        var serving = handovers.nodeInTheWay(rid);
-        var wrong = serving.isPresent() ? null : leases.notByHand(rid, nowNanos);
-        if (wrong != null) {
-            draft.invalid(request, wrong);
-            return;
-        }
-        handovers.nodeIsOff(serving.orElseGet(() -> state.mounts().get(rid).nodeIncarnation));
-        if (serving.isEmpty()) gone(draft, rid, leases.givenUpFor(rid));
-        draft.reply(request, ServerReply.newBuilder().setMountFenced(MountFenced.getDefaultInstance()));
     }
 
     void gone(DecisionDraft draft, long rid, Cause cause) {

@@ -47,6 +47,8 @@ public final class ServerCore {
     private final StateReading reading;
     private final ServerClock clock;
     private final LeaseDesk leases;
+    private final SlotDesk slots;
+    private final ConfirmationDesk confirmations;
     private final SizeDesk size;
     private final SnapshotDesk snapshots;
     private final FormatDesk formats;
@@ -77,15 +79,17 @@ public final class ServerCore {
         merges = new MergeDesk(state, validator, manifest);
         reading = new StateReading(state);
         clock = new ServerClock(state, timeOfDay);
-        leases = new LeaseDesk(state, settings, lockTable);
+        slots = new SlotDesk(state, settings);
+        leases = new LeaseDesk(state, settings, lockTable, slots);
         size = new SizeDesk(state, capacity);
         snapshots = new SnapshotDesk(state, () -> lockTable.allKnown() ? horizon.now(draft.nextSeq()) : 0);
         formats = new FormatDesk(state);
         cuts = new CutDesk(state, snapshots, leases, lockTable, horizon, formats, clock);
         totals = new TotalsDesk(state);
         commits = new CommitDesk(state, validator, manifest, locks, horizon, freeing, merges, snapshots);
-        mounts = new MountDesk(state, settings, clock, formats, leases, handovers, manifest, locks, horizon, fileLocks, openFiles,
+        mounts = new MountDesk(state, settings, clock, formats, leases, handovers, slots, manifest, locks, horizon, fileLocks, openFiles,
                 archive, freeing);
+        confirmations = new ConfirmationDesk(state, leases, handovers, slots, mounts);
     }
 
     /// First call of a term, after the journal has been replayed; its events are persisted before any request is decided.
@@ -143,7 +147,8 @@ public final class ServerCore {
             case RESIZE -> size.resize(draft, request, request.getResize());
             case MEND_TOTALS -> totals.mend(draft, request, request.getMendTotals());
             case RAISE_FORMAT -> formats.raise(draft, request);
-            case FENCE_MOUNT -> mounts.fencedByHand(draft, request, request.getFenceMount().getRid(), nowNanos);
+            case FENCE_MOUNT -> confirmations.confirm(draft, request);
+            case SLOTS_HEARD -> slots.heard(draft, request.getSlotsHeard());
             case PROCESS_ENDED -> mounts.processEnded(draft, request.getProcessEnded().getNodesList());
             case REGISTER_MOUNT -> admit(request, request.getRegisterMount(), nowNanos);
             case FAREWELL -> farewell(request, nowNanos);
@@ -207,6 +212,7 @@ public final class ServerCore {
 
     /// Every [ServerSettings#tick]: ends leases, repeats revokes, offers merge jobs.
     public Decision tick(long nowNanos) {
+        slots.tick();
         leases.tick(draft, nowNanos, () -> needed(nowNanos));
         if (nowNanos - lastPushes > PUSH_AGAIN_NANOS) {
             lastPushes = nowNanos;
@@ -317,8 +323,8 @@ public final class ServerCore {
     }
 
     /// See [LeaseDesk#notFenced].
-    Optional<String> notFenced(long rid, String why) {
-        return leases.notFenced(rid, why).or(() -> handovers.notFenced(rid, why));
+    Optional<String> notFenced(long rid, Throwable why) {
+        return leases.notFenced(rid, why).or(() -> handovers.notFenced(rid, why.getMessage()));
     }
 
     /// The first mount that is given up and may still write.

@@ -209,7 +209,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         beingFenced.remove(rid);
         if (fenced.failure != null) {
             var cause = fenced.failure instanceof CompletionException wrapped && wrapped.getCause() != null ? wrapped.getCause() : fenced.failure;
-            if (!fenced.mount.askOnly()) core.notFenced(rid, cause.getMessage()).ifPresent(LOG::error);
+            if (!fenced.mount.askOnly()) core.notFenced(rid, cause).ifPresent(LOG::error);
             return Effect().none();
         }
         var decision = core.shutOut(settings.fencing().shutOut()).then(core.fenced(rid));

@@ -4,13 +4,17 @@ import com.typesafe.config.Config;
 import com.typesafe.config.ConfigFactory;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
+import dev.cairn.link.LinkSettings;
 import dev.cairn.proto.SlotsChanged;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.QuorumStatus;
 import dev.cairn.quorum.SlotChange;
+import dev.cairn.quorum.SlotReach;
 import dev.cairn.quorum.Termination;
 import dev.cairn.quorum.access.Neighbours;
+import dev.cairn.quorum.access.NodeIdentity;
 import dev.cairn.quorum.access.ServerAccess;
+import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.journal.Journal;
 import dev.cairn.quorum.journal.JournalExtension;
 import dev.cairn.quorum.journal.SlotLabels;
@@ -24,6 +28,7 @@ import java.nio.channels.ServerSocketChannel;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.OptionalInt;
@@ -66,7 +71,8 @@ public final class QuorumNode implements ServerAccess {
             Objects.requireNonNull(journalDirectory);
             int self = server.slot();
             if (slots.slot(self).isEmpty()) throw new QuorumException(("slot %d is none of the volume's slots %s: it has been removed, or never was one. "
-                    + "Mount without quorum_slot_nr, or add it first: cairn quorum add").formatted(self, slots.all().stream().map(QuorumSlot::nr).toList()));
+                    + "Mount without quorum_slot_nr, or add it first on a node with a slot, where 'cairn quorum --help' says how")
+                    .formatted(self, slots.all().stream().map(QuorumSlot::nr).toList()));
         }
 
         long fsid() {
@@ -96,6 +102,8 @@ public final class QuorumNode implements ServerAccess {
     private volatile QuorumStatus quorum;
     /// Null until the journal is open.
     private volatile Membership membership;
+    /// Null until [#watchSlots], and for the only slot.
+    private volatile SlotWatch watch;
     private final List<Consumer<SlotTable>> followers = new CopyOnWriteArrayList<>();
     private final CompletableFuture<Void> removed = new CompletableFuture<>();
 
@@ -106,7 +114,7 @@ public final class QuorumNode implements ServerAccess {
         var alone = settings.single() ? OptionalInt.of(settings.self()) : OptionalInt.empty();
         quorum = new QuorumStatus(settings.slots.all().stream().map(slot -> new QuorumStatus.Slot(slot, slot.nr() == settings.self(), true, 0)).toList(), alone, alone, 0, List.of());
         this.mounts = mounts;
-        cluster = new ClusterMember(settings, journal, SlotGuardian.create(settings, journal, mounts, seen -> quorum = seen),
+        cluster = new ClusterMember(settings, journal, SlotGuardian.create(settings, journal, mounts, this::reach, seen -> quorum = seen),
                 () -> server(new JournalLease(journal, settings.fsid(), () -> quorum().term() > 0)), this::blocksServer);
     }
 
@@ -125,7 +133,7 @@ public final class QuorumNode implements ServerAccess {
     /// @throws QuorumException or JournalException saying what is in the way; nothing else is left running then
     public static QuorumNode start(Settings settings, ActorSystem<?> mounts) {
         var slot = settings.slot();
-        checkAddress(slot);
+        checkAddress(slot, settings.slots);
         if (!settings.single()) {
             checkPort(slot.address(), slot.port(), "the cluster");
             checkPort(slot.address(), slot.journalPort(), "the journal");
@@ -174,6 +182,22 @@ public final class QuorumNode implements ServerAccess {
         });
     }
 
+    /// Begins to find out which other slots run, and to tell the server.
+    public void watchSlots(NodeIdentity identity, Neighbours neighbours) {
+        if (settings.single()) return;
+        watch = new SlotWatch(identity.taking(settings.slot()), () -> journal.join().slots().all(),
+                () -> new LinkSettings(settings.fsid(), settings.labels.secret(), Map.of()), neighbours, new ServerQuestion(mounts, settings.fsid()));
+        watch.start();
+    }
+
+    private SlotReach reach() {
+        return watch == null ? SlotReach.UNKNOWN : watch.reach();
+    }
+
+    private void stopWatching() {
+        if (watch != null) watch.close();
+    }
+
     private void lookAfterSlots(Journal opened) {
         membership = new Membership(settings.slot(), settings.slots, opened, settings.labels, () -> latest.phase() == Phase.SERVING,
                 table -> followers.forEach(follower -> follower.accept(table)));
@@ -193,6 +217,7 @@ public final class QuorumNode implements ServerAccess {
         LOG.warn("slot {} has been removed from the volume, or replaced: this node continues without a slot. Start it without quorum_slot_nr from now on", settings.self());
         // First of all another way to the server, for those who have a lease.
         removed.complete(null);
+        stopWatching();
         cluster.stop(true);
         journal.join().close();
     }
@@ -208,6 +233,11 @@ public final class QuorumNode implements ServerAccess {
         followers.add(then);
     }
 
+    @Override
+    public SlotTable table() {
+        return journal.join().slots();
+    }
+
     /// Those whose votes count.
     public List<QuorumSlot> voters() {
         return journal.join().voters();
@@ -218,10 +248,11 @@ public final class QuorumNode implements ServerAccess {
         var opened = journal.join();
         var next = change.of(opened.slots(), opened.voters().stream().map(QuorumSlot::nr).collect(Collectors.toSet()),
                 quorum().slots().stream().filter(QuorumStatus.Slot::up).map(slot -> slot.slot().nr()).filter(nr -> !quorum.isOut(nr))
+                        .filter(nr -> reach().cuts().stream().noneMatch(cut -> cut.has(nr) && !cut.has(change.nr())))
                         .collect(Collectors.toSet()), settings.single());
         // An only slot that gives itself an address it does not have could not be started again, and nobody else could change it.
         if (settings.single()) next.slot(settings.self()).filter(slot -> !slot.address().equals(settings.slot().address()))
-                .ifPresent(slot -> checkAddress(slot));
+                .ifPresent(slot -> checkAddress(slot, SlotTable.of(List.of())));
         long latestNanos = System.nanoTime() + within.toNanos();
         try {
             if (!opened.change(next).toCompletableFuture().get(within.toMillis(), TimeUnit.MILLISECONDS))
@@ -249,13 +280,21 @@ public final class QuorumNode implements ServerAccess {
         return latest.phase() == Phase.STARTING && latest.problem().isPresent() && seen.isOut(settings.self()) && seen.waitsFor().isEmpty();
     }
 
-    private static void checkAddress(QuorumSlot slot) {
+    private static void checkAddress(QuorumSlot slot, SlotTable others) {
+        if (isHere(slot)) return;
+        var here = others.all().stream().filter(QuorumNode::isHere).findFirst();
+        throw new QuorumException("the volume's slot %d is at %s, which is no address of this machine. ".formatted(slot.nr(), slot.address())
+                + here.map(other -> "Slot %d is at this machine's address %s: mount with quorum_slot_nr=%1$d".formatted(other.nr(), other.address()))
+                .orElseGet(() -> ("If the address has changed, stop all nodes and run 'cairn quorum move %d,ADDR,%d META DATA' with the new one; "
+                        + "if another machine has taken its place, mount without quorum_slot_nr").formatted(slot.nr(), slot.port())));
+    }
+
+    private static boolean isHere(QuorumSlot slot) {
         try (var socket = ServerSocketChannel.open()) {
             socket.bind(new InetSocketAddress(slot.address(), 0));
-        } catch (IOException e) {
-            throw new QuorumException(("the volume's slot %d is at %s, which is no address of this machine. "
-                    + "If the address has changed, stop all nodes and run 'cairn quorum move %d,ADDR,%d META DATA'; if another machine has taken its place, mount without quorum_slot_nr")
-                    .formatted(slot.nr(), slot.address(), slot.nr(), slot.port()), e);
+            return true;
+        } catch (IOException _) {
+            return false;
         }
     }
 
@@ -284,7 +323,7 @@ public final class QuorumNode implements ServerAccess {
     /// Who of the slots is there, who leads, and where the server is.
     public QuorumStatus quorum() {
         var seen = quorum;
-        return new QuorumStatus(seen.slots(), seen.leader(), seen.server(), Math.max(seen.term(), latest.term()), seen.troubles());
+        return new QuorumStatus(seen.slots(), seen.leader(), seen.server(), Math.max(seen.term(), latest.term()), seen.troubles(), reach());
     }
 
     @Override
@@ -326,6 +365,7 @@ public final class QuorumNode implements ServerAccess {
 
     /// @param leaving false: the others have to find out by themselves
     void stop(boolean leaving) {
+        stopWatching();
         cluster.stop(leaving);
         Termination.finish(mounts);
         journal.join().close();

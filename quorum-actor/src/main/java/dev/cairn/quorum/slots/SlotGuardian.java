@@ -5,6 +5,7 @@ import dev.cairn.block.SlotTable;
 import dev.cairn.proto.GetSpaceReport;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.quorum.QuorumStatus;
+import dev.cairn.quorum.SlotReach;
 import dev.cairn.quorum.access.ServerRelay;
 import dev.cairn.quorum.journal.Journal;
 import dev.cairn.quorum.server.ServerCore;
@@ -23,6 +24,8 @@ import java.util.OptionalInt;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import java.util.stream.StreamSupport;
 import org.apache.pekko.actor.Address;
@@ -81,6 +84,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     private final QuorumNode.Settings settings;
     private final CompletableFuture<Journal> journal;
     private final ActorSystem<?> mounts;
+    private final Supplier<SlotReach> reach;
     private final Consumer<QuorumStatus> listener;
     private final Cluster cluster;
     private final Joining joining;
@@ -99,19 +103,20 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     /// @param mounts   where the mounts of this process live
     /// @param listener hears what there is to see, often; must not block
     static Behavior<Command> create(QuorumNode.Settings settings, CompletableFuture<Journal> journal, ActorSystem<?> mounts,
-            Consumer<QuorumStatus> listener) {
+            Supplier<SlotReach> reach, Consumer<QuorumStatus> listener) {
         return Behaviors.setup(context -> Behaviors.withTimers(timers -> {
             timers.startTimerWithFixedDelay(Timer.TICK, TICK);
-            return new SlotGuardian(context, settings, journal, mounts, listener);
+            return new SlotGuardian(context, settings, journal, mounts, reach, listener);
         }));
     }
 
     private SlotGuardian(ActorContext<Command> context, QuorumNode.Settings settings, CompletableFuture<Journal> journal,
-            ActorSystem<?> mounts, Consumer<QuorumStatus> listener) {
+            ActorSystem<?> mounts, Supplier<SlotReach> reach, Consumer<QuorumStatus> listener) {
         super(context);
         this.settings = settings;
         this.journal = journal;
         this.mounts = mounts;
+        this.reach = reach;
         this.listener = listener;
         cluster = Cluster.get(context.getSystem());
         joining = new Joining(System.nanoTime());
@@ -267,13 +272,19 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     }
 
     private Behavior<Command> publish() {
-        var reachable = reachable();
+        var reachable = numbers(reachable().stream());
+        var members = reachable.isEmpty() ? reachable : numbers(members().map(Member::address));
+        var found = reach.get();
         var voters = voters();
         var behind = opened() ? journal.join().behind() : Map.<Integer, Long>of();
-        listener.accept(new QuorumStatus(slots().all().stream().map(slot -> new QuorumStatus.Slot(slot, slot.nr() == settings.self() || reachable.contains(address(slot)),
+        listener.accept(new QuorumStatus(slots().all().stream().map(slot -> new QuorumStatus.Slot(slot, slot.nr() == settings.self() || found.isUp(slot.nr(), members, reachable),
                 voters.isEmpty() || voters.contains(slot), behind.getOrDefault(slot.nr(), 0L))).toList(), leadership().leader(), server, term,
-                opened() ? journal.join().slotTroubles() : List.of()));
+                opened() ? journal.join().slotTroubles() : List.of(), found));
         return this;
+    }
+
+    private Set<Integer> numbers(Stream<Address> addresses) {
+        return addresses.flatMap(address -> at(address).stream()).map(QuorumSlot::nr).collect(Collectors.toSet());
     }
 
     private Behavior<Command> listed(Listed listed) {

@@ -12,6 +12,7 @@ import dev.cairn.proto.ManifestDelta;
 import dev.cairn.proto.MergeTask;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerSnapshot;
+import dev.cairn.proto.SlotNode;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.StoredSnapshots;
 import dev.cairn.proto.VolumeGeometry;
@@ -43,6 +44,7 @@ public final class ServerState {
     private SnapshotTable snapshots;
     private RunTable runs = new RunTable();
     private final TreeMap<Long, MountRecord> mounts = new TreeMap<>(Long::compareUnsigned);
+    private final TreeMap<SlotId, SlotNode> slotNodes = new TreeMap<>();
     private final TreeMap<Long, MergeTask> tasks = new TreeMap<>();
     private long nextJobId = 1;
     private final List<Long> round = new ArrayList<>();
@@ -85,6 +87,7 @@ public final class ServerState {
             }
             case VOLUME_GROWN -> grow(event.getVolumeGrown());
             case FORMAT_RAISED -> geometry = geometry.toBuilder().setFormat(event.getFormatRaised().getFormat()).build();
+            case SLOT_NODE_CHANGED -> slotNodes.put(SlotId.of(event.getSlotNodeChanged()), event.getSlotNodeChanged());
             case CLOCK_REACHED -> clockSeconds = event.getClockReached().getUnixSeconds();
             case SNAPSHOT_CREATED -> snapshots.create(event.getSnapshotCreated(), runs.manifest());
             case SNAPSHOT_DELETED -> snapshots.delete(event.getSnapshotDeleted());
@@ -193,7 +196,7 @@ public final class ServerState {
         var snapshot = ServerSnapshot.newBuilder().setEventNr(eventNr).setTerm(term).setSlot(slot).setSeqEnd(seqEnd)
                 .setNextInodeGroup(nextInodeGroup).addAllTotals(totals.messages()).setTotalsMended(totalsMended)
                 .addAllLimits(limits.messages()).setLimitsSet(limits.setBy()).setClockSeconds(clockSeconds).setManifest(runs.manifest())
-                .addAllTasks(tasks.values()).setNextJobId(nextJobId).addAllRoundRunIds(round);
+                .addAllTasks(tasks.values()).setNextJobId(nextJobId).addAllRoundRunIds(round).addAllSlotNodes(slotNodes.values());
         if (geometry != null)
             snapshot.setGeometry(geometry).setMetadataAvail(encode(pools.metadataAvail()))
                     .setMetadataFreed(encode(pools.metadataFreed())).setDataFree(encode(pools.dataFree()));
@@ -224,6 +227,7 @@ public final class ServerState {
         state.runs = RunTable.restore(snapshot.getManifest());
         state.nextJobId = snapshot.getNextJobId();
         state.round.addAll(snapshot.getRoundRunIdsList());
+        snapshot.getSlotNodesList().forEach(node -> state.slotNodes.put(SlotId.of(node), node));
         if (!snapshot.hasGeometry()) return state;
         var made = state.geometry = snapshot.getGeometry();
         state.pools = new SpacePools(made.getMetadataBlocks(), made.getMetadataFirst(), made.getDataBlocks(),
@@ -341,6 +345,11 @@ public final class ServerState {
 
     public NavigableMap<Long, MountRecord> mounts() {
         return Collections.unmodifiableNavigableMap(mounts);
+    }
+
+    /// The node that has each slot, and whether an operator has confirmed that it is off. Empty before format 4.
+    public NavigableMap<SlotId, SlotNode> slotNodes() {
+        return Collections.unmodifiableNavigableMap(slotNodes);
     }
 
     public NavigableMap<Long, MergeTask> tasks() {

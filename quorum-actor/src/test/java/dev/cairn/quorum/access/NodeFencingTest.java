@@ -5,11 +5,13 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.quorum.server.Fencing;
+import dev.cairn.quorum.state.SlotId;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.Test;
@@ -47,6 +49,13 @@ class NodeFencingTest {
     @Test
     void slots_write_for_a_node_without_devices() {
         assertThatThrownBy(() -> refuse(3, new Fencing.Mount(1, "other", 5, true, true), "true")).hasMessageContaining("may be writing for it");
+    }
+
+    @Test
+    void a_slot_that_is_off_is_not_awaited_but_its_successor_is() throws Exception {
+        refuse(3, new Fencing.Mount(1, "other", 5, true, true, false, Set.of(new SlotId(1, 0), new SlotId(2, 0))), null);
+        assertThatThrownBy(() -> refuse(3, new Fencing.Mount(1, "other", 5, true, true, false, Set.of(new SlotId(1, 0), new SlotId(2, 7))), null))
+                .cause().isInstanceOfSatisfying(Fencing.SilentSlot.class, silent -> assertThat(silent.nr).isEqualTo(2));
     }
 
     @Test

@@ -245,18 +245,18 @@ class ServerCoreTest {
         register(1, "a", 1);
         register(2, "b", 1);
         var fence = request(99, 1).setFenceMount(FenceMount.newBuilder().setRid(1));
-        refusedWithoutTrace(fence, Refused.Kind.INVALID, "works");
+        refusedWithoutTrace(fence, Refused.Kind.IN_USE, "still answers");
         while (core.tick(now += SECOND / 2).fences().isEmpty()) core.decide(request(2, 0).setRenewLease(RenewLease.getDefaultInstance()).build(), now);
-        refusedWithoutTrace(fence, Refused.Kind.INVALID, "is being fenced");
-        assertThat(core.notFenced(1, "its node does not answer")).hasValueSatisfying(text -> assertThat(text).contains("cairn fence 0000000000000001"));
-        assertThat(core.notFenced(1, "its node does not answer")).as("said once").isEmpty();
+        var silent = new IllegalStateException("its node does not answer");
+        assertThat(core.notFenced(1, silent)).hasValueSatisfying(text -> assertThat(text).contains("cairn fence 0000000000000001"));
+        assertThat(core.notFenced(1, silent)).as("said once").isEmpty();
         assertThat(ask(request(99, 1).setGetMounts(GetMounts.getDefaultInstance())).getMountsSeen().getMountsList())
                 .extracting(MountsSeen.Mount::getInTheWay).satisfiesExactly(text -> assertThat(text).contains("does not answer"), text -> assertThat(text).isEmpty());
         assertThat(ask(fence).hasMountFenced()).isTrue();
         assertThat(state.mounts()).containsOnlyKeys(2L);
         assertThat(core.inTheWay()).isEmpty();
-        assertThat(core.notFenced(1, "the last attempt ends late")).isEmpty();
-        refusedWithoutTrace(fence, Refused.Kind.INVALID, "no mount");
+        assertThat(core.notFenced(1, silent)).as("the last attempt ends late").isEmpty();
+        refusedWithoutTrace(request(99, 1).setFenceMount(FenceMount.newBuilder().setRid(3)), Refused.Kind.INVALID, "no mount");
     }
 
     @Test

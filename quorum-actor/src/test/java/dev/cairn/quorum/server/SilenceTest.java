@@ -184,11 +184,11 @@ class SilenceTest {
         var session = DeviceSession.newBuilder().setId(0x99).setNodeId("a").setNodeIncarnation(HERE);
         var find = ServerRequest.newBuilder().setFindMount(FindMount.newBuilder().setRid(2).setUnsettled(session));
         assertThat(ask(8, find).getMountFound().getAskAgain()).isTrue();
-        pass(4, 2);
+        pass(7, 2);
         assertThat(fenced()).containsExactly(0x99L);
         assertThat(fences).extracting(Fencing.Mount::askOnly).startsWith(true).endsWith(false);
-        core.notFenced(0x99, "no command");
-        assertThat(core.inTheWay().orElseThrow()).endsWith("cairn fence 0000000000000099");
+        core.notFenced(0x99, new IllegalStateException("no command"));
+        assertThat(core.inTheWay().orElseThrow()).endsWith("'cairn fence 0000000000000099'");
         assertThat(ask(8, find).getMountFound().getAskAgain()).isTrue();
         ask(9, ServerRequest.newBuilder().setFenceMount(FenceMount.newBuilder().setRid(0x99)));
         assertThat(ask(8, find).getMountFound().getAskAgain()).isFalse();

@@ -3,45 +3,102 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.node.RunningNodes;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.OrderReply;
 import java.io.IOException;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.LinkedHashMap;
+import java.util.List;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "fence",
-        description = {"Confirms that the machine of a mount is off, which releases the mount's locks.", "",
-            "Use it when 'cairn status' names a mount that blocks others. That mount's machine has the devices and does not",
-            "answer, so nobody but you can tell whether it still writes. Switch it off first, or cut it off from the devices: if it",
-            "keeps writing, it destroys files. Works on any machine with a running node of the volume, even while it starts."})
+        description = {"Confirms that a machine is off, which releases the locks and the space of its mount.", "",
+            "A silent machine that has the devices may still write, and only you can tell. Switch it off first: if it",
+            "keeps writing, it destroys files. Name it by its mount or by its quorum slot. One confirmation holds until the",
+            "machine runs again, and you can give it before anybody waits. It is refused while the machine answers.",
+            "The command works on any machine with a running node of the volume, even while that node starts."})
 final class FenceCommand extends Cairn.Subcommand {
     private static final Duration WITHIN = Duration.ofSeconds(60);
 
-    @Parameters(paramLabel = "RID", description = "The mount, as 'cairn status' shows it.")
+    @Parameters(paramLabel = "RID", arity = "0..1", description = "The machine's mount, as 'cairn status' shows it.")
     String ridArgument;
+
+    @Option(names = "--slot", paramLabel = "NR", description = "The machine's quorum slot, instead of RID.")
+    Integer slot;
+
+    @Option(names = "--volume", paramLabel = "FSID", description = "The slot's volume, if nodes of several volumes run here.")
+    String fsid;
+
+    private record Node(NodeClient client, NodeReport report) {}
 
     @Override
     public void run() throws IOException {
-        long rid = parsed(() -> Long.parseUnsignedLong(ridArgument, 16),
-                _ -> "'" + ridArgument + "' is not a mount: want its rid, as 'cairn status' shows it");
-        for (var state : RunningNodes.of(environment().variables()).list()) {
-            var running = state.running();
-            if (running.isEmpty()) continue;
-            var node = new NodeClient(running.get());
-            if (!knows(node, rid)) continue;
-            node.order("/fence?rid=%016x".formatted(rid), WITHIN, OrderReply.newBuilder());
-            print("released the locks and space of mount %016x", rid);
-            return;
+        if ((ridArgument == null) == (slot == null)) {
+            throw usage("want either RID or --slot");
         }
-        throw new CommandFailure("no volume that is mounted here has a mount %016x; 'cairn status' shows them".formatted(rid));
+        if (slot == null) {
+            fenceMount(parsed(() -> Long.parseUnsignedLong(ridArgument, 16),
+                    _ -> "'" + ridArgument + "' is not a mount: want its rid, as 'cairn status' shows it"));
+        } else {
+            fenceSlot();
+        }
     }
 
-    private static boolean knows(NodeClient node, long rid) {
-        try {
-            return node.status().report().getVolumeMountsList().stream().anyMatch(mount -> mount.getRid() == rid);
-        } catch (IOException notAnswering) {
-            // It may be the very node that is in the way.
-            return false;
+    private void fenceSlot() throws IOException {
+        var nodes = oneNodeOfEachVolume();
+        if (nodes.isEmpty()) {
+            throw new CommandFailure("no node of %s runs here; 'cairn status' shows the nodes"
+                    .formatted(fsid == null ? "any volume" : "volume " + fsid));
         }
+        if (nodes.size() > 1) {
+            throw usage("nodes of several volumes run here: give --volume with one of "
+                    + String.join(", ", nodes.stream().map(node -> node.report.getFsid()).toList()));
+        }
+        nodes.getFirst().client.order("/fence?slot=" + slot, WITHIN, OrderReply.newBuilder());
+        print("confirmed that the machine of slot %d is off; nobody waits for it any more", slot);
+    }
+
+    /// An id that no node shows may have been settled together with another one, which only its server knows.
+    private void fenceMount(long rid) throws IOException {
+        var hex = "%016x".formatted(rid);
+        var nodes = oneNodeOfEachVolume();
+        var showing = nodes.stream().filter(node -> node.report.getVolumeMountsList().stream()
+                .anyMatch(mount -> mount.getRid() == rid || mount.getInTheWay().contains(hex))).toList();
+        for (var node : showing.isEmpty() ? nodes : showing) {
+            try {
+                node.client.order("/fence?rid=" + hex, WITHIN, OrderReply.newBuilder());
+                print("released the locks and space of mount %s", hex);
+                return;
+            } catch (CommandFailure | IOException refused) {
+                if (!showing.isEmpty()) {
+                    throw refused;
+                }
+            }
+        }
+        throw new CommandFailure("no volume that is mounted here has a mount %s; 'cairn status' shows them".formatted(hex));
+    }
+
+    /// Prefers a node that has heard from the server just now.
+    private List<Node> oneNodeOfEachVolume() throws IOException {
+        var answering = new ArrayList<Node>();
+        for (var state : RunningNodes.of(environment().variables()).list()) {
+            try {
+                var client = state.running().map(NodeClient::new);
+                if (client.isPresent()) {
+                    answering.add(new Node(client.get(), client.get().status().report()));
+                }
+            } catch (IOException _) {
+                // This may be the very node that is in the way.
+            }
+        }
+        answering.removeIf(node -> node.report.getFsid().isEmpty() || (fsid != null && !fsid.equals(node.report.getFsid())));
+        answering.sort(Comparator.comparing(node -> node.report.getVolumeMountsCount() == 0));
+        var byVolume = new LinkedHashMap<String, Node>();
+        answering.forEach(node -> byVolume.putIfAbsent(node.report.getFsid(), node));
+        return List.copyOf(byVolume.values());
     }
 }

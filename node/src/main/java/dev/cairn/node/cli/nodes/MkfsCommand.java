@@ -9,6 +9,7 @@ import dev.cairn.block.VolumeFormat;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.text.Bytes;
 import dev.cairn.proto.MadeVolume;
+import dev.cairn.quorum.server.Fencing;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
@@ -24,8 +25,8 @@ final class MkfsCommand extends Cairn.Subcommand {
     private static final long META_BYTES_MIN = ReservePolicy.METADATA_BLOCKS_MIN * DeviceLabel.METADATA_BLOCK_BYTES;
     private static final long DATA_BYTES_MIN = ReservePolicy.DATA_BLOCKS_MIN * DeviceLabel.DATA_BLOCK_BYTES;
 
-    @Option(names = {"-Q", "--quorum-slot"}, required = true, paramLabel = "NR,ADDR,PORT",
-            description = "A quorum slot: number 0 to 14, numeric address, port. One, or three or five on different machines.")
+    @Option(names = {"-Q", "--quorum-slot"}, required = true, paramLabel = "NR,ADDR[,PORT]",
+            description = "A quorum slot: number 0 to 14, address or host name, port (default: 12345). One, or three or five on different machines.")
     List<String> slots;
 
     @Option(names = {"-m", "--meta-size", "--max-meta-size"}, paramLabel = "SIZE", description = "Use only this much of META.")
@@ -66,11 +67,19 @@ final class MkfsCommand extends Cairn.Subcommand {
     public void run() throws IOException {
         if (format < Formats.V2 || format > Formats.NEWEST) throw usage("--format: this Cairn makes formats 2 to " + Formats.NEWEST);
         var quorum = parsed(() -> slots.stream().map(QuorumSlot::parse).toList(), why -> "-Q: " + why);
+        for (int i = 0; i < quorum.size(); i++) {
+            var host = slots.get(i).split(",", -1)[1];
+            if (quorum.get(i).isLoopback() && !host.matches("[0-9.]+|.*:.*") && !quorum.stream().allMatch(QuorumSlot::isLoopback))
+                throw usage("-Q: %s is %s here, which the other slots' machines cannot reach; give its address in their network"
+                        .formatted(host, quorum.get(i).address()));
+        }
         var metaPath = environment().absolute(meta);
         var dataPath = environment().absolute(data);
         var request = new FormatRequest(metaPath, dataPath, optionalSize("-m", metaSize), optionalSize("-d", dataSize), quorum, zoneBlocks,
                 META_BYTES_MIN, DATA_BYTES_MIN, allowSmall, force, exclusive, compliance, format);
         var made = VolumeFormat.format(request);
+        if (quorum.size() > 1)
+            progress().warn("the slots share the devices, so mount each with fence=COMMAND: " + advice().complete(Fencing.WITHOUT_COMMAND));
         if (json) {
             json(MadeVolume.newBuilder().setFsid("%016x".formatted(made.fsid())).setMetaDevice(metaPath.toString()).setMetaBlocks(made.metaBlocks())
                     .setDataDevice(dataPath.toString()).setDataBlocks(made.dataBlocks()).addAllQuorumSlots(made.slots().stream().map(QuorumSlot::toString).toList()));
@@ -85,5 +94,6 @@ final class MkfsCommand extends Cairn.Subcommand {
         int slots = made.slots().size();
         if (slots == 2) print("both slots have to run for the volume to be served; with a third, any two would do");
         else if (slots > 2) print("%d of the %d slots have to run for the volume to be served", slots / 2 + 1, slots);
+        if (slots > 1) print("each slot's machine needs both devices, and mounts with the option quorum_slot_nr=NR");
     }
 }

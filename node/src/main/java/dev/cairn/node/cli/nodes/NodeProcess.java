@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.node.Advice;
 import dev.cairn.node.Condition;
 import dev.cairn.node.Format1Conversion;
 import dev.cairn.node.NodeStatus;
@@ -7,6 +8,7 @@ import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Environment;
 import dev.cairn.node.cli.Progress;
+import dev.cairn.proto.MountsSeen;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -70,14 +72,14 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
 
     private void awaitUsable(Process process) {
         boolean usable;
-        // Slots of other machines may come whenever they like, and a conversion takes as long as the volume is large.
-        do usable = awaitUsableOnce(process); while (!usable && (missingSlots().isPresent() || whyNotReady().contains(Format1Conversion.CONVERTING)));
+        // Other machines and operators may come whenever they like, and a conversion takes as long as the volume is large.
+        do usable = awaitUsableOnce(process); while (!usable && (waitsForOthers().isPresent() || whyNotReady().contains(Format1Conversion.CONVERTING)));
         if (!usable) throw new CommandFailure("the node is not usable after " + USABLE_WITHIN.toSeconds() + " s: " + whyNotReady()
-                + "; 'cairn status --state " + state.dir() + "' says more, 'cairn down' stops it");
+                + advice().complete("; 'cairn status --state STATE' says more, 'cairn down --state STATE' stops it"));
     }
 
     private boolean awaitUsableOnce(Process process) {
-        return progress.await(USABLE_WITHIN, () -> missingSlots().map(why -> "waiting, " + why)
+        return progress.await(USABLE_WITHIN, () -> waitsForOthers().map(why -> "waiting, " + why)
                 .orElseGet(() -> "waiting for the node: " + whyNotReady()), () -> {
             // The order matters: a node may die between the two questions, and then the next round notices.
             boolean dead = process == null ? !state.nodeAlive() : !process.isAlive();
@@ -98,19 +100,25 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
     private boolean servesDespiteFaults(NodeStatus status) {
         if (!status.serves()) return false;
         if (!status.ready())
-            progress.warn("mounted, but " + status.report().getWhyNotReady() + "; 'cairn status --state " + state.dir() + "' says what to do");
+            progress.warn(advice().complete("mounted, but " + status.report().getWhyNotReady() + "; 'cairn status --state STATE' says what to do"));
         return true;
     }
 
-    /// What keeps the volume from being served on all machines, in the node's words.
-    private Optional<String> missingSlots() {
+    /// The missing slots or the silent machine that the node waits for, in its own words.
+    private Optional<String> waitsForOthers() {
         try {
             var running = state.running();
             if (running.isEmpty()) return Optional.empty();
-            return new NodeClient(running.get()).status().what(Condition.Name.SLOTS_MISSING);
+            var status = new NodeClient(running.get()).status();
+            return status.what(Condition.Name.SLOTS_MISSING).or(() -> status.report().getVolumeMountsList().stream()
+                    .map(MountsSeen.Mount::getInTheWay).filter(why -> !why.isEmpty()).findFirst().map(advice()::complete));
         } catch (IOException e) {
             return Optional.empty();
         }
+    }
+
+    private Advice advice() {
+        return environment.advice().withState(state.dir());
     }
 
     private String whyNotReady() {

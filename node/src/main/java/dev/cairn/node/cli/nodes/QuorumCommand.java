@@ -17,16 +17,18 @@ import picocli.CommandLine.Parameters;
 @Command(name = "quorum",
         description = {"Changes the quorum slots of a mounted volume, one at a time. 'cairn status' shows them.", "",
             // Lines of 80 columns at most: picocli breaks longer ones without regard to the second column.
-            "  add NR,ADDR,PORT      adds a slot",
+            "  add NR,ADDR,PORT      adds a slot; ADDR may be a host name, and PORT is",
+            "                        12345 if it is left out",
             "  replace NR,ADDR,PORT  gives the slot to another machine, or restarts it",
             "                        with an empty journal on the same one",
             "  remove NR             removes a slot; its node's mount continues without one",
             "  move NR,ADDR,PORT...  gives slots new addresses while no node runs; name",
             "                        META DATA or --state instead of DIR", "",
             "More than half of the other slots must be running. Then mount the volume on the new slot's machine (quorum_slot_nr=NR):",
-            "it catches up by itself, and votes from then on."})
+            "it catches up by itself, and votes from then on.", "",
+            "Replacing or removing a slot that is down also confirms that its machine is off, as 'cairn fence' does. Switch it off first."})
 final class QuorumCommand extends StateCommand.Printing {
-    private static final Duration WITHIN = Duration.ofSeconds(60);
+    private static final Duration WITHIN = Duration.ofSeconds(90);
 
     @Parameters(index = "0", paramLabel = "add|replace|remove|move", description = "What to do.")
     String action;
@@ -58,11 +60,16 @@ final class QuorumCommand extends StateCommand.Printing {
     private void change() throws IOException {
         if (rest.size() != 1 || stateOption != null) throw usage("want one slot and DIR, the mount point");
         var change = parsed(() -> SlotChange.parse(action, slot));
+        var started = switch (change) {
+            case SlotChange.Add(var added) -> added;
+            case SlotChange.Replace(var replaced) -> replaced;
+            case SlotChange.Remove _ -> null;
+        };
         var dir = environment().absolute(Path.of(rest.getFirst()));
         SlotsChanged changed;
         try {
             changed = NodeClient.mountedAt(environment(), dir)
-                    .order("/slots?do=%s&slot=%s".formatted(action, slot), WITHIN, SlotsChanged.newBuilder()).build();
+                    .order("/slots?do=%s&slot=%s".formatted(action, started == null ? slot : started), WITHIN, SlotsChanged.newBuilder()).build();
         } catch (SocketTimeoutException e) {
             throw new CommandFailure("the node has not answered; 'cairn status' shows the slots", e);
         }
@@ -71,12 +78,13 @@ final class QuorumCommand extends StateCommand.Printing {
             return;
         }
         print("quorum slots: %s", String.join("  ", changed.getSlotsList()));
-        if (changed.getStartAgain()) print("This node has the devices open exclusively. Restart it to share them: cairn umount %s, and mount as before.", dir);
-        var started = switch (change) {
-            case SlotChange.Add(var added) -> added;
-            case SlotChange.Replace(var replaced) -> replaced;
-            case SlotChange.Remove _ -> null;
-        };
-        if (started != null) print("On the machine with %s: cairn mount -o quorum_slot_nr=%d,metadev_path=META DATA DIR", started.address(), started.nr());
+        if (changed.getFenced()) print("The former machine of slot %d counts as off now: nobody waits for it any more.", change.nr());
+        if (!changed.getNotFenced().isEmpty()) progress().warn("the former machine of the slot does not count as off: " + changed.getNotFenced());
+        var node = NodeClient.serving(environment(), dir).map(this::adviceFor).orElseGet(super::advice).withDir(dir);
+        if (changed.getStartAgain())
+            print("%s", node.complete("This node has the devices open exclusively. Restart it to share them: 'cairn down --state STATE', then 'cairn up --state STATE DIR'."));
+        // The paths are this machine's. They are right there too if the machines are set up alike.
+        if (started != null) print("%s", node.complete("On the machine with %s, with its own paths if they differ: 'cairn mount -o quorum_slot_nr=%d,metadev_path=META DATA DIR'"
+                .formatted(started.address(), started.nr())));
     }
 }

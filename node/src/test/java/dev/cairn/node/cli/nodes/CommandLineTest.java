@@ -98,7 +98,11 @@ class CommandLineTest {
         device("data", 64 << 20);
         assertThat(CommandRun.of(dir, "mkfs", "-Q", "0,127.0.0.1,12345", "meta", "data").err()).contains("meta").contains("-A");
         assertThat(CommandRun.of(dir, "mkfs", "-A", "-m", "64M", "-Q", "0,127.0.0.1,12345", "meta", "data").out()).contains("1024 (64M)");
-        for (var slot : new String[] {"15,127.0.0.1,1", "0,localhost,1", "0,127.0.0.1", "0,127.0.0.1,0", "x,127.0.0.1,1", "-1,127.0.0.1,1"})
+        var named = CommandRun.of(dir, "mkfs", "-A", "-f", "-Q", "0,localhost", "-Q", "1,localhost,2000", "meta", "data");
+        assertThat(named.out()).contains("port 12345", "port 2000");
+        assertThat(named.err()).contains("fence=COMMAND");
+        assertThat(CommandRun.of(dir, "mkfs", "-A", "-f", "-Q", "0,localhost", "-Q", "1,10.0.0.2", "meta", "data").err()).contains("cannot reach");
+        for (var slot : new String[] {"15,127.0.0.1,1", "0,[no-host],1", "0", "0,127.0.0.1,0", "x,127.0.0.1,1", "-1,127.0.0.1,1"})
             assertThat(CommandRun.of(dir, "mkfs", "-A", "-f", "-Q", slot, "meta", "data").code()).as(slot).isEqualTo(2);
         assertThat(CommandRun.of(dir, "mkfs", "-A", "-f", "meta", "data").err()).contains("quorum-slot");
         assertThat(CommandRun.of(dir, "mkfs", "-A", "-f", "-m", "lots", "-Q", "0,127.0.0.1,1", "meta", "data").err()).contains("'lots'");
