@@ -12,3 +12,13 @@ tests:
       - expr: count by (instance) (ALERTS{alertname="CairnEnospcAnswered"})
         eval_time: 13m
         exp_samples: [{labels: '{instance="young"}', value: 1}]
+  - name: a mount that stays silent raises one ticket, however many nodes report it
+    interval: 1m
+    input_series:
+      - {series: 'cairn_mount_silent_seconds{job="cairn",instance="a",node="c",rid="1"}', values: 0+60x3}
+      - {series: 'cairn_mount_silent_seconds{job="cairn",instance="b",node="c",rid="1"}', values: 0+60x3}
+      - {series: 'cairn_mount_silent_seconds{job="cairn",instance="a",node="b",rid="2"}', values: 1 1 1 1}
+    promql_expr_test:
+      - expr: count by (node) (ALERTS{alertname="CairnMountSilent"})
+        eval_time: 3m
+        exp_samples: [{labels: '{node="c"}', value: 1}]

@@ -27,6 +27,47 @@ groups:
           summary: "{{ $labels.name }} on the Cairn node {{ $labels.instance }}"
           action: "`cairn status` says what was found and what to do about it."
 
+      # Every warning that has no alert of its own below, so also those of later versions.
+      - alert: CairnWarning
+        expr: cairn_condition{severity="warning",name!~"slot-(down|out|recovering|behind)|slots-cut|(meta)?data-low|merge-behind|changes-lost|write-back-failed|tier-trouble|no-agent"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.name }} on the Cairn node {{ $labels.instance }}"
+          action: "`cairn status` says what was found and what to do about it."
+
+      - alert: CairnQuorumDegraded
+        expr: cairn_condition{name=~"slot-(down|out|recovering|behind)|slots-cut"} == 1
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.name }}, as {{ $labels.instance }} sees it: losing another quorum slot may stop the volume"
+          action: "`cairn status` on any node names the slot and says what to do."
+
+      # Prometheus need not scrape every node: the nodes report each other's conditions.
+      - alert: CairnCriticalInCluster
+        expr: max by (job, node, name) (cairn_node_condition{severity="critical"}) unless on (job, name) cairn_condition == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "{{ $labels.name }} on the Cairn node {{ $labels.node }}"
+          action: "`cairn status` on any node says what was found and what to do about it."
+
+      - alert: CairnWarningInCluster
+        expr: max by (job, node, name) (cairn_node_condition{severity="warning"}) unless on (job, name) cairn_condition == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "{{ $labels.name }} on the Cairn node {{ $labels.node }}"
+          action: "`cairn status` on any node says what was found and what to do about it."
+
+      - alert: CairnMountSilent
+        expr: max by (job, node, rid) (cairn_mount_silent_seconds) > 60
+        labels: {severity: ticket}
+        annotations:
+          summary: "The server has not heard of the mount on {{ $labels.node }} for {{ $value | humanizeDuration }}"
+          action: "Look at that machine and its network. `cairn status` on any node says whether others wait for the mount."
+
       - alert: CairnSpaceRunningOut
         expr: cairn_blocks{state="free"} / on (instance, job, kind) cairn_blocks{state="total"} < 0.1
         for: 5m
@@ -127,7 +168,7 @@ groups:
           action: "The node's log names the blocks. Do not overwrite anything: check the disk, restore from the copy if there is one."
 
       - alert: CairnArchiveTrouble
-        expr: cairn_tier_agents_trouble > 0 or cairn_condition{name="no-agent"} == 1
+        expr: cairn_condition{name=~"tier-trouble|no-agent"} == 1
         for: 5m
         labels: {severity: ticket}
         annotations:

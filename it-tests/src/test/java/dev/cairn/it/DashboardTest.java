@@ -9,12 +9,10 @@ import java.net.URI;
 import java.net.http.HttpClient;
 import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Map;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.regex.Pattern;
 import javax.imageio.ImageIO;
@@ -213,14 +211,14 @@ class DashboardTest {
         // One before the mount, two to make an area.
         Awaitility.await().atMost(SOON).pollInterval(Duration.ofSeconds(1)).until(() ->
                 ConfigFactory.parseString(get("/history")).getList("rows").size() >= 3);
-        var page = chromium("--dump-dom");
+        var browser = new Chromium(node, WIDTH, HEIGHT);
+        var page = browser.document();
         assertThat(page).contains(volume.mount.toString()).contains("serving").contains(status().getString("fsid"))
                 .contains("MiB free").containsPattern("data-drawn=\"[1-9]").contains("<path");
         assertThat(get("/")).as("nothing is loaded from elsewhere").doesNotContain("src=").doesNotContain("@import")
                 .doesNotContainPattern("https?://(?!www\\.w3\\.org/2000/svg)");
         var picture = Path.of("target", "page.png").toAbsolutePath();
-        Files.deleteIfExists(picture);
-        chromium("--screenshot=" + picture);
+        browser.screenshot(picture);
         var image = ImageIO.read(picture.toFile());
         assertThat(image.getWidth()).isEqualTo(WIDTH);
         // --free and --reserved in the page's light colours: the bars, and the areas above them.
@@ -228,18 +226,6 @@ class DashboardTest {
             int drawn = 0;
             for (int x = 0; x < WIDTH; x++) for (int y = 0; y < HEIGHT; y++) if ((image.getRGB(x, y) & 0xffffff) == colour) drawn++;
             assertThat(drawn).as("pixels of colour %06x", colour).isGreaterThan(800);
-        }
-    }
-
-    private static String chromium(String what) throws IOException {
-        var profile = Files.createTempDirectory("cairn-chromium-");
-        try {
-            return TestVolume.run(Duration.ofSeconds(60), Map.of(), "chromium", "--headless", "--no-sandbox", "--disable-gpu", "--disable-quic",
-                    "--no-first-run", "--disable-background-networking", "--disable-component-update", "--disable-sync",
-                    "--user-data-dir=" + profile, "--window-size=" + WIDTH + "," + HEIGHT, "--virtual-time-budget=3000", what,
-                    "http://" + node + "/").orFail().out();
-        } finally {
-            TestVolume.deleteTree(profile);
         }
     }
 }

@@ -133,6 +133,7 @@ class FullAndFailingTest {
         assertThat(failed.err()).contains("Input/output error");
         assertThat(status().code()).isNotZero();
         assertThat(status().out()).contains("mount-failed", data.toString() + ": flush", "stop and start the node");
+        Scratch.refused(TestVolume.cairn("sync", mount.toString()), mount + " could not be committed");
         Scratch.refused(TestVolume.cairn("umount", mount.toString()), mount + " is unmounted, but its last changes are lost", data.toString());
         Files.delete(filler);
         TestVolume.shell("echo 3 > /proc/sys/vm/drop_caches").orFail();

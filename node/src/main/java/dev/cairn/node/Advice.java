@@ -84,6 +84,11 @@ public record Advice(String program, Map<String, String> values) {
         return COMMAND.matcher(message).results().map(MatchResult::group).map(found -> found.substring(1, found.length() - 1)).toList();
     }
 
+    /// A message up to its first command. This part is the same for every reader.
+    public static String beforeCommands(String message) {
+        return COMMAND.split(message, 2)[0];
+    }
+
     public static String quote(Path path) {
         return quote(FileNames.text(path));
     }

@@ -8,7 +8,9 @@ import dev.cairn.fuse.mount.MountOptions;
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.node.scrub.Scrubber;
 import dev.cairn.proto.TreeCounts;
+import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.MountStatus;
 import dev.cairn.transaction.mount.Operation;
 import io.micrometer.core.instrument.Meter;
@@ -91,6 +93,11 @@ final class LocalMount {
 
     Losses losses() {
         return session.losses();
+    }
+
+    /// What is committed, to be read without locks.
+    CompletableFuture<CommittedItems> committed() {
+        return client.mount().start("status", Operation.Hold.READ, null, Tx::committed);
     }
 
     MountStatus status() {

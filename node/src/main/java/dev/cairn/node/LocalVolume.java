@@ -10,11 +10,13 @@ import dev.cairn.quorum.access.Neighbours;
 import dev.cairn.quorum.access.NodeFencing;
 import dev.cairn.quorum.access.NodeIdentity;
 import dev.cairn.quorum.access.NodeService;
+import dev.cairn.quorum.access.NodeSummaries;
 import dev.cairn.quorum.access.Presence;
 import dev.cairn.quorum.access.RemoteQuorum;
 import dev.cairn.quorum.access.ServerAccess;
 import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.access.SlotDoor;
+import dev.cairn.quorum.access.SummaryExchange;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.server.Fencing;
 import dev.cairn.quorum.server.ServerEntity;
@@ -49,13 +51,15 @@ final class LocalVolume {
     private final Optional<QuorumSlot> slot;    // that this node has started with
     private final Optional<SlotDoor> door;
     private final Presence presence;
+    private final SummaryExchange exchange;
+    private volatile SlotTable slotTable;
     private final MeterRegistry meters;
     private final Consumer<Path> unmounted;
     private volatile boolean mountingCancelled;
     private final AtomicReference<LocalMount> mount = new AtomicReference<>();    // null: not mounted
 
     private LocalVolume(NodeConfig config, NodeDevices devices, NodeIdentity identity, ServerAccess server, Optional<SlotDoor> door,
-                        Presence presence, MeterRegistry meters, Consumer<Path> unmounted) {
+                        Presence presence, SummaryExchange exchange, MeterRegistry meters, Consumer<Path> unmounted) {
         this.config = config;
         this.devices = devices;
         this.identity = identity;
@@ -64,6 +68,7 @@ final class LocalVolume {
         slot = config.slot().stream().boxed().findFirst().flatMap(devices.label().slots()::slot);
         this.door = door;
         this.presence = presence;
+        this.exchange = exchange;
         this.meters = meters;
         this.unmounted = unmounted;
     }
@@ -107,13 +112,16 @@ final class LocalVolume {
             devices.start(server.system(), meters);
             var label = devices.label();
             state.keepSecret(VolumeSecret.of(label));
-            var service = new NodeService(() -> new NodeService.Description(devices.label(), server), neighbours, devices::fence);
+            var summaries = new NodeSummaries(identity.nodeId(), identity.incarnation(), System::nanoTime);
+            var service = new NodeService(() -> new NodeService.Description(devices.label(), server), neighbours, devices::fence,
+                    summaries);
             var door = Optional.<SlotDoor>empty();
             if (config.slot().isPresent()) {
                 door = Optional.of(SlotDoor.open(label, config.slot().getAsInt(), server, devices.metadata(), devices.data(), service, neighbours, identity));
                 opened.push(door.get());
             }
-            var volume = new LocalVolume(config, devices, identity, server, door, presence(config, identity, label, service), meters, unmounted);
+            var volume = new LocalVolume(config, devices, identity, server, door, presence(config, identity, label, service),
+                    new SummaryExchange(label.fsid(), VolumeSecret.of(label).key(), summaries), meters, unmounted);
             volume.followSlots();
             if (server instanceof QuorumNode node) node.removed().thenRun(volume::goOnWithoutSlot);
             return volume;
@@ -138,7 +146,10 @@ final class LocalVolume {
     }
 
     private void meet(SlotTable slots) {
-        presence.keep(slots.all().stream().filter(other -> !slot.equals(Optional.of(other))).map(QuorumSlot::link).toList());
+        slotTable = slots;
+        var others = slots.all().stream().filter(other -> !slot.equals(Optional.of(other))).map(QuorumSlot::link).toList();
+        presence.keep(others);
+        exchange.keep(server instanceof RemoteQuorum ? List.of() : others);
     }
 
     /// What is mounted here reaches the server through the others' slots from now on.
@@ -185,6 +196,15 @@ final class LocalVolume {
 
     ServerQuestion question() {
         return question;
+    }
+
+    SummaryExchange exchange() {
+        return exchange;
+    }
+
+    /// The newest that this node has heard of.
+    SlotTable slotTable() {
+        return slotTable;
     }
 
     NodeDevices devices() {
@@ -249,6 +269,7 @@ final class LocalVolume {
     /// Ends the quorum slot and closes the devices; the mount has gone before.
     void close() throws IOException {
         try {
+            exchange.close();
             door.ifPresent(SlotDoor::close);
             server.stop();
         } finally {

@@ -38,6 +38,7 @@ final class Node implements AutoCloseable {
 
     private AdminHttp http;
     private volatile LocalVolume volume;
+    private volatile ClusterWatch cluster;
     private final CountDownLatch started = new CountDownLatch(1);
     private boolean stopped;    // guarded by this: a second order to stop finds nothing to do
 
@@ -57,6 +58,8 @@ final class Node implements AutoCloseable {
             var volume = LocalVolume.open(config, state, node.meters, node::ended);
             node.volume = volume;
             LOG.info("volume {} on {}, {}", volume.devices().label().fsidText(), config.volume().source(), volume.server().where());
+            node.cluster = new ClusterWatch(volume, new VolumeHealth(volume, node.meters), node::status);
+            node.cluster.start();
             new NodeMetrics(node).bind();
             node.history.start();
             stoppable.accept(node);
@@ -67,6 +70,8 @@ final class Node implements AutoCloseable {
                 state.reportFailure(stopped.getMessage());
             }
             node.started.countDown();
+            node.cluster.announce();
+            node.cluster.refresh();
             return node;
         } catch (IOException | RuntimeException | Error e) {
             try {
@@ -125,6 +130,8 @@ final class Node implements AutoCloseable {
     }
 
     private Optional<String> takeAway(Path dir, boolean lazy) throws IOException {
+        // A scrub that has just finished is known only to this mount.
+        if (cluster != null) cluster.announce();
         var uncommitted = volume().unmount(dir, lazy);
         gone(dir);
         uncommitted.ifPresentOrElse(LOG::error, () -> LOG.info("unmounted {}", dir));
@@ -189,11 +196,10 @@ final class Node implements AutoCloseable {
         }
     }
 
-    /// The [#status], and what slots and server say of the whole volume.
+    /// The [#status], and what slots, server and other nodes say of the whole volume.
     NodeReport report() {
-        var report = status().report().toBuilder();
-        if (volume != null) new VolumeHealth(volume, meters).describe(report);
-        return advice().complete(report).build();
+        var watching = cluster;
+        return watching == null ? status().report() : watching.look(advice()).build();
     }
 
     /// Completes the commands in what this node says.
@@ -212,6 +218,7 @@ final class Node implements AutoCloseable {
         started.countDown();
         history.close();
         try {
+            if (cluster != null) cluster.close();
             var open = volume;
             if (open != null) {
                 var dir = wanted;

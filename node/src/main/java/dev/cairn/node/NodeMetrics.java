@@ -1,6 +1,7 @@
 package dev.cairn.node;
 
 import com.sun.management.ThreadMXBean;
+import dev.cairn.node.cluster.ClusterMetrics;
 import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
@@ -55,6 +56,7 @@ final class NodeMetrics {
         Map.of("metadata", Condition.Name.METADATA_LOW, "data", Condition.Name.DATA_LOW).forEach((kind, low) ->
                 gauge("cairn.space.low", "1 while allocating fails with ENOSPC", () -> look().has(low) ? 1 : 0, "kind", kind));
         bindServer();
+        node.meters.getPrometheusRegistry().register(new ClusterMetrics(() -> node.report().getCluster()));
         new JvmMemoryMetrics().bindTo(meters);
         new JvmThreadMetrics().bindTo(meters);
         new ClassLoaderMetrics().bindTo(meters);

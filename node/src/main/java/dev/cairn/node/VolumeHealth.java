@@ -2,10 +2,13 @@ package dev.cairn.node;
 
 import dev.cairn.block.Formats;
 import dev.cairn.node.Condition.Name;
+import dev.cairn.node.cluster.ClusterConditions;
 import dev.cairn.node.text.Bytes;
 import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NodeReport;
+import dev.cairn.proto.NodeSummary;
+import dev.cairn.proto.SlotReport;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.quorum.QuorumStatus;
@@ -20,15 +23,11 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 
 /// Looks at the slots, the server, the mount and the devices of an open volume for `status`. It changes nothing.
 record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
     /// Longer than any wait on a sound volume.
     private static final Duration LONG_WAIT = Duration.ofSeconds(10);
-    private static final Duration DESCRIBED_WITHIN = Duration.ofSeconds(1);
 
     /// Adds what this node knows without asking anybody.
     void addFacts(NodeReport.Builder report) {
@@ -49,33 +48,36 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
                 .filter(SpaceReport::hasMetadata).or(() -> server.map(ServerStatus::space).filter(SpaceReport::hasMetadata));
     }
 
-    /// Adds the slots, mounts and agents of the whole volume. It asks the server, which may take a second.
-    void describe(NodeReport.Builder report) {
-        volume.server().slots().ifPresent(quorum -> quorum.slots().forEach(slot -> {
+    /// The slots as this node sees them or, if it has none, as the slot does that it talks to. Empty when they are unknown.
+    List<SlotReport> slots() {
+        return volume.server().slots().map(quorum -> quorum.slots().stream().map(slot -> {
             int nr = slot.slot().nr();
-            report.addSlotsBuilder().setNr(nr).setAddress(slot.slot().hostAndPort()).setUp(slot.up()).setBehind(slot.behind())
+            return SlotReport.newBuilder().setNr(nr).setAddress(slot.slot().hostAndPort()).setUp(slot.up()).setBehind(slot.behind())
                     .setLeadsJournal(quorum.leader().equals(OptionalInt.of(nr))).setHasServer(quorum.server().equals(OptionalInt.of(nr)))
-                    .setVotes(slot.votes() && !quorum.isOut(nr));
-        }));
-        try {
-            var seen = volume.question().mounts(DESCRIBED_WITHIN).toCompletableFuture()
-                    .get(2 * DESCRIBED_WITHIN.toMillis(), TimeUnit.MILLISECONDS);
-            report.addAllAgents(seen.getAgentsList()).addAllVolumeMounts(seen.getMountsList()).setFormat(Formats.ofField(seen.getFormat()));
-            long longestWait = seen.getMountsList().stream().mapToLong(MountsSeen.Mount::getContentsWaitsMillis).max().orElse(0);
-            for (var condition : ofArchive(seen.getAgentsList(), Duration.ofMillis(longestWait))) addOnce(report, condition);
-            for (var mount : seen.getMountsList()) {
-                if (!mount.getInTheWay().isEmpty()) addOnce(report, new Condition(Name.SERVER_TROUBLE, mount.getInTheWay()));
-            }
-        } catch (ExecutionException | TimeoutException e) {
-            // A missing server is a condition of its own.
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
+                    .setVotes(slot.votes() && !quorum.isOut(nr)).build();
+        }).toList()).or(() -> linkedSlot().map(NodeSummary::getSlotsList)).orElse(List.of());
+    }
+
+    private Optional<NodeSummary> linkedSlot() {
+        return volume.exchange().summaries().ofLinkedSlot();
+    }
+
+    /// Adds what the server says of the mounts and agents of the whole volume.
+    void describe(NodeReport.Builder report, MountsSeen seen) {
+        report.addAllAgents(seen.getAgentsList()).addAllVolumeMounts(seen.getMountsList()).setFormat(Formats.ofField(seen.getFormat()));
+        long longestWait = seen.getMountsList().stream().mapToLong(MountsSeen.Mount::getContentsWaitsMillis).max().orElse(0);
+        for (var condition : ofArchive(seen.getAgentsList(), Duration.ofMillis(longestWait))) addOnce(report, condition);
+        for (var mount : seen.getMountsList()) {
+            if (!mount.getInTheWay().isEmpty()) addOnce(report, new Condition(Name.SERVER_TROUBLE, mount.getInTheWay()));
         }
     }
 
     /// The server's own node has the condition already.
     private static void addOnce(NodeReport.Builder report, Condition condition) {
-        if (report.getConditionsList().stream().noneMatch(known -> known.getWhat().equals(condition.what()))) condition.addTo(report);
+        var what = Advice.beforeCommands(condition.what());
+        if (report.getConditionsList().stream().noneMatch(known -> Advice.beforeCommands(known.getWhat()).equals(what))) {
+            condition.addTo(report);
+        }
     }
 
     List<Condition> conditions() {
@@ -99,6 +101,9 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         slots.flatMap(QuorumStatus::cuts).ifPresent(why -> found.add(new Condition(Name.SLOTS_CUT, why)));
         slots.ifPresent(quorum -> quorum.troubles().forEach(trouble -> found.add(Condition.of(trouble))));
         slots.flatMap(QuorumStatus::behind).ifPresent(why -> found.add(new Condition(Name.SLOT_BEHIND, why)));
+        if (slots.isEmpty() && volume.server().waitsFor().isEmpty()) {
+            linkedSlot().map(ClusterConditions::aboutSlots).ifPresent(found::addAll);
+        }
         volume.lostSlot().ifPresent(lost -> found.add(new Condition(Name.SLOT_REMOVED,
                 "slot %d has been removed from the volume, or replaced".formatted(lost.nr()))));
     }

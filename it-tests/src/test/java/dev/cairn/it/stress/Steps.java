@@ -63,6 +63,7 @@ final class Steps {
             new Kind("overwrite-full", 2, SpaceSteps::overwriteFull),
             new Kind("preallocate", 1, SpaceSteps::preallocate),
             new Kind("large-file", 1, SpaceSteps::largeFile),
+            new Kind("status", 3, StatusSteps::cluster),
             new Kind("kill", 2, FaultSteps::kill),
             new Kind("pause", 1, FaultSteps::pause));
 

@@ -14,6 +14,7 @@ import dev.cairn.proto.CheckReportOrBuilder;
 import dev.cairn.proto.HistoryReport;
 import dev.cairn.proto.InodePathsOrBuilder;
 import dev.cairn.proto.MadeVolumeOrBuilder;
+import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NodeReportOrBuilder;
 import dev.cairn.proto.OrderReplyOrBuilder;
 import dev.cairn.proto.ResizedOrBuilder;
@@ -89,6 +90,7 @@ final class ScriptJson {
                 if (!reply.getRefused().isEmpty()) json.addProperty("why", reply.getRefused());
             }
             case NodeReportOrBuilder node -> node(node, json);
+            case MountsSeen.MountOrBuilder mount -> json.addProperty("rid_hex", "%016x".formatted(mount.getRid()));
             case StatMoreReplyOrBuilder stat -> {
                 json.addProperty("crtime", "%d.%09d".formatted(stat.getCrtimeSec(), stat.getCrtimeNsec()));
                 // Every release has had these two counts in quotes.

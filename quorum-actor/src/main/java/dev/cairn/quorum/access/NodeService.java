@@ -36,13 +36,16 @@ public final class NodeService implements LinkService {
     private final Supplier<Description> description;
     private final Neighbours neighbours;
     private final LongFunction<CompletionStage<Void>> gates;
+    private final NodeSummaries summaries;
 
     /// @param neighbours learn who introduces himself
     /// @param gates      see [NodeFencing]
-    public NodeService(Supplier<Description> description, Neighbours neighbours, LongFunction<CompletionStage<Void>> gates) {
+    public NodeService(Supplier<Description> description, Neighbours neighbours, LongFunction<CompletionStage<Void>> gates,
+            NodeSummaries summaries) {
         this.description = description;
         this.neighbours = neighbours;
         this.gates = gates;
+        this.summaries = summaries;
     }
 
     /// Asks the other side of a link.
@@ -82,6 +85,7 @@ public final class NodeService implements LinkService {
                 if (failure == null) request.reply(MountRefused.getDefaultInstance());
                 else request.fail(String.valueOf(failure.getMessage()));
             });
+            case EXCHANGE_SUMMARIES -> request.reply(summaries.answer(asked.getExchangeSummaries()));
             case BODY_NOT_SET -> request.fail("this node does not know the question");
         }
     }

@@ -6,6 +6,7 @@ import dev.cairn.proto.FenceMount;
 import dev.cairn.proto.FindMount;
 import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.GetMounts;
+import dev.cairn.proto.GetTotals;
 import dev.cairn.proto.MendTotals;
 import dev.cairn.proto.MountFound;
 import dev.cairn.proto.MountsSeen;
@@ -23,9 +24,11 @@ import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.server.ServerCore;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.ServerProtocol;
+import dev.cairn.transaction.Total;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
@@ -112,6 +115,13 @@ public final class ServerQuestion {
     public CompletionStage<MountsSeen> mounts(Duration within) {
         return ask(ServerRequest.newBuilder().setGetMounts(GetMounts.getDefaultInstance()), within)
                 .thenApply(ServerReply::getMountsSeen);
+    }
+
+    /// One total as it is committed; empty when it counts nothing. Fails when no server answers in time.
+    public CompletionStage<Optional<TotalCounts>> total(Total total, Duration within) {
+        var asked = GetTotals.newBuilder().setFirst(total.message()).setLast(total.message()).setMost(1);
+        return ask(ServerRequest.newBuilder().setGetTotals(asked), within)
+                .thenApply(reply -> reply.getTotalsRead().getTotalsList().stream().findFirst());
     }
 
     /// All that the server knows, journalled.

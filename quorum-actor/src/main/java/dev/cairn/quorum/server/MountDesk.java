@@ -142,7 +142,8 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
                     .setContentsWaits(waits.count()).setContentsWaitsMillis(waits.longest().toMillis());
         }
         seen.getMountsBuilderList().forEach(formats::describe);
-        return seen.setFormat(state.format()).addAllAgents(archive.agents()).build();
+        return seen.setFormat(state.format()).addAllAgents(archive.agents())
+                .setSnapshots(state.snapshots().summary(state.report())).build();
     }
 
     // ---- going

@@ -5,6 +5,8 @@ import dev.cairn.block.Extent;
 import dev.cairn.proto.Manifest;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotSchedule;
+import dev.cairn.proto.SnapshotSummary;
+import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.StoredSnapshots;
 import java.util.EnumMap;
 import java.util.List;
@@ -71,6 +73,15 @@ public final class SnapshotTable {
 
     public SnapshotSchedule schedule() {
         return schedule;
+    }
+
+    public SnapshotSummary summary(SpaceReport space) {
+        var summary = SnapshotSummary.newBuilder().setCount(count()).setSchedule(schedule)
+                .setHeldDataBytes(space.getData().getSnapshots() * space.getData().getBlockBytes());
+        if (!rows.isEmpty()) {
+            summary.setNewest(rows.lastEntry().getValue().info);
+        }
+        return summary.build();
     }
 
     public int lastNr() {

@@ -28,7 +28,15 @@ final class SyncCommand extends Cairn.Subcommand {
     public void run() {
         var path = environment().absolute(dir);
         var found = Libc.stat(FileNames.text(path));
-        if (found.errno() != 0 || !found.stat().isDirectory()) throw new CommandFailure(path + ": no such directory");
+        if (found.errno() == Libc.EIO || found.errno() == Libc.ENOTCONN || found.errno() == Libc.ECONNABORTED) {
+            throw new CommandFailure(path + " could not be committed: its mount has failed or ended; 'cairn status' says what to do");
+        }
+        if (found.errno() == Libc.ENOENT || found.errno() == Libc.ENOTDIR || (found.errno() == 0 && !found.stat().isDirectory())) {
+            throw new CommandFailure(path + ": no such directory");
+        }
+        if (found.errno() != 0) {
+            throw new CommandFailure(path + ": " + Libc.reason(found.errno()));
+        }
         var reply = askMount(path);
         if (reply == null) fsync(path);
         else if (reply.getErrno() != 0) throw new CommandFailure(path + " could not be committed: " + reply.getWhy());

@@ -14,6 +14,7 @@ import dev.cairn.proto.NodeReport;
 import java.io.RandomAccessFile;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Instant;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -142,12 +143,13 @@ class CommandLineTest {
 
     @Test
     void status_is_rendered_for_people() throws Exception {
-        var lines = StatusCommand.render(Json.read("""
+        var lines = StatusText.of(Json.read("""
                 { "health": "warning", "pid": 12, "version": "1", "state": "/s", "fsid": "00aa", "slot": 0, "term": 4,
                   "server": "server on this node", "http": "127.0.0.1:99", "uptime_seconds": 3700,
                   "mounts": [ { "dir": "/mnt", "rid": "00bb", "serving": true, "transport": "io-uring" } ],
                   "space": { "data": { "block_bytes": 4096, "total": 2560, "used": 256, "free": 1792, "reserved": 0, "held": 512 }, "metadata": { "block_bytes": 65536, "total": 16, "free": 16 } },
-                  "conditions": [ { "name": "data-low", "what": "none left", "action": "delete something" } ] }""", NodeReport.newBuilder()).build());
+                  "conditions": [ { "name": "data-low", "what": "none left", "action": "delete something" } ] }""", NodeReport.newBuilder()).build(),
+                Instant.EPOCH);
         assertThat(lines).containsExactly(
                 "health     warning",
                 "node       pid 12, version 1, up 1 h 1 min",

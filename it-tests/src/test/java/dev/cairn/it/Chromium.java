@@ -1,0 +1,41 @@
+package dev.cairn.it;
+
+import dev.cairn.node.ThisUser;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+
+/// A node's page in a real browser.
+///
+/// @param node host and port of the node's HTTP server
+record Chromium(String node, int width, int height) {
+    /// The document after its scripts have run.
+    String document() throws IOException {
+        var page = run("--dump-dom");
+        return page.substring(page.indexOf("<body"), page.indexOf("<script>"));
+    }
+
+    void screenshot(Path picture) throws IOException {
+        Files.deleteIfExists(picture);
+        run("--screenshot=" + picture);
+    }
+
+    private String run(String what) throws IOException {
+        var profile = Files.createTempDirectory("cairn-chromium-");
+        try {
+            var command = new ArrayList<>(List.of("chromium", "--headless", "--disable-gpu", "--disable-quic", "--no-first-run",
+                    "--disable-background-networking", "--disable-component-update", "--disable-sync", "--user-data-dir=" + profile,
+                    "--window-size=" + width + "," + height, "--virtual-time-budget=3000", what, "http://" + node + "/"));
+            if (ThisUser.isRoot()) {
+                command.add(1, "--no-sandbox");
+            }
+            return TestVolume.run(Duration.ofSeconds(60), Map.of(), command.toArray(String[]::new)).orFail().out();
+        } finally {
+            TestVolume.deleteTree(profile);
+        }
+    }
+}

@@ -1,0 +1,196 @@
+package dev.cairn.node;
+
+import dev.cairn.node.cluster.ClusterView;
+import dev.cairn.node.cluster.ClusterView.ServerAnswer;
+import dev.cairn.node.cluster.LastScrub;
+import dev.cairn.node.tier.CommittedTiers;
+import dev.cairn.proto.MountWait;
+import dev.cairn.proto.MountsSeen;
+import dev.cairn.proto.NodeReport;
+import dev.cairn.proto.NodeSummary;
+import dev.cairn.proto.ScrubReport;
+import dev.cairn.proto.TierSummary;
+import dev.cairn.proto.TotalCounts;
+import dev.cairn.quorum.access.NodeSummaries;
+import dev.cairn.transaction.Total;
+import dev.cairn.transaction.mount.MountStatus;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutionException;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.Executors;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
+import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// Tells the other nodes how this one is, and gathers what a [ClusterView] needs. A look at the cluster waits for a second at most,
+/// and uses the last answer of whoever is slower.
+final class ClusterWatch implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(ClusterWatch.class);
+    private static final Duration INTERVAL = Duration.ofSeconds(1);
+    /// A node asks everybody this often even if nobody looks, so that it has something to show when the server has gone.
+    private static final Duration REFRESH_INTERVAL = Duration.ofMinutes(1);
+    private static final Duration ANSWER_WITHIN = Duration.ofSeconds(1);
+    private static final Duration FAREWELL_WITHIN = Duration.ofMillis(300);
+    /// A busy mount always has shorter waits.
+    private static final Duration WAIT_MIN = Duration.ofSeconds(1);
+
+    private record Heard(MountsSeen seen, long atNanos) {}
+
+    private final LocalVolume volume;
+    private final VolumeHealth health;
+    private final Supplier<NodeStatus> status;
+    private final NodeSummaries summaries;
+    private final LastScrub lastScrub;
+    private final ScheduledExecutorService clock =
+            Executors.newSingleThreadScheduledExecutor(Thread.ofPlatform().name("cairn-summary").daemon().factory());
+    /// A disk that hangs must not stop the summaries that say so.
+    private final ExecutorService disk = Executors.newSingleThreadExecutor(Thread.ofPlatform().name("cairn-summary-io").daemon().factory());
+    private volatile Optional<Heard> server = Optional.empty();
+    private volatile Optional<NodeSummary.Tiers> tiers = Optional.empty();
+    // Guarded by this.
+    private CompletableFuture<Void> readingTiers = CompletableFuture.completedFuture(null);
+    private boolean closed;
+
+    ClusterWatch(LocalVolume volume, VolumeHealth health, Supplier<NodeStatus> status) {
+        this.volume = volume;
+        this.health = health;
+        this.status = status;
+        summaries = volume.exchange().summaries();
+        lastScrub = new LastScrub(volume.config.state().resolve("last-scrub-" + volume.devices().label().fsidText() + ".json"), disk);
+    }
+
+    void start() {
+        clock.scheduleWithFixedDelay(this::announce, 0, INTERVAL.toMillis(), TimeUnit.MILLISECONDS);
+        clock.scheduleWithFixedDelay(() -> guarded(this::refresh), REFRESH_INTERVAL.toMillis(), REFRESH_INTERVAL.toMillis(),
+                TimeUnit.MILLISECONDS);
+    }
+
+    /// An exception would end a schedule, or keep the node from unmounting.
+    private static void guarded(Runnable task) {
+        try {
+            task.run();
+        } catch (RuntimeException e) {
+            LOG.warn("could not exchange this node's status with the others", e);
+        }
+    }
+
+    /// Sends this node's summary now, and does not wait.
+    void announce() {
+        guarded(() -> {
+            publish(status.get().report());
+            volume.exchange().exchange(volume.server(), false);
+        });
+    }
+
+    /// Asks the server, the volume and, from a node without a slot, a slot. A slot has heard from the others within the last second.
+    CompletableFuture<Void> refresh() {
+        var asked = volume.question().mounts(ANSWER_WITHIN).toCompletableFuture()
+                .thenAccept(seen -> server = Optional.of(new Heard(seen, System.nanoTime())));
+        return volume.server().slots().isPresent() ? CompletableFuture.allOf(asked, readTiers())
+                : CompletableFuture.allOf(asked, readTiers(), volume.exchange().exchange(volume.server(), true));
+    }
+
+    /// This node's report with all that the slots, the server and the other nodes say.
+    NodeReport.Builder look(Advice advice) {
+        long askedNanos = System.nanoTime();
+        await(refresh(), ANSWER_WITHIN);
+        var own = status.get().report();
+        publish(own);
+        var answer = server.map(heard ->
+                new ServerAnswer(heard.seen, Duration.ofNanos(System.nanoTime() - heard.atNanos), heard.atNanos - askedNanos >= 0));
+        var report = own.toBuilder().addAllSlots(health.slots());
+        answer.filter(ServerAnswer::current).ifPresent(current -> health.describe(report, current.seen()));
+        var view = new ClusterView(summaries.nodeId(), advice.complete(report).build(), volume.slotTable().all(), summaries.all(), answer);
+        return report.setCluster(view.report());
+    }
+
+    private synchronized void publish(NodeReport own) {
+        if (!closed) {
+            summaries.publish(summary(own));
+        }
+    }
+
+    private NodeSummary.Builder summary(NodeReport own) {
+        var summary = NodeSummary.newBuilder().setVersion(own.getVersion()).addAllMounts(own.getMountsList())
+                .addAllConditions(own.getConditionsList());
+        if (volume.server().slots().isPresent()) {
+            summary.setSlot(own.getSlot()).addAllSlots(health.slots());
+        }
+        long nowSeconds = Instant.now().getEpochSecond();
+        volume.mounted().ifPresent(mount -> {
+            summary.addAllWaits(waits(mount.status()));
+            var scrub = mount.scrubber.status();
+            lastScrub.consider(summaries.nodeId(), scrub, nowSeconds);
+            if (scrub.getState() != ScrubReport.State.NEVER_RUN && scrub.getState() != ScrubReport.State.FINISHED) {
+                summary.setScrub(LastScrub.summary(summaries.nodeId(), scrub));
+            }
+            tiers.ifPresent(summary::setTiers);
+        });
+        summaries.all().forEach(other -> lastScrub.consider(other.getLastScrub(), nowSeconds));
+        lastScrub.get().ifPresent(summary::setLastScrub);
+        return summary;
+    }
+
+    private static List<MountWait> waits(MountStatus mount) {
+        return mount.waits().stream().filter(wait -> wait.lasts().compareTo(WAIT_MIN) >= 0)
+                .sorted(Comparator.comparing(MountStatus.Wait::lasts).reversed())
+                .map(wait -> MountWait.newBuilder().setOperation(wait.who()).setWaitsFor(wait.what()).setCount(wait.number())
+                        .setWaitedMillis(wait.lasts().toMillis()).build()).toList();
+    }
+
+    /// Only one reading runs at a time, and only the look that begins it waits for it.
+    private synchronized CompletableFuture<Void> readTiers() {
+        var mount = volume.mounted().filter(mounted -> mounted.status().serving());
+        if (closed || mount.isEmpty() || !readingTiers.isDone()) {
+            return CompletableFuture.completedFuture(null);
+        }
+        var committed = mount.get().committed().copy().orTimeout(REFRESH_INTERVAL.toMillis(), TimeUnit.MILLISECONDS);
+        readingTiers = committed.thenApplyAsync(CommittedTiers::list, disk).thenCompose(listed -> {
+            var counted = listed.stream().map(this::counted).toList();
+            return CompletableFuture.allOf(counted.toArray(CompletableFuture<?>[]::new)).thenRun(() -> tiers = Optional.of(
+                    NodeSummary.Tiers.newBuilder().addAllTiers(counted.stream().map(CompletableFuture::join).toList()).build()));
+        });
+        return readingTiers;
+    }
+
+    private CompletableFuture<TierSummary> counted(CommittedTiers.Listed listed) {
+        var tier = TierSummary.newBuilder().setName(listed.name());
+        if (listed.index().isEmpty()) {
+            return CompletableFuture.completedFuture(tier.build());
+        }
+        var copies = new Total(TotalCounts.Kind.XATTR, listed.index().getAsInt(), 0, 0);
+        return volume.question().total(copies, ANSWER_WITHIN).toCompletableFuture().handle((total, unanswered) -> unanswered != null
+                ? tier.build() : tier.setCopiedFiles(total.map(counts -> counts.getCounts(Total.FILES)).orElse(0L))
+                        .setCopiedBytes(total.map(counts -> counts.getCounts(Total.BYTES)).orElse(0L)).build());
+    }
+
+    private static void await(CompletableFuture<Void> answers, Duration within) {
+        try {
+            answers.get(within.toMillis(), TimeUnit.MILLISECONDS);
+        } catch (ExecutionException | TimeoutException e) {
+            LOG.debug("not everybody has answered; the report says what is unknown", e);
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+
+    /// Tells the others that this node ends, so that they show neither its last conditions nor its silence as trouble.
+    @Override
+    public void close() {
+        clock.shutdownNow();
+        synchronized (this) {
+            guarded(() -> summaries.publish(summary(status.get().report()).setStopped(true).clearConditions()));
+            closed = true;
+        }
+        var saved = CompletableFuture.runAsync(disk::shutdown, disk);
+        await(CompletableFuture.allOf(saved, volume.exchange().exchange(volume.server(), false)), FAREWELL_WITHIN);
+    }
+}

@@ -1,0 +1,65 @@
+package dev.cairn.node.cluster;
+
+import dev.cairn.node.Advice;
+import dev.cairn.node.Condition;
+import dev.cairn.node.Condition.Name;
+import dev.cairn.proto.ClusterCondition;
+import dev.cairn.proto.ConditionReport;
+import dev.cairn.proto.NodeReport;
+import dev.cairn.proto.NodeSummary;
+import java.util.Comparator;
+import java.util.EnumSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Optional;
+import java.util.Set;
+
+/// Makes one list of the conditions of all nodes, in which each trouble stands once.
+public final class ClusterConditions {
+    /// Every slot reports these about the same slots, each in the words of another moment.
+    private static final Set<Name> ABOUT_SLOTS =
+            EnumSet.of(Name.SLOT_DOWN, Name.SLOT_OUT, Name.SLOT_RECOVERING, Name.SLOT_BEHIND, Name.SLOTS_CUT);
+    /// The server reports these to every node that asks, and each node puts its own paths into the commands.
+    private static final Set<Name> FROM_SERVER = EnumSet.of(Name.SERVER_TROUBLE, Name.TIER_TROUBLE, Name.NO_AGENT);
+
+    private ClusterConditions() {}
+
+    /// What a slot says about the slots, as conditions of a node that has none.
+    public static List<Condition> aboutSlots(NodeSummary slot) {
+        return slot.getConditionsList().stream().flatMap(found -> named(found, ABOUT_SLOTS).stream()
+                .map(name -> new Condition(name, found.getWhat(), found.getAction()))).toList();
+    }
+
+    /// The critical conditions come first, and within a severity those of this node.
+    static List<ClusterCondition> of(String self, NodeReport own, List<NodeSummary> current) {
+        var all = new LinkedHashMap<List<String>, ClusterCondition.Builder>();
+        own.getConditionsList().forEach(found -> all.putIfAbsent(key(found), row(found).addNodes(self)));
+        for (var node : current) {
+            for (var found : node.getConditionsList()) {
+                boolean told = named(found, ABOUT_SLOTS).isPresent()
+                        && own.getConditionsList().stream().anyMatch(mine -> mine.getName().equals(found.getName()));
+                if (!told && !node.getNode().equals(self)) {
+                    all.computeIfAbsent(key(found), _ -> row(found)).addNodes(node.getNode());
+                }
+            }
+        }
+        return all.values().stream().map(ClusterCondition.Builder::build)
+                .sorted(Comparator.comparing(condition -> !condition.getSeverity().equals("critical"))).toList();
+    }
+
+    private static List<String> key(ConditionReport found) {
+        if (named(found, FROM_SERVER).isPresent()) {
+            return List.of(found.getName(), Advice.beforeCommands(found.getWhat()));
+        }
+        return List.of(found.getName(), found.getWhat(), found.getAction());
+    }
+
+    private static Optional<Name> named(ConditionReport found, Set<Name> names) {
+        return names.stream().filter(name -> name.text().equals(found.getName())).findFirst();
+    }
+
+    public static ClusterCondition.Builder row(ConditionReport found) {
+        return ClusterCondition.newBuilder().setName(found.getName()).setSeverity(found.getSeverity()).setWhat(found.getWhat())
+                .setAction(found.getAction());
+    }
+}

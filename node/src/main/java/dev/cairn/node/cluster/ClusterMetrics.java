@@ -1,0 +1,110 @@
+package dev.cairn.node.cluster;
+
+import dev.cairn.proto.ClusterMount;
+import dev.cairn.proto.ClusterReport;
+import dev.cairn.proto.ClusterSlot;
+import dev.cairn.proto.MountWait;
+import io.prometheus.metrics.model.registry.MultiCollector;
+import io.prometheus.metrics.model.snapshots.GaugeSnapshot;
+import io.prometheus.metrics.model.snapshots.GaugeSnapshot.GaugeDataPointSnapshot;
+import io.prometheus.metrics.model.snapshots.Labels;
+import io.prometheus.metrics.model.snapshots.MetricSnapshots;
+import java.util.HashSet;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.function.Supplier;
+
+/// The series of each slot, mount, node and tier. Every scrape makes them anew from a [ClusterReport], so a series ends with the thing
+/// that it describes, and a value that is unknown has no series.
+public record ClusterMetrics(Supplier<ClusterReport> cluster) implements MultiCollector {
+    @Override
+    public MetricSnapshots collect() {
+        var report = cluster.get();
+        var gauges = new Gauges();
+        gauges.add("cairn_server_answers", "1 when the server has answered for this scrape", Labels.EMPTY, report.getServerAnswers());
+        report.getSlotsList().stream().filter(slot -> !slot.getState().equals("unknown")).forEach(slot -> add(gauges, slot));
+        report.getMountsList().stream().filter(mount -> !mount.getState().equals("unknown")).forEach(mount -> add(gauges, mount));
+        for (var node : report.getNodesList()) {
+            if (node.hasReportAgeMillis()) {
+                gauges.add("cairn_node_report_age_seconds", "Age of the node's last report", Labels.of("node", node.getNode()),
+                        node.getReportAgeMillis() / 1e3);
+            }
+        }
+        for (var condition : report.getConditionsList()) {
+            condition.getNodesList().forEach(node -> gauges.add("cairn_node_condition", "1 while the node reports the health condition",
+                    Labels.of("node", node, "name", condition.getName(), "severity", condition.getSeverity()), true));
+        }
+        gauges.add("cairn_last_scrub_timestamp_seconds", "When any node last finished a scrub; 0: never", Labels.EMPTY,
+                (double) report.getLastScrub().getFinishedSec());
+        if (report.getServerAnswers()) {
+            addSnapshotsAndTiers(gauges, report);
+        }
+        return gauges.snapshots();
+    }
+
+    private static void add(Gauges gauges, ClusterSlot slot) {
+        var labels = Labels.of("slot", Integer.toString(slot.getNr()), "address", slot.getAddress());
+        gauges.add("cairn_slot_up", "1 while the quorum slot runs", labels, !slot.getState().equals("down"));
+        gauges.add("cairn_slot_votes", "1 while the slot runs and counts towards a majority", labels, slot.getState().equals("up"));
+        gauges.add("cairn_slot_has_server", "1 for the slot that hosts the server", labels, slot.getHasServer());
+        gauges.add("cairn_slot_leads_journal", "1 for the slot that leads the journal", labels, slot.getLeadsJournal());
+        if (!slot.getState().equals("down")) {
+            gauges.add("cairn_slot_behind_entries", "Journal entries that the slot has not heard of", labels, (double) slot.getBehind());
+        }
+    }
+
+    private static void add(Gauges gauges, ClusterMount mount) {
+        var labels = Labels.of("node", mount.getNode(), "rid", mount.getRid());
+        gauges.add("cairn_mount_serving", "1 while the mount serves", labels, mount.getState().equals("serving"));
+        gauges.add("cairn_mount_wait_longest_seconds", "The longest wait that the mount reports; 0 below a second", labels,
+                mount.getWaitsList().stream().mapToLong(MountWait::getWaitedMillis).max().orElse(0) / 1e3);
+        if (!mount.hasLocks()) {
+            return;
+        }
+        gauges.add("cairn_mount_given_up", "1 while the mount is given up and not yet fenced", labels, mount.getState().equals("given-up"));
+        gauges.add("cairn_mount_silent_seconds", "Time since the server last heard of the mount", labels, mount.getSilentMillis() / 1e3);
+        gauges.add("cairn_mount_locks", "Cluster locks that the mount holds", labels, (double) mount.getLocks());
+        gauges.add("cairn_mount_lock_waits", "Cluster locks that the mount waits for", labels, (double) mount.getLockWaits());
+        gauges.add("cairn_mount_contents_waits", "Calls that wait for contents from an archive", labels, (double) mount.getContentsWaits());
+    }
+
+    private static void addSnapshotsAndTiers(Gauges gauges, ClusterReport report) {
+        if (report.hasSnapshots()) {
+            gauges.add("cairn_snapshots", "Snapshots of the volume", Labels.EMPTY, report.getSnapshots().getCount());
+            gauges.add("cairn_last_snapshot_timestamp_seconds", "When the newest snapshot was made; 0: there is none", Labels.EMPTY,
+                    (double) report.getSnapshots().getNewest().getCreatedSeconds());
+        }
+        for (var tier : report.getTiersList()) {
+            var labels = Labels.of("tier", tier.getName());
+            gauges.add("cairn_tier_running_agents", "Agents that run for the tier", labels, tier.getAgentsCount());
+            if (tier.hasCopiedBytes()) {
+                gauges.add("cairn_tier_copied_bytes", "Size of the files with a copy in the tier", labels, (double) tier.getCopiedBytes());
+            }
+        }
+    }
+
+    private static final class Gauges {
+        private final Map<String, GaugeSnapshot.Builder> byName = new LinkedHashMap<>();
+        private final Set<List<Object>> added = new HashSet<>();
+
+        void add(String name, String help, Labels labels, boolean value) {
+            add(name, help, labels, value ? 1 : 0);
+        }
+
+        void add(String name, String help, Labels labels, double value) {
+            // A node can have two conditions of one name, and a repeated series would fail the whole scrape.
+            if (added.add(List.of(name, labels))) {
+                byName.computeIfAbsent(name, _ -> GaugeSnapshot.builder().name(name).help(help))
+                        .dataPoint(GaugeDataPointSnapshot.builder().labels(labels).value(value).build());
+            }
+        }
+
+        MetricSnapshots snapshots() {
+            var snapshots = MetricSnapshots.builder();
+            byName.values().forEach(gauge -> snapshots.metricSnapshot(gauge.build()));
+            return snapshots.build();
+        }
+    }
+}

@@ -1,0 +1,193 @@
+package dev.cairn.node.cluster;
+
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.node.Condition.Name;
+import dev.cairn.node.text.Ages;
+import dev.cairn.proto.ClusterMount;
+import dev.cairn.proto.ClusterNode;
+import dev.cairn.proto.ClusterReport;
+import dev.cairn.proto.ClusterSlot;
+import dev.cairn.proto.MountReport;
+import dev.cairn.proto.MountsSeen;
+import dev.cairn.proto.NodeReport;
+import dev.cairn.proto.NodeSummary;
+import dev.cairn.proto.SlotReport;
+import dev.cairn.proto.TierSummary;
+import dev.cairn.quorum.access.NodeSummaries;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.HexFormat;
+import java.util.List;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.TreeSet;
+import java.util.stream.Stream;
+
+/// Joins what the nodes say about themselves with what the server says about them. `status`, the page and the metrics all show the
+/// result, so they agree. What is stale is never shown as current.
+///
+/// @param self      the name of this node
+/// @param own       its report, with the slots as it sees them
+/// @param slotTable the slots that the volume has
+/// @param server    the server's last answer; empty: it has never answered
+public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTable, List<NodeSummary> summaries,
+        Optional<ServerAnswer> server) {
+    /// A mount that works renews its lease more often.
+    private static final long SILENT_AFTER_MILLIS = 3_000;
+
+    /// @param current it answers the question that was asked for this view
+    public record ServerAnswer(MountsSeen seen, Duration age, boolean current) {}
+
+    public ClusterReport report() {
+        var report = ClusterReport.newBuilder().setNode(self).setServerAnswers(serverAnswers())
+                .addAllSlots(slots()).addAllMounts(mounts()).addAllConditions(ClusterConditions.of(self, own, current().toList()));
+        report.addAllNodes(nodes(report));
+        server.map(ServerAnswer::seen).filter(MountsSeen::hasSnapshots).map(MountsSeen::getSnapshots).ifPresent(report::setSnapshots);
+        summary(self).filter(NodeSummary::hasLastScrub).map(NodeSummary::getLastScrub).ifPresent(report::setLastScrub);
+        current().filter(NodeSummary::hasScrub).map(NodeSummary::getScrub).forEach(report::addScrubs);
+        addTiers(report);
+        return report.addAllUnknown(unknown(report)).setHealth(health(report)).build();
+    }
+
+    private boolean serverAnswers() {
+        return server.filter(ServerAnswer::current).isPresent();
+    }
+
+    private MountsSeen seen() {
+        return server.map(ServerAnswer::seen).orElse(MountsSeen.getDefaultInstance());
+    }
+
+    private Stream<NodeSummary> current() {
+        return summaries.stream().filter(NodeSummaries::isCurrent);
+    }
+
+    private Optional<NodeSummary> summary(String node) {
+        return summaries.stream().filter(summary -> summary.getNode().equals(node)).findFirst();
+    }
+
+    private List<ClusterSlot> slots() {
+        var slots = own.getSlotsCount() > 0 ? own.getSlotsList().stream().map(ClusterView::slot) : slotTable.stream()
+                .map(slot -> ClusterSlot.newBuilder().setNr(slot.nr()).setAddress(slot.hostAndPort()).setState("unknown"));
+        return slots.map(slot -> slot.setNode(nodeOf(slot.getNr(), slot.getAddress())).build()).toList();
+    }
+
+    public static ClusterSlot.Builder slot(SlotReport slot) {
+        var row = ClusterSlot.newBuilder().setNr(slot.getNr()).setAddress(slot.getAddress());
+        if (!slot.getUp()) {
+            return row.setState("down");
+        }
+        return row.setState(slot.getVotes() ? "up" : "no-vote").setHasServer(slot.getHasServer())
+                .setLeadsJournal(slot.getLeadsJournal()).setBehind(slot.getBehind());
+    }
+
+    /// The address tells a slot from the one that it has replaced.
+    private String nodeOf(int nr, String address) {
+        return summaries.stream().filter(summary -> summary.hasSlot() && summary.getSlot() == nr
+                        && summary.getSlotsList().stream().anyMatch(slot -> slot.getNr() == nr && slot.getAddress().equals(address)))
+                .min(Comparator.comparingLong(NodeSummary::getAgeMillis)).map(NodeSummary::getNode).orElse("");
+    }
+
+    private List<ClusterMount> mounts() {
+        var rows = new TreeMap<String, ClusterMount.Builder>();
+        for (var mount : seen().getMountsList()) {
+            var row = mount(mount);
+            if (serverAnswers()) {
+                rows.put(row.getRid(), row);
+            } else if (summary(mount.getNode()).filter(node -> node.getStopped() || NodeSummaries.isCurrent(node)).isEmpty()) {
+                rows.put(row.getRid(), ClusterMount.newBuilder().setRid(row.getRid()).setNode(row.getNode()).setState("unknown"));
+            }
+        }
+        current().forEach(node -> node.getMountsList().stream()
+                // A mount that served a moment ago, and that the server does not list, has been unmounted since.
+                .filter(mount -> !serverAnswers() || !mount.getServing())
+                .forEach(mount -> rows.putIfAbsent(mount.getRid(),
+                        ClusterMount.newBuilder().setRid(mount.getRid()).setNode(node.getNode()).setState("serving"))));
+        rows.values().forEach(row -> summary(row.getNode()).ifPresent(node -> addWhatItsNodeSays(row, node)));
+        return rows.values().stream().map(ClusterMount.Builder::build).sorted(Comparator.comparing(ClusterMount::getNode)).toList();
+    }
+
+    /// A mount as the server sees it.
+    public static ClusterMount.Builder mount(MountsSeen.Mount mount) {
+        var state = mount.getGivenUp() ? "given-up" : mount.getSilentMillis() > SILENT_AFTER_MILLIS ? "silent" : "serving";
+        return ClusterMount.newBuilder().setRid(HexFormat.of().toHexDigits(mount.getRid())).setNode(mount.getNode()).setState(state)
+                .setLocks(mount.getLocks()).setLockWaits(mount.getWaits()).setContentsWaits(mount.getContentsWaits())
+                .setSilentMillis(mount.getSilentMillis());
+    }
+
+    private static void addWhatItsNodeSays(ClusterMount.Builder row, NodeSummary node) {
+        var said = node.getMountsList().stream().filter(mount -> mount.getRid().equals(row.getRid())).findFirst();
+        said.map(MountReport::getDir).ifPresent(row::setDir);
+        if (!NodeSummaries.isCurrent(node)) {
+            return;
+        }
+        said.ifPresent(_ -> row.addAllWaits(node.getWaitsList()));
+        if (!row.getState().equals("serving")) {
+            return;
+        }
+        if (said.isPresent() && !said.get().getServing()) {
+            row.setState("not-serving");
+        } else if (said.isEmpty() && node.getConditionsList().stream().anyMatch(found -> found.getName().equals(Name.STARTING.text()))) {
+            row.setState("starting");
+        }
+    }
+
+    /// A node that no longer reports is listed for as long as it has a slot or a mount.
+    private List<ClusterNode> nodes(ClusterReport.Builder report) {
+        var names = new TreeSet<String>();
+        current().map(NodeSummary::getNode).forEach(names::add);
+        report.getSlotsList().stream().map(ClusterSlot::getNode).filter(name -> !name.isEmpty()).forEach(names::add);
+        report.getMountsList().stream().map(ClusterMount::getNode).forEach(names::add);
+        return names.stream().map(this::node).toList();
+    }
+
+    private ClusterNode node(String name) {
+        var node = ClusterNode.newBuilder().setNode(name).setState("unknown");
+        seen().getMountsList().stream().filter(mount -> mount.getNode().equals(name)).forEach(mount -> node.setVersion(mount.getVersion()));
+        summary(name).ifPresent(summary -> node.setVersion(summary.getVersion()).setReportAgeMillis(summary.getAgeMillis())
+                .setState(summary.getStopped() ? "stopped" : NodeSummaries.isCurrent(summary) ? "up" : "stale"));
+        return node.build();
+    }
+
+    private void addTiers(ClusterReport.Builder report) {
+        var tiers = new TreeMap<String, TierSummary.Builder>();
+        Stream.concat(summary(self).stream(), current()).filter(NodeSummary::hasTiers).findFirst().ifPresent(reader -> {
+            report.setTiersKnown(true);
+            reader.getTiers().getTiersList().forEach(tier -> tiers.put(tier.getName(), tier.toBuilder()));
+        });
+        for (var agent : seen().getAgentsList()) {
+            tiers.computeIfAbsent(agent.getTier(), name -> TierSummary.newBuilder().setName(name)).addAgents(agent);
+        }
+        tiers.values().forEach(report::addTiers);
+    }
+
+    private List<String> unknown(ClusterReport.Builder report) {
+        var unknown = new ArrayList<String>();
+        if (!serverAnswers()) {
+            unknown.add("the server does not answer: locks are unknown, and snapshots and tiers are "
+                    + server.map(last -> "shown as they were " + Ages.text(last.age()) + " ago").orElse("unknown too"));
+        }
+        if (own.getSlotsCount() == 0) {
+            unknown.add("no slot reports to this node, so the state of the slots is unknown");
+        }
+        for (var node : report.getNodesList()) {
+            if (node.getState().equals("stale")) {
+                unknown.add("node %s last reported %s ago, so its waits and conditions are unknown"
+                        .formatted(node.getNode(), Ages.text(Duration.ofMillis(node.getReportAgeMillis()))));
+            } else if (node.getState().equals("unknown")) {
+                unknown.add("node %s has not reported its waits and conditions: it is starting, or it or its slot runs Cairn 0.2 or older"
+                        .formatted(node.getNode()));
+            }
+        }
+        return unknown;
+    }
+
+    private static String health(ClusterReport.Builder report) {
+        if (report.getConditionsList().stream().anyMatch(condition -> condition.getSeverity().equals("critical"))) {
+            return "failed";
+        }
+        boolean well = report.getConditionsCount() == 0 && report.getServerAnswers()
+                && report.getMountsList().stream().allMatch(mount -> mount.getState().equals("serving"));
+        return well ? "ok" : "warning";
+    }
+}

@@ -1,0 +1,115 @@
+package dev.cairn.quorum.access;
+
+import dev.cairn.proto.ExchangeSummaries;
+import dev.cairn.proto.NodeSummary;
+import dev.cairn.proto.SummariesExchanged;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.function.LongSupplier;
+
+/// The newest summary of each node that this node has heard of, its own included. [SummaryExchange] carries them between nodes.
+///
+/// A summary travels with its age and not with a time, so the machines' clocks need not agree.
+public final class NodeSummaries {
+    /// A node reports each second, and a summary passes at most two slots on its way.
+    private static final Duration STALE_AFTER = Duration.ofSeconds(5);
+    /// The last node of each slot is kept for longer, so that a slot that is down has a name.
+    private static final Duration FORGOTTEN_AFTER = Duration.ofHours(1);
+    private static final Duration AGE_MAX = Duration.ofDays(3650);
+    private static final int NODES_MAX = 4096;
+
+    private record Entry(NodeSummary summary, long madeNanos) {}
+
+    private final String nodeId;
+    private final long incarnation;
+    private final LongSupplier nanos;
+    private final Map<String, Entry> entries = new TreeMap<>();
+    private long published;
+    private String lastAnswered = "";
+
+    /// @param nanos as [System#nanoTime]
+    public NodeSummaries(String nodeId, long incarnation, LongSupplier nanos) {
+        this.nodeId = nodeId;
+        this.incarnation = incarnation;
+        this.nanos = nanos;
+    }
+
+    /// Whether the summary still says how its node is.
+    public static boolean isCurrent(NodeSummary summary) {
+        return !summary.getStopped() && summary.getAgeMillis() <= STALE_AFTER.toMillis();
+    }
+
+    public String nodeId() {
+        return nodeId;
+    }
+
+    /// Replaces this node's own summary.
+    public synchronized void publish(NodeSummary.Builder own) {
+        long now = nanos.getAsLong();
+        entries.put(nodeId, new Entry(own.setNode(nodeId).setIncarnation(incarnation).setNr(++published).build(), now));
+        List.copyOf(entries.values()).stream().filter(entry -> isForgotten(entry, now))
+                .forEach(entry -> entries.remove(entry.summary.getNode()));
+    }
+
+    private boolean isForgotten(Entry entry, long now) {
+        return now - entry.madeNanos > FORGOTTEN_AFTER.toNanos() && !isLastOfSlot(entry);
+    }
+
+    private boolean isLastOfSlot(Entry entry) {
+        return entry.summary.hasSlot() && entries.values().stream().noneMatch(other ->
+                other.summary.hasSlot() && other.summary.getSlot() == entry.summary.getSlot() && other.madeNanos - entry.madeNanos > 0);
+    }
+
+    /// In the order of the nodes' names, each with its age now.
+    public synchronized List<NodeSummary> all() {
+        return entries.values().stream().map(this::aged).toList();
+    }
+
+    /// The current summary of the slot that has answered last. A node without a slot sees the slots as that one does.
+    public synchronized Optional<NodeSummary> ofLinkedSlot() {
+        return Optional.ofNullable(entries.get(lastAnswered)).map(this::aged).filter(NodeSummaries::isCurrent);
+    }
+
+    private NodeSummary aged(Entry entry) {
+        return entry.summary.toBuilder().setAgeMillis(Duration.ofNanos(nanos.getAsLong() - entry.madeNanos).toMillis()).build();
+    }
+
+    public synchronized ExchangeSummaries question(boolean wantsAll) {
+        var question = ExchangeSummaries.newBuilder().setWantsAll(wantsAll);
+        Optional.ofNullable(entries.get(nodeId)).map(this::aged).ifPresent(question::setOwn);
+        return question.build();
+    }
+
+    public synchronized SummariesExchanged answer(ExchangeSummaries question) {
+        take(question.getOwn());
+        var wanted = entries.values().stream().filter(entry -> question.getWantsAll() || entry.summary.hasSlot());
+        return SummariesExchanged.newBuilder().setNode(nodeId).addAllSummaries(wanted.map(this::aged).toList()).build();
+    }
+
+    public synchronized void heard(SummariesExchanged answer) {
+        lastAnswered = answer.getNode();
+        answer.getSummariesList().forEach(this::take);
+    }
+
+    private void take(NodeSummary summary) {
+        var node = summary.getNode();
+        if (node.isEmpty() || node.equals(nodeId) || summary.getAgeMillis() < 0 || summary.getAgeMillis() > AGE_MAX.toMillis()) {
+            return;
+        }
+        var entry = new Entry(summary, nanos.getAsLong() - Duration.ofMillis(summary.getAgeMillis()).toNanos());
+        var known = entries.get(node);
+        if (known == null ? entries.size() < NODES_MAX : replaces(entry, known)) {
+            entries.put(node, entry);
+        }
+    }
+
+    /// An age lacks the time on the wire. If ages decided within an incarnation, two slots would keep a dead node's summary young by
+    /// passing it to and fro.
+    private static boolean replaces(Entry entry, Entry known) {
+        return entry.summary.getIncarnation() == known.summary.getIncarnation() ? entry.summary.getNr() > known.summary.getNr()
+                : entry.madeNanos - known.madeNanos > 0;
+    }
+}

@@ -1,0 +1,93 @@
+package dev.cairn.quorum.access;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.proto.ExchangeSummaries;
+import dev.cairn.proto.NodeSummary;
+import java.time.Duration;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class NodeSummariesTest {
+    private long nanos;
+    private final NodeSummaries slot0 = slot(0);
+    private final NodeSummaries slot1 = slot(1);
+    private final NodeSummaries guest = guest(1);
+
+    private NodeSummaries slot(int nr) {
+        // Each machine's clock has another origin.
+        var node = new NodeSummaries("slot" + nr, 1, () -> nanos + nr * 1_000_000_000_000L);
+        node.publish(NodeSummary.newBuilder().setSlot(nr));
+        return node;
+    }
+
+    private NodeSummaries guest(long incarnation) {
+        var node = new NodeSummaries("guest", incarnation, () -> nanos);
+        node.publish(NodeSummary.newBuilder().setVersion("start " + incarnation));
+        return node;
+    }
+
+    private static void exchange(NodeSummaries asking, NodeSummaries answering, boolean wantsAll) {
+        asking.heard(answering.answer(asking.question(wantsAll)));
+    }
+
+    private static List<String> names(NodeSummaries node) {
+        return node.all().stream().map(NodeSummary::getNode).toList();
+    }
+
+    @Test
+    void a_dead_node_grows_stale_although_slots_pass_its_summary_over_a_slow_network() {
+        exchange(guest, slot0, false);
+        for (int round = 0; round < 4; round++) {
+            for (var pair : List.of(List.of(slot0, slot1), List.of(slot1, slot0))) {
+                var answer = pair.get(0).answer(pair.get(1).question(true));
+                nanos += Duration.ofSeconds(1).toNanos();
+                pair.get(1).heard(answer);
+            }
+        }
+        assertThat(slot0.all().getFirst().getAgeMillis()).isEqualTo(8_000);
+        assertThat(NodeSummaries.isCurrent(slot1.all().getFirst())).isFalse();
+    }
+
+    @Test
+    void a_new_start_replaces_the_old_one_although_it_counts_from_one() {
+        guest.publish(NodeSummary.newBuilder());
+        exchange(guest, slot0, false);
+        exchange(slot1, slot0, true);
+        nanos += Duration.ofSeconds(1).toNanos();
+        exchange(guest(2), slot0, false);
+        exchange(slot0, slot1, true);
+        assertThat(slot0.all().getFirst().getVersion()).isEqualTo("start 2");
+    }
+
+    @Test
+    void a_node_without_a_slot_hears_of_other_such_nodes_only_when_it_asks() {
+        var other = new NodeSummaries("other", 1, () -> nanos);
+        other.publish(NodeSummary.newBuilder());
+        exchange(other, slot0, false);
+        exchange(guest, slot0, false);
+        assertThat(names(guest)).containsExactly("guest", "slot0");
+        exchange(guest, slot0, true);
+        assertThat(names(guest)).containsExactly("guest", "other", "slot0");
+        assertThat(guest.ofLinkedSlot()).isPresent();
+        nanos += Duration.ofSeconds(6).toNanos();
+        assertThat(guest.ofLinkedSlot()).isEmpty();
+    }
+
+    @Test
+    void only_the_last_node_of_a_slot_is_remembered_for_days() {
+        exchange(guest, slot0, false);
+        exchange(slot1, slot0, true);
+        nanos += Duration.ofDays(2).toNanos();
+        slot0.publish(NodeSummary.newBuilder().setSlot(0));
+        assertThat(names(slot0)).containsExactly("slot0", "slot1");
+    }
+
+    @Test
+    void an_impossible_age_is_ignored() {
+        for (long age : new long[] {-1, Long.MAX_VALUE}) {
+            slot0.answer(ExchangeSummaries.newBuilder().setOwn(NodeSummary.newBuilder().setNode("bad").setAgeMillis(age)).build());
+        }
+        assertThat(names(slot0)).containsExactly("slot0");
+    }
+}
