@@ -139,7 +139,7 @@ final class LabelArea {
         boolean nothing = true;
         for (var place : places) nothing &= place instanceof Nothing;
         if (nothing) return new DeviceException(device.name()
-                + ": carries no Cairn label; make a volume with 'cairn mkfs', or check the path");
+                + ": carries no Cairn label; check the path, or see 'cairn mkfs --help' to make a volume");
         return new DeviceException(("%s: no copy of its Cairn label is sound: at %d %s; "
                 + "at %d %s; restore the first 256 KiB of the device from a backup").formatted(device.name(),
                 placeAt(0), words(places[0]), placeAt(1), words(places[1])));

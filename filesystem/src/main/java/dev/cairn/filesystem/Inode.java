@@ -288,7 +288,7 @@ public final class Inode {
 
     /// Logs what is wrong with an inode or what is keyed by it; the caller gets EIO.
     public static RuntimeException damaged(long ino, String what) {
-        log.error("inode {}: {}. The call fails with EIO; `cairn check` can tell what else is damaged.", ino, what);
+        log.error("inode {}: {}. The call fails with EIO; 'cairn check DIR' can tell what else is damaged.", ino, what);
         return EIO.failure();
     }
 }

@@ -275,7 +275,7 @@ public final class VolumeCheck {
     }
 
     private void wrongTree(long home, long group) {
-        problem("the usage of directory %d is wrong about the inodes from %d on: 'cairn recount' mends it", home, group * Inodes.GROUP);
+        problem("the usage of directory %d is wrong about the inodes from %d on: 'cairn recount DIR' mends it", home, group * Inodes.GROUP);
         trees.add(TreeCounts.newBuilder().setDir(home).setGroup(group).build());
     }
 
@@ -413,7 +413,7 @@ public final class VolumeCheck {
         if (sums != 0) findNeedlessSums();
         missing = totals.without(account.totals());
         for (var total : missing.messages())
-            problem("the total of %s lacks %s: 'cairn recount' mends it", Total.of(total).text(), total.getCountsList());
+            problem("the total of %s lacks %s: 'cairn recount DIR' mends it", Total.of(total).text(), total.getCountsList());
         if (formerCount != removedDirectories) problem("%d directories are listed as removed, %d have a last name", removedDirectories, formerCount);
         account.unusedData((owner, extent) -> {
             long twice = data.mark(extent.start(), extent.count());

@@ -3,6 +3,7 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.linux.MountTable;
+import dev.cairn.node.Advice;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -15,7 +16,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
-import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -64,6 +64,10 @@ class SeveralNodesTest {
         node(name).forEach(ProcessHandle::destroyForcibly);
     }
 
+    private void pause(String name) {
+        node(name).forEach(process -> TestVolume.run(LIMIT, Map.of(), "kill", "-STOP", Long.toString(process.pid())).orFail());
+    }
+
     private void awaitStatus(String name, String what) {
         Scratch.await(LIMIT, what, () -> cairn("status", "--state", state(name)).out().contains(what));
     }
@@ -92,9 +96,17 @@ class SeveralNodesTest {
                 }
             }, task -> Thread.ofPlatform().daemon().start(task));
 
-            kill("c");
-            assertThat(cairn("quorum", "replace", "2,127.0.0.4," + port, a).orFail().out()).contains("2,127.0.0.4," + port, "quorum_slot_nr=2");
+            // It falls silent with a directory's lock, and nothing proves that it has ended.
+            Files.createDirectory(file("c", "held"));
+            Files.createFile(file("c", "held/file"));
+            cairn("sync", scratch.dir.resolve("c")).orFail();
+            pause("c");
+            awaitStatus("a", "fence --slot 2");
+            assertThat(cairn("quorum", "replace", "2,127.0.0.4," + port, a).orFail().out())
+                    .contains("2,127.0.0.4," + port, "quorum_slot_nr=2", "counts as off");
             mount("d", data.toString(), "quorum_slot_nr=2,metadev_path=" + meta).join().orFail();
+            TestVolume.run(LIMIT, Map.of(), "rm", file("d", "held/file").toString()).orFail();
+            kill("c");
             awaitStatus("a", "2 at 127.0.0.4:%d, up".formatted(port));
             Scratch.await(LIMIT, "its vote", () -> !cairn("status", "--state", state("a")).out().contains("does not vote yet"));
             awaitMore(written);
@@ -178,16 +190,17 @@ class SeveralNodesTest {
             mount("e", data.toString(), "metadev_path=" + meta).join().orFail();
             Files.createDirectory(file("e", "held"));
             cairn("sync", scratch.dir.resolve("e")).orFail();
-            node("e").forEach(process -> TestVolume.run(LIMIT, Map.of(), "kill", "-STOP", Long.toString(process.pid())).orFail());
-            // It is in the way only when somebody needs what it holds.
-            var touched = CompletableFuture.supplyAsync(() -> TestVolume.run(LIMIT, Map.of(), "touch", file("d", "held/next").toString()),
-                    task -> Thread.ofPlatform().daemon().start(task));
-            var order = Pattern.compile("cairn fence ([0-9a-f]{16})");
-            Scratch.await(LIMIT, "what to do about it", () -> order.matcher(cairn("status", "--state", state("a")).out()).find());
-            var said = order.matcher(cairn("status", "--state", state("a")).out());
-            assertThat(said.find()).isTrue();
-            cairn("fence", said.group(1)).orFail();
-            touched.get(LIMIT.toSeconds(), TimeUnit.SECONDS).orFail();
+            pause("e");
+            // It is in the way only when somebody needs what it holds. A new mount needs the root's lock, and says what to do.
+            var said = scratch.dir.resolve("said");
+            var mounting = CompletableFuture.supplyAsync(() -> TestVolume.typed("cairn mount -o metadev_path=%s,state=%s %s %s 2> %s"
+                    .formatted(meta, state("c"), data, scratch.dir.resolve("c"), said)), task -> Thread.ofPlatform().daemon().start(task));
+            Scratch.await(LIMIT, "what to do about it", () -> Files.exists(said) && Files.readString(said).contains("'cairn fence "));
+            var line = Advice.commandsIn(Files.readString(said)).getLast();
+            assertThat(TestVolume.typed("cairn status --state " + state("a")).out()).contains(line);
+            TestVolume.typed(line).orFail();
+            mounting.get(LIMIT.toSeconds(), TimeUnit.SECONDS).orFail();
+            assertThat(file("c", "held")).isDirectory();
             kill("e");
 
             cairn("umount", scratch.dir.resolve("d")).orFail();

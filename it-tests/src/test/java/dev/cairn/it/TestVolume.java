@@ -90,6 +90,13 @@ public final class TestVolume implements AutoCloseable {
         return ROOT.resolve("cairn").toString();
     }
 
+    /// A line as a user types it who has `cairn` on the path, so that advice has no other name for it.
+    static Ran typed(String line) {
+        var environment = new TreeMap<>(SHORT_LIVED);
+        environment.put("PATH", ROOT + ":" + System.getenv("PATH"));
+        return run(Duration.ofMinutes(2), environment, "bash", "-c", line);
+    }
+
     public static Ran shell(String script) {
         return run(Duration.ofMinutes(5), Map.of(), "bash", "-euc", script);
     }

@@ -30,7 +30,8 @@ public final class CheckedVolume {
     public static CheckReport offline(Path meta, Path data, Function<String, List<Path>> journals) throws IOException {
         try (var devices = VolumeDevices.open(meta, data, LocalDevice.Mode.READ_ONLY)) {
             var label = devices.label();
-            if (label.format() == Formats.V1) throw new IOException("the volume has format 1; 'cairn upgrade' converts it, then it can be checked");
+            if (label.format() == Formats.V1) throw new IOException("the volume has format 1; 'cairn upgrade %s %s' converts it, then it can be checked"
+                    .formatted(Advice.quote(meta), Advice.quote(data)));
             ServerState state = null;
             for (var journal : journals.apply(label.fsidText())) {
                 var recorded = RecordedState.read(journal, label.fsid());

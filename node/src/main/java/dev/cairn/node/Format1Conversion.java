@@ -50,7 +50,7 @@ public final class Format1Conversion {
     static void atStart(VolumeDevices devices, Path journal) throws IOException {
         if (devices.label().format() == Formats.V1 && devices.label().slots().isShared()) {
             throw new IOException("the volume has format 1 and several quorum slots: stop all its nodes, run 'cairn upgrade %s %s' once, "
-                    .formatted(devices.metadata().name(), devices.data().name()) + "then mount it again");
+                    .formatted(Advice.quote(devices.metadata().name()), Advice.quote(devices.data().name())) + "then mount it again");
         }
         journalAndLabels(devices, journal);
     }

@@ -174,8 +174,8 @@ final class LocalVolume {
         var slots = label.slots();
         if (hosts.isEmpty() && !slots.isShared())
             throw new IOException(("volume %s has one quorum slot, whose node opens the devices exclusively. Take that slot (quorum_slot_nr=%d), or mount "
-                    + "over the network: cairn mount -o secret=FILE %s:/ DIR").formatted(label.fsidText(), slots.all().getFirst().nr(),
-                    slots.all().getFirst().hostAndPort()));
+                    + "over the network: 'cairn mount -o secret=FILE %s:/ DIR', where FILE has the volume's secret").formatted(label.fsidText(), slots.all().getFirst().nr(),
+                    Advice.quote(slots.all().getFirst().hostAndPort())));
         return RemoteQuorum.start(label.fsid(), VolumeSecret.of(label).key(), hosts, slots, mounts);
     }
 

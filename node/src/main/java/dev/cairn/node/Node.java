@@ -1,6 +1,7 @@
 package dev.cairn.node;
 
 import dev.cairn.block.Formats;
+import dev.cairn.node.text.Reason;
 import dev.cairn.proto.NodeReport;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
@@ -28,6 +29,7 @@ final class Node implements AutoCloseable {
 
     private final NodeConfig config;
     private final StateDirectory state;
+    private final MountPoints mountPoints;
     final PrometheusMeterRegistry meters = new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
     final HistoryRecorder history = new HistoryRecorder(this::status, meters);
     private final long startedNanos = System.nanoTime();
@@ -42,7 +44,8 @@ final class Node implements AutoCloseable {
     private final CountDownLatch started = new CountDownLatch(1);
     private boolean stopped;    // guarded by this: a second order to stop finds nothing to do
 
-    private Node(NodeConfig config, StateDirectory state) {
+    private Node(NodeConfig config, StateDirectory state, MountPoints mountPoints) {
+        this.mountPoints = mountPoints;
         this.config = config;
         this.state = state;
     }
@@ -50,8 +53,8 @@ final class Node implements AutoCloseable {
     /// Returns when the configured mount serves.
     ///
     /// @param stoppable gets the node as soon as it can be stopped, which may be long before the other slots let it mount
-    static Node start(NodeConfig config, StateDirectory state, Consumer<Node> stoppable) throws IOException {
-        var node = new Node(config, state);
+    static Node start(NodeConfig config, StateDirectory state, MountPoints mountPoints, Consumer<Node> stoppable) throws IOException {
+        var node = new Node(config, state, mountPoints);
         try {
             node.http = AdminHttp.start(config.http(), state, node);
             state.announce(ProcessHandle.current().pid(), node.http.address());
@@ -107,6 +110,11 @@ final class Node implements AutoCloseable {
             throw e;
         }
         LOG.info("mounted at {}", dir);
+        try {
+            mountPoints.remember(dir, state);
+        } catch (IOException e) {
+            LOG.info("cannot note this mount point in {} ({}); the command up will need --state for it", mountPoints.dir(), Reason.of(e));
+        }
     }
 
     /// @return what has become of changes that could not be committed, if there were any

@@ -56,20 +56,20 @@ public final class NodeRunner {
             }
             var started = new CompletableFuture<Node>();
             onSignals(started);
-            try (var node = Node.start(config, state, opened.andThen(started::complete))) {
+            try (var node = Node.start(config, state, MountPoints.of(environment), opened.andThen(started::complete))) {
                 service.ready(config.state());
                 logStart();
                 int code = node.end().join();
                 LOG.info("stopping");
                 return code;
             } catch (IOException | RuntimeException | Error e) {
-                state.reportFailure(describe(e));
+                state.reportFailure(Advice.NONE.of(config).complete(describe(e)));
                 throw e;
             } finally {
                 nodes.deregister(pid);
             }
         } catch (IOException e) {
-            throw new NodeConfig.Invalid(describe(e), e);
+            throw new NodeConfig.Invalid(Advice.NONE.of(config).complete(describe(e)), e);
         }
     }
 
@@ -84,7 +84,7 @@ public final class NodeRunner {
     private static FileLock lock(StateDirectory state) throws IOException {
         state.create();
         return state.lockPatiently(LOCK_WITHIN).orElseThrow(() -> new IOException("another node runs with the state in " + state.dir()
-                + ": 'cairn status --state " + state.dir() + "' says what it does"));
+                + ": 'cairn status --state STATE' says what it does"));
     }
 
     // TERM is what service managers send and INT what a terminal does: both end the node in good order. The first one starts

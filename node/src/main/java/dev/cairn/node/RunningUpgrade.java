@@ -37,15 +37,15 @@ final class RunningUpgrade {
         try {
             node = RemoteQuorum.describe(label.fsid(), VolumeSecret.of(label).key(), List.of(slot.link()), SLOT_WITHIN);
         } catch (LinkException e) {
-            throw new IOException("slot %d at %s does not say its version (%s); start or remove it, then run 'cairn upgrade' again"
+            throw new IOException("slot %d at %s does not say its version (%s); start or remove it, then run 'cairn upgrade DIR' again"
                     .formatted(slot.nr(), slot.address(), e.getMessage()), e);
         }
         if (node.formatMax() < Formats.NEWEST) {
-            throw new IOException("slot %d at %s runs Cairn %s; restart every node with Cairn %s, one at a time, then run 'cairn upgrade'"
+            throw new IOException("slot %d at %s runs Cairn %s; restart every node with Cairn %s, one at a time, then repeat this command"
                     .formatted(slot.nr(), slot.address(), node.version(), Formats.programVersion()));
         }
         if (node.label().slots().version() > label.slots().version()) {
-            throw new IOException("the quorum slots have changed since this node started; run 'cairn upgrade' on a node with a slot");
+            throw new IOException("the quorum slots have changed since this node started; run the command on a node with a slot");
         }
     }
 }

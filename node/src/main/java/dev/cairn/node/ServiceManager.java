@@ -23,11 +23,11 @@ final class ServiceManager {
     }
 
     void starting(Path state) {
-        send("STATUS=starting; 'cairn status --state " + state + "' shows what it waits for");
+        send("STATUS=starting; 'cairn status --state " + Advice.quote(state) + "' shows what it waits for");
     }
 
     void ready(Path state) {
-        send("READY=1\nSTATUS=running; 'cairn status --state " + state + "' shows its health");
+        send("READY=1\nSTATUS=running; 'cairn status --state " + Advice.quote(state) + "' shows its health");
     }
 
     private void send(String message) {

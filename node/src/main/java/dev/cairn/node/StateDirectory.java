@@ -62,6 +62,21 @@ public record StateDirectory(Path dir) {
         FileTree.replace(config(), "node.conf.new", config.toHocon().getBytes(StandardCharsets.UTF_8));
     }
 
+    /// The configuration file that `cairn node` has started this node with. Then `node.conf` is only a copy of it, for other commands.
+    public Optional<Path> origin() {
+        try {
+            return Optional.of(Files.readSymbolicLink(dir.resolve("origin")));
+        } catch (IOException none) {
+            return Optional.empty();
+        }
+    }
+
+    /// @param file empty: `node.conf` is the configuration itself
+    public void setOrigin(Optional<Path> file) throws IOException {
+        Files.deleteIfExists(dir.resolve("origin"));
+        if (file.isPresent()) Files.createSymbolicLink(dir.resolve("origin"), file.get());
+    }
+
     // ---- the node's side
 
     /// Taken by the node for its whole life; empty when another process has it. Kept until the process ends.

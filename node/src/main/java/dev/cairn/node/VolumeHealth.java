@@ -32,6 +32,8 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
     /// Adds what this node knows without asking anybody.
     void addFacts(NodeReport.Builder report) {
         report.setFsid(volume.devices().label().fsidText()).setServer(volume.server().where());
+        boolean sharesDevices = volume.server().slots().isPresent() && volume.slotTable().isShared();
+        report.setLacksFenceCommand(sharesDevices && volume.config.fence().isEmpty());
         // The mount may have heard of a term before this node has.
         long term = Math.max(volume.server().status().term(), volume.mounted().map(mount -> mount.status().term()).orElse(0L));
         if (term > 0) report.setTerm(term);
@@ -136,7 +138,8 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
     }
 
     private static String heldBySnapshots(Space space) {
-        return space.getSnapshots() == 0 ? "" : "; only snapshots hold %s of it, and 'cairn snapshot list' shows what deleting each frees"
+        return space.getSnapshots() == 0 ? ""
+                : "; only snapshots hold %s of it, and 'cairn snapshot list DIR' shows what deleting each frees"
                 .formatted(Bytes.human(space.getSnapshots() * space.getBlockBytes()));
     }
 

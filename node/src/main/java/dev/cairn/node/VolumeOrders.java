@@ -53,7 +53,7 @@ record VolumeOrders(LocalVolume volume) {
     }
 
     void fenceSlot(int nr) {
-        var table = volume.server().table();
+        var table = volume.slotTable();
         var slot = table.slot(nr).orElseThrow(() -> new QuorumException("the volume has no slot " + nr));
         if (!table.isShared()) {
             throw new QuorumException("slot %d is the volume's only one, so nobody can go on without it: start its node".formatted(nr));
@@ -112,7 +112,7 @@ record VolumeOrders(LocalVolume volume) {
     private void correctTotals(CheckReport found) throws IOException {
         // Unreadable items are not counted, and their totals are the last trace of them.
         if (found.getProblemCount() > found.getMissingCount() + found.getTreesCount()) {
-            throw new IOException("the volume has other problems; 'cairn check' names them");
+            throw new IOException("the volume has other problems; 'cairn check DIR' names them");
         }
         if (found.getTreesCount() > 0) {
             volume.mounted().orElseThrow(() -> new IOException("recounting directories needs a mount, and this node has none"))

@@ -20,7 +20,7 @@ public record VolumeSecret(long fsid, String secret) {
     /// @throws IOException naming the file, when it cannot be read or holds something else
     public static VolumeSecret read(Path file) throws IOException {
         var parts = TEXT.matcher(Files.readString(file).strip());
-        if (!parts.matches()) throw new IOException(file + " is not a volume's secret: it must contain the output of 'cairn secret'");
+        if (!parts.matches()) throw new IOException(file + " is not a volume's secret: it must contain what 'cairn secret MOUNT' prints on a machine that has the volume");
         return new VolumeSecret(Long.parseUnsignedLong(parts.group("fsid"), 16), parts.group("secret"));
     }
 

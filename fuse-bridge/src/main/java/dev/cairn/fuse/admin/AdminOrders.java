@@ -69,7 +69,7 @@ final class AdminOrders {
         boolean ofXattrs = set.getTotal().getKind() == TotalCounts.Kind.XATTR;
         if (!ofXattrs && set.getTotal().getId() == 0) throw new AdminCall.Refusal(Errno.EINVAL, "root and project 0 cannot have limits");
         if (ofXattrs && call.run(OperationKind.STATFS, Tx::format) < Formats.V3)
-            throw new AdminCall.Refusal(Errno.EINVAL, "limits of totl. sums need format 3; run 'cairn upgrade'");
+            throw new AdminCall.Refusal(Errno.EINVAL, "limits of totl. sums need format 3; run 'cairn upgrade DIR'");
         call.apply(OperationKind.SETATTR, tx -> tx.ask(ServerRequest.newBuilder().setSetLimits(set)));
     }
 

@@ -78,7 +78,8 @@ public final class Losses {
                 .formatted(Instant.now().truncatedTo(ChronoUnit.SECONDS), inos.size(), list(inos, INODES_IN_STATUS), loss.why());
         latest = new Report(text, System.nanoTime());
         untoldToSync.set(text);
-        LOG.error("{}: uncommitted changes are lost: {}; 'cairn ino-path' names those that still exist", mount, list(inos, INODES_IN_LOG));
+        LOG.error("{}: uncommitted changes are lost: {}; 'cairn ino-path INO DIR' names those that still exist",
+                    mount, list(inos, INODES_IN_LOG));
     }
 
     private void recordLocks(Loss loss) {

@@ -65,7 +65,7 @@ public final class Snapshots {
     private SnapshotsChanged ask(ChangeSnapshots change, boolean afterAllCommits) {
         return operate(Operation.Hold.READ, tx -> {
             if (tx.format() < Formats.V3)
-                return SnapshotsChanged.newBuilder().setRefused("snapshots need format 3: run 'cairn upgrade' first").build();
+                return SnapshotsChanged.newBuilder().setRefused("snapshots need format 3: run 'cairn upgrade DIR' first").build();
             if (afterAllCommits) tx.horizon();
             return tx.ask(ServerRequest.newBuilder().setChangeSnapshots(change)).getSnapshotsChanged();
         });

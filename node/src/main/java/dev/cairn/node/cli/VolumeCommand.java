@@ -5,6 +5,7 @@ import dev.cairn.block.Formats;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
+import dev.cairn.node.Advice;
 import dev.cairn.node.client.Pages;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
@@ -22,8 +23,11 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
+import java.util.Optional;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
@@ -31,6 +35,22 @@ import picocli.CommandLine.Parameters;
 public abstract class VolumeCommand extends Cairn.Subcommand {
     public static final long BLOCK = DeviceLabel.DATA_BLOCK_BYTES;
     private static final int ENOTCONN = 107;
+
+    /// The path that this command has asked about last, or null.
+    Path subject;
+
+    /// DIR is the mount that the command is about.
+    @Override
+    public Advice advice() {
+        if (subject == null) return super.advice();
+        var path = environment().absolute(subject);
+        return super.advice().withDir(mountAround(path).orElse(path));
+    }
+
+    private static Optional<Path> mountAround(Path path) {
+        var table = MountTable.read();
+        return Stream.iterate(path, Objects::nonNull, Path::getParent).filter(table::cairnAt).findFirst();
+    }
 
     public AdminReply ask(Path path, Consumer<AdminRequest.Builder> body) {
         return ask(path, request(body));
@@ -95,6 +115,7 @@ public abstract class VolumeCommand extends Cairn.Subcommand {
     }
 
     private AdminReply ask(Path path, AdminRequest request) {
+        subject = path;
         stat(path);
         AdminReply reply;
         try {
@@ -135,10 +156,8 @@ public abstract class VolumeCommand extends Cairn.Subcommand {
     }
 
     private static String deadMount(Path path) {
-        var table = MountTable.read();
-        for (Path at = path; at != null; at = at.getParent())
-            if (table.cairnAt(at)) return "; " + at + " was left behind by a node that has ended: 'cairn up " + at + "' mounts it again";
-        return "";
+        return mountAround(path).map(at -> "; %s was left behind by a node that has ended: 'cairn up %s' mounts it again".formatted(at, Advice.quote(at)))
+                .orElse("");
     }
 
     public abstract static class Printing extends VolumeCommand {
@@ -168,6 +187,11 @@ public abstract class VolumeCommand extends Cairn.Subcommand {
         Path option;
 
         public Path mount(Path argument) {
+            subject = chosen(argument);
+            return subject;
+        }
+
+        private Path chosen(Path argument) {
             if (argument != null && option != null) throw usage("the mount is given twice, as " + argument + " and with -p as " + option);
             if (argument != null) return environment().absolute(argument);
             if (option != null) return environment().absolute(option);

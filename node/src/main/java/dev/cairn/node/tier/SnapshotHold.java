@@ -48,7 +48,7 @@ final class SnapshotHold {
     /// What to tell the operator after a round that has looked at all that it could release.
     Optional<String> trouble(long missingBytes) {
         if (missingBytes <= 0 || heldBytes == 0) return Optional.empty();
-        return Optional.of(("cannot make room, because snapshots hold %s of the copied files: delete snapshots ('cairn snapshot list'), "
-                + "or enlarge the device").formatted(Bytes.human(heldBytes)));
+        return Optional.of(("cannot make room, because snapshots hold %s of the copied files: delete snapshots "
+                + "('cairn snapshot list DIR'), or enlarge the device").formatted(Bytes.human(heldBytes)));
     }
 }

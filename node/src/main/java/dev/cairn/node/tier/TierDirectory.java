@@ -85,7 +85,7 @@ public record TierDirectory(Path path) {
         var pinned = pinned();
         if (pinned == null) return identityOfFormat2();
         if (!pinned.name().equals(name()))
-            throw new IOException(path + " is the directory of tier " + pinned.name() + ", renamed or copied: undo that; 'cairn tier add' makes a new tier");
+            throw new IOException(path + " is the directory of tier " + pinned.name() + ", renamed or copied: undo that; 'cairn tier add --help' says how to make a new tier");
         return pinned;
     }
 
@@ -165,7 +165,7 @@ public record TierDirectory(Path path) {
 
     /// Says that another volume is gone. If it was the last one, agents get the objects that no file here needs to delete.
     public void forget(ObjectStore store, String other, boolean force) throws IOException {
-        if (isRestoring()) throw new IOException("the restore is not complete: run 'cairn tier restore " + name() + "' again first");
+        if (isRestoring()) throw new IOException("the restore is not complete: run 'cairn tier restore " + name() + " DIR' again first");
         var tier = tier();
         try (var volume = MountedVolume.of(path)) {
             new BucketUsers(store, volume.id()).forget(other, force);
@@ -183,7 +183,7 @@ public record TierDirectory(Path path) {
                 if (file.getOfflineBlocks() == 0) volume.note(file, tier.forgotten(file), 0);
                 return needsTier.holds(file);
             });
-            if (offline != null) throw new IOException(volume.path(offline.getIno()) + " is offline and needs this tier: 'cairn stage -r' brings it back");
+            if (offline != null) throw new IOException(volume.path(offline.getIno()) + " is offline and needs this tier: 'cairn stage -r DIR' brings it back");
             volume.having(KeptInodes.NOTE + name(), ino -> {
                 var inode = volume.look(ino);
                 if (inode != null) volume.note(inode, tier.forgotten(inode), 0);

@@ -61,7 +61,7 @@ public final class TierHealth {
 
     private static String sharedWith(String tier, String fsid) {
         return "volume " + fsid + " uses this prefix, too, so old copies are not deleted. When that volume is gone for good: "
-                + "cairn tier forget " + tier + " --volume " + fsid;
+                + "'cairn tier forget " + tier + " DIR --volume " + fsid + "'";
     }
 
     private void count(Row change, Policy.Copying wanted) throws IOException {

@@ -75,7 +75,7 @@ class VolumeCommandsTest {
         var run = run((_, _) -> changes(ListChangesReply.newBuilder().setGap(90)), "changes", "--since", "7");
         assertThat(run.code()).isEqualTo(4);
         assertThat(run.err().lines()).hasSize(1);
-        assertThat(run.err()).contains("'cairn changes' without --since");
+        assertThat(run.err()).containsPattern("'cairn changes /[^']*' without --since");
     }
 
     private static AdminReply rows(long firstMajor, int count, boolean more) {

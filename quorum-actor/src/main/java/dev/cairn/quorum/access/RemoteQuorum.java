@@ -38,7 +38,7 @@ public final class RemoteQuorum implements ServerAccess {
     private final List<InetSocketAddress> hosts;
     private final List<Consumer<SlotTable>> followers = new CopyOnWriteArrayList<>();
     private volatile Optional<String> waitsFor = Optional.empty();
-    private volatile SlotTable slots;
+    private SlotTable slots;
 
     private RemoteQuorum(long fsid, Secret secret, List<InetSocketAddress> hosts, SlotTable slots, ActorSystem<?> system) {
         this.system = system;
@@ -99,11 +99,6 @@ public final class RemoteQuorum implements ServerAccess {
     @Override
     public void eachTable(Consumer<SlotTable> then) {
         followers.add(then);
-    }
-
-    @Override
-    public SlotTable table() {
-        return slots;
     }
 
     /// For blocks.

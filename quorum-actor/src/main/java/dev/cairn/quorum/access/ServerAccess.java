@@ -24,9 +24,6 @@ public interface ServerAccess {
     /// The volume's slots; empty when this node has none.
     Optional<QuorumStatus> slots();
 
-    /// The volume's slots as this node last heard of them.
-    SlotTable table();
-
     /// Where the server is, in words.
     String where();
 

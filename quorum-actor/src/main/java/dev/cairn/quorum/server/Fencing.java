@@ -10,7 +10,7 @@ import java.util.concurrent.CompletionStage;
 public interface Fencing {
     /// What an operator of a volume with several slots has to know.
     String WITHOUT_COMMAND = "without a fence command, a machine that loses power or network blocks everybody who needs its files, "
-            + "until you confirm that it is off; see 'cairn fence --help'";
+            + "until you confirm that it is off";
 
     /// @param nodeId       of the mount's node
     /// @param served       its node has no devices: the quorum slots write for it

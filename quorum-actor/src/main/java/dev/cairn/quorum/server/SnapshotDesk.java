@@ -29,7 +29,7 @@ final class SnapshotDesk {
     /// A page fits the answer to an ioctl.
     private static final int PAGE_ROWS = 40;
     private static final int GROUP_INODES = 1024;
-    private static final String NEEDS_FORMAT = "snapshots need format 3: run 'cairn upgrade' first";
+    private static final String NEEDS_FORMAT = "snapshots need format 3: run 'cairn upgrade DIR' first";
     private static final Pattern NAME = Pattern.compile("[A-Za-z0-9@_][A-Za-z0-9@_.:+-]{0,63}");
 
     private final ServerState state;
@@ -84,7 +84,7 @@ final class SnapshotDesk {
         if (table.lastNr() == SnapshotNodes.NR_MAX || state.nextInodeGroup() > SnapshotNodes.INO_MAX / GROUP_INODES)
             return Optional.of("the volume has used up the inode numbers for snapshots");
         if (missingBlocks() <= 0) return Optional.empty();
-        return Optional.of("a snapshot needs %d MiB more free metadata: delete a snapshot, or enlarge the device and run 'cairn resize'"
+        return Optional.of("a snapshot needs %d MiB more free metadata: delete a snapshot, or enlarge the device and run 'cairn resize DIR'"
                 .formatted(Math.ceilDiv(missingBlocks() * SpacePools.METADATA_BLOCK_BYTES, 1 << 20)));
     }
 
@@ -114,11 +114,11 @@ final class SnapshotDesk {
 
     private SnapshotsChanged deleteNamed(DecisionDraft draft, ChangeSnapshots.Delete delete, long nowSeconds) {
         var info = state.snapshots().named(delete.getName()).orElse(null);
-        if (info == null) return refused("there is no snapshot " + delete.getName() + ": 'cairn snapshot list' shows them");
+        if (info == null) return refused("there is no snapshot " + delete.getName() + ": 'cairn snapshot list DIR' shows them");
         boolean compliance = state.geometry().getCompliance();
         if (info.getRetainedUntil() > nowSeconds && (compliance || !delete.getForce()))
             return refused("snapshot " + info.getName() + " is retained: "
-                    + (compliance ? "wait for the date that 'cairn snapshot list' shows" : "--force deletes it anyway"));
+                    + (compliance ? "wait for the date that 'cairn snapshot list DIR' shows" : "--force deletes it anyway"));
         var deleted = state.snapshots().withSizes(info);
         delete(draft, info);
         return SnapshotsChanged.newBuilder().setSnapshot(deleted).build();

@@ -233,11 +233,6 @@ public final class QuorumNode implements ServerAccess {
         followers.add(then);
     }
 
-    @Override
-    public SlotTable table() {
-        return journal.join().slots();
-    }
-
     /// Those whose votes count.
     public List<QuorumSlot> voters() {
         return journal.join().voters();

@@ -283,7 +283,7 @@ public final class MountCore {
         // A server of Cairn 0.2 that takes over during a long cut finds the request too old.
         else if (request.hasChangeSnapshots())
             asked.asker.accept(ServerReply.newBuilder().setSnapshotsChanged(SnapshotsChanged.newBuilder()
-                    .setRefused("the server has changed meanwhile: see 'cairn snapshot list', then try again")).build());
+                    .setRefused("the server has changed meanwhile: see 'cairn snapshot list DIR', then try again")).build());
         else fail("the server refuses this mount (" + refused.getKind() + ": " + refused.getWhy() + "); unmount and mount again");
     }
 

@@ -14,7 +14,7 @@ abstract class ArchiveCommand extends VolumeCommand {
             case EFBIG -> "the range ends beyond the largest possible file size";
             case ENOSPC -> "no space left";
             case ENODATA -> "a part of it is offline";
-            case ESTALE -> "the contents have another data_version, or the file is gone: see 'cairn stat' and 'cairn fiemap'";
+            case ESTALE -> "the contents have another data_version, or the file is gone: see 'cairn stat FILE' and 'cairn fiemap FILE'";
             default -> super.reason(errno);
         };
     }

@@ -45,7 +45,7 @@ final class StageCommand extends ArchiveCommand {
     @Override
     public void run() throws IOException {
         if (version == null) fromTiers();
-        else if (version == 0) throw usage("no contents have data_version 0: 'cairn fiemap --json' shows that of the offline blocks");
+        else if (version == 0) throw usage("no contents have data_version 0: 'cairn fiemap --json FILE' shows that of the offline blocks");
         else if (paths.size() != 2) throw usage("-V needs two arguments: ARCHIVE and FILE");
         else fromFile(environment().absolute(paths.get(0)), environment().absolute(paths.get(1)));
     }
@@ -85,7 +85,7 @@ final class StageCommand extends ArchiveCommand {
         var after = statMore(path);
         if (after.getDataVersion() == version || after.getOfflineBlocks() >= before.getOfflineBlocks())
             throw new CommandFailure(("%s: byte %d is not offline and differs from the archive, so it was not staged. Holes and unwritten blocks never"
-                    + " become offline: 'cairn setattr -V VERSION -o -s SIZE' makes an empty file offline").formatted(path, differsAt));
+                    + " become offline: 'cairn setattr -V VERSION -o -s SIZE FILE' makes an empty file offline").formatted(path, differsAt));
         environment().err().println("%s: blocks that were written after data_version %d keep their newer contents, first at byte %d".formatted(path, version, differsAt));
     }
 

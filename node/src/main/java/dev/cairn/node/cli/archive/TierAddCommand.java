@@ -57,6 +57,6 @@ final class TierAddCommand extends VolumeCommand.Mounted {
         }
         tier.make(bucket);
         print("policy     %s", tier.policyFile());
-        print("start      cairn tier run %s %s", name, mount(dir));
+        print("start      %s", advice().command("tier run %s DIR".formatted(name)));
     }
 }

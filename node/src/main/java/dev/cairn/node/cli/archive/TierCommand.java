@@ -26,7 +26,7 @@ final class TierCommand extends Cairn.Group {
 
         TierDirectory tier() throws IOException {
             var tier = TierDirectory.of(mount(dir), name);
-            if (!tier.exists()) throw new CommandFailure("there is no tier " + name + ": 'cairn tier status' lists the tiers, 'cairn tier add' makes one");
+            if (!tier.exists()) throw new CommandFailure("there is no tier " + name + ": 'cairn tier status DIR' lists the tiers, 'cairn tier add --help' says how to make one");
             return tier;
         }
     }

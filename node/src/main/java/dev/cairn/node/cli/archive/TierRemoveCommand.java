@@ -15,7 +15,7 @@ final class TierRemoveCommand extends TierCommand.OfOneTier {
         var own = report.getTiersList().stream().filter(one -> one.getName().equals(name)).findFirst().orElseThrow();
         if (own.getAgentsCount() > 0) throw new CommandFailure("stop its agent first: process " + own.getAgents(0).getPid() + " on " + own.getAgents(0).getNode());
         if (own.getUnreadableFiles() > 0)
-            throw new CommandFailure(own.getUnreadableFiles() + " files cannot be read from this tier: repair or delete them first; 'cairn tier status' names them");
+            throw new CommandFailure(own.getUnreadableFiles() + " files cannot be read from this tier: repair or delete them first; 'cairn tier status --all DIR' names them");
         for (var snapshot : snapshots(mount(dir)).getSnapshotsList())
             if (snapshot.getOfflineBlocks() > 0)
                 throw new CommandFailure("snapshot " + snapshot.getName() + " has offline files, which may be in this tier alone: delete it first");

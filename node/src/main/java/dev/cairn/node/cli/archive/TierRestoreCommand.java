@@ -66,10 +66,10 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
             }
             tier.endRestore();
             print("guest      nothing is deleted in the bucket until you say which volume is gone:");
-            print("           the old one: cairn tier forget %s %s --volume %s", name, mount(dir), lost);
-            print("           this one, after a drill: cairn tier forget %s OLD-MOUNT --volume %s", name, own);
+            print("           the old one: %s", advice().command("tier forget %s DIR --volume %s".formatted(name, lost)));
+            print("           this one, after a drill: %s", advice().command("tier forget %s OLD-MOUNT --volume %s".formatted(name, own)));
         }
-        print("start      cairn tier run %s %s", name, mount(dir));
+        print("start      %s", advice().command("tier run %s DIR".formatted(name)));
     }
 
     private String choose(SortedMap<String, Instant> volumes, String own, String store) {

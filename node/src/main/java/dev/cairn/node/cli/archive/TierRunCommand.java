@@ -21,7 +21,7 @@ final class TierRunCommand extends TierCommand.OfOneTier {
         LogSetup.level(NodeConfig.LogLevel.INFO);
         var policy = tier.policy();
         policy.warnings().forEach(warning -> environment().err().println("cairn tier run: " + tier.policyFile() + ": " + warning));
-        if (!once) print("agent      of tier %s, %s; 'cairn tier status' shows its progress, Ctrl-C stops it", name, policy.bucket().url());
+        if (!once) advise("agent      of tier %s, %s; 'cairn tier status DIR' shows its progress, Ctrl-C stops it", name, policy.bucket().url());
         environment().out().flush();
         new Agent(tier, new S3Store(tier.policy().bucket()), Agent.Settings.DEFAULT).run(once);
     }

@@ -33,7 +33,7 @@ final class TierStatusCommand extends VolumeCommand.AtDir {
         if (json) json(report);
         else {
             print("volume     %s online, %s offline; %d call%s for contents%s", Bytes.human(report.getOnlineBytes()), Bytes.human(report.getOfflineBytes()),
-                    report.getWaits(), report.getWaits() == 1 ? " waits" : "s wait", nobody ? ", and no agent is there: 'cairn tier run'" : "");
+                    report.getWaits(), report.getWaits() == 1 ? " waits" : "s wait", nobody ? ", and no agent is there" : "");
             report.getTiersList().forEach(this::print);
         }
         failIf(trouble || nobody);
@@ -50,14 +50,14 @@ final class TierStatusCommand extends VolumeCommand.AtDir {
             print("%-10s %s", file.getWhy(), file.hasPathBase64() ? FileNames.text(file.getPathBase64().toByteArray()) : file.getPath());
         if (tier.getUnreadableFiles() > tier.getUnreadableCount())
             print("           and %d more: --all names them", tier.getUnreadableFiles() - tier.getUnreadableCount());
-        tier.getProblemsList().forEach(problem -> print("problem    %s", problem));
-        tier.getWarningsList().forEach(warning -> print("warning    %s", warning));
+        tier.getProblemsList().forEach(problem -> advise("problem    %s", problem));
+        tier.getWarningsList().forEach(warning -> advise("warning    %s", warning));
         for (var agent : tier.getAgentsList()) {
             print("agent      %s, pid %d: has copied %s, released %s, brought back %s", agent.getNode(), agent.getPid(), Bytes.human(agent.getCopiedBytes()),
                     Bytes.human(agent.getReleasedBytes()), Bytes.human(agent.getStagedBytes()));
-            if (!agent.getTrouble().isEmpty()) print("problem    %s", agent.getTrouble());
+            if (!agent.getTrouble().isEmpty()) advise("problem    %s", agent.getTrouble());
         }
-        if (tier.getAgentsCount() == 0) print("agent      none: 'cairn tier run %s' starts one", tier.getName());
+        if (tier.getAgentsCount() == 0) advise("agent      none: 'cairn tier run %s DIR' starts one", tier.getName());
     }
 
     private static String state(TierReport tier) {

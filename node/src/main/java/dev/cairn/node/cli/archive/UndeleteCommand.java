@@ -51,7 +51,7 @@ final class UndeleteCommand extends VolumeCommand.Printing {
             }
             return;
         }
-        if (paths.isEmpty()) throw usage("which file? 'cairn undelete --list' shows what can be brought back");
+        if (paths.isEmpty()) throw usage("which file? 'cairn undelete --list .' shows what can be brought back below this directory");
         for (var path : paths) failIf(new DeletedTree(this, environment().absolute(path)).bringBack(recursive) > 0);
     }
 

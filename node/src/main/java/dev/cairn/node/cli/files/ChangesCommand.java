@@ -87,7 +87,7 @@ final class ChangesCommand extends VolumeCommand.AtPath {
             print(cursor);
             environment().out().flush();
             throw new CommandFailure("the volume has forgotten the deletions between " + cursor + " and " + page.getGap()
-                    + ": run 'cairn changes' without --since, which lists every file", null, FORGOTTEN);
+                    + ": run 'cairn changes DIR' without --since, which lists every file", null, FORGOTTEN);
         }
         if (page.hasMore()) return;
         cursor = new Cursor(page.getNextFrom(), page.getNextSince());

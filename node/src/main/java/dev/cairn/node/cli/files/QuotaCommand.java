@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.files;
 
+import dev.cairn.node.Advice;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.text.Numbers;
 import dev.cairn.proto.Limits;
@@ -92,7 +93,7 @@ final class QuotaCommand extends TotalsCommand {
         var top = environment().absolute(tree);
         var stat = statMore(top);
         if (stat.getProject() != 0 && stat.getProject() != stat.getIno())
-            throw new CommandFailure(top + " belongs to project " + Long.toUnsignedString(stat.getProject()) + ": limit that with --project, or take the tree out of it with 'cairn project 0 -r'");
+            throw new CommandFailure(top + " belongs to project " + Long.toUnsignedString(stat.getProject()) + ": limit that with --project, or take the tree out of it with 'cairn project 0 -r " + Advice.quote(top) + "'");
         if (stat.getProject() == 0 && action == Action.set) ProjectCommand.setBelow(this, top, stat.getIno());
         return stat.getIno();
     }

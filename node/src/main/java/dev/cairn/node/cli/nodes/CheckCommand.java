@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.node.Advice;
 import dev.cairn.node.CheckedVolume;
 import dev.cairn.node.LogSetup;
 import dev.cairn.node.NodeConfig;
@@ -41,8 +42,14 @@ final class CheckCommand extends StateCommand.Printing {
         failIf(found.getProblemCount() > 0);
     }
 
+    @Override
+    public Advice advice() {
+        return where.size() == 1 ? environment().advice().withDir(environment().absolute(where.getFirst()))
+                : where.isEmpty() ? super.advice() : environment().advice();
+    }
+
     private void print(CheckReport found) {
-        found.getProblemsList().forEach(problem -> print("%s", problem));
+        found.getProblemsList().forEach(problem -> advise("%s", problem));
         if (found.getProblemCount() > found.getProblemsCount()) print("... and %d more", found.getProblemCount() - found.getProblemsCount());
         var checked = new StringBuilder();
         found.getCheckedMap().forEach((what, count) -> checked.append(checked.isEmpty() ? "" : ", ").append(count).append(' ').append(what.replace('_', ' ')));

@@ -66,6 +66,6 @@ final class DownCommand extends StateCommand {
 
     private static CommandFailure notInTime(StateDirectory state) {
         var pid = state.running().map(node -> "kill -9 " + node.pid() + " is safe: nothing that was synced is lost").orElse("its log says why");
-        return new CommandFailure("the node is still stopping, see " + state.log() + "; wait with 'cairn down', or " + pid);
+        return new CommandFailure("the node is still stopping, see " + state.log() + "; wait with 'cairn down --state STATE', or " + pid);
     }
 }

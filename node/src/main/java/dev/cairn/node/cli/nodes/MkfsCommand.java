@@ -79,7 +79,7 @@ final class MkfsCommand extends Cairn.Subcommand {
                 META_BYTES_MIN, DATA_BYTES_MIN, allowSmall, force, exclusive, compliance, format);
         var made = VolumeFormat.format(request);
         if (quorum.size() > 1)
-            progress().warn("the slots share the devices, so mount each with fence=COMMAND: " + advice().complete(Fencing.WITHOUT_COMMAND));
+            progress().warn("the slots share the devices, so mount each with fence=COMMAND: " + Fencing.WITHOUT_COMMAND);
         if (json) {
             json(MadeVolume.newBuilder().setFsid("%016x".formatted(made.fsid())).setMetaDevice(metaPath.toString()).setMetaBlocks(made.metaBlocks())
                     .setDataDevice(dataPath.toString()).setDataBlocks(made.dataBlocks()).addAllQuorumSlots(made.slots().stream().map(QuorumSlot::toString).toList()));

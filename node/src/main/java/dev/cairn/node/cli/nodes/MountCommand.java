@@ -1,6 +1,7 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.linux.MountTable;
+import dev.cairn.node.Advice;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.NodeRunner;
 import dev.cairn.node.StateDirectory;
@@ -12,6 +13,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.stream.Stream;
 import picocli.CommandLine;
@@ -57,10 +59,11 @@ final class MountCommand extends Cairn.Subcommand {
         var fsid = fsid(parsed.volume());
         var state = new StateDirectory(parsed.state().equals(MountArguments.NO_STATE) ? defaultState(fsid, parsed.slot(), dir) : parsed.state());
         state.create();
-        if (state.nodeAlive()) throw new CommandFailure("a node runs with the state in " + state.dir() + " already: 'cairn status --state " + state.dir() + "' says what it does");
+        if (state.nodeAlive()) throw new CommandFailure("a node runs with the state in " + state.dir() + " already: 'cairn status --state " + Advice.quote(state.dir()) + "' says what it does");
         if (parsed.slot().isPresent() && parsed.volume() instanceof NodeConfig.Devices devices) Relocation.beforeMount(state, devices, progress());
         var config = parsed.withState(state.dir());
         state.configure(config);
+        state.setOrigin(Optional.empty());
         if (foreground) exitWith(NodeRunner.run(config, environment().variables()));
         else new NodeProcess(environment(), state, progress()).start();
     }

@@ -5,6 +5,7 @@ import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.Optional;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
@@ -18,7 +19,14 @@ final class NodeCommand extends Cairn.Subcommand {
     @Override
     public void run() throws IOException {
         var settings = Relocation.settle(environment().absolute(config), progress());
-        StaleMounts.release(environment(), new StateDirectory(settings.state()), settings.mounts(), progress());
+        var state = new StateDirectory(settings.state());
+        StaleMounts.release(environment(), state, settings.mounts(), progress());
+        // A node.conf that is no copy may be the given file, or a part of it.
+        if (!state.nodeAlive() && (!state.exists() || state.origin().isPresent())) {
+            state.create();
+            state.setOrigin(Optional.of(environment().absolute(config)).filter(file -> !file.equals(state.config())));
+            state.configure(settings);
+        }
         exitWith(NodeRunner.run(settings, environment().variables()));
     }
 }

@@ -2,6 +2,7 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.DeviceInUseException;
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.node.Advice;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.StoppedVolume;
@@ -33,8 +34,8 @@ final class Relocation {
         var written = NodeConfig.asWritten(configFile);
         if (isCopy(configFile) && config.slot().isPresent() && config.volume() instanceof NodeConfig.Devices own
                 && written.volume() instanceof NodeConfig.Devices old && (same(own.meta(), old.meta()) || same(own.data(), old.data()))) {
-            throw new CommandFailure("%s is a copy of %s and would write to the same devices; copy the devices too and name them with "
-                    .formatted(config.state(), written.state()) + "'cairn mount', or remove the original if it has not run since");
+            throw new CommandFailure("%s is a copy of %s and would write to the same devices; copy the devices too and mount "
+                    .formatted(config.state(), written.state()) + "the copies, or remove the original if it has not run since");
         }
         return config;
     }
@@ -79,7 +80,7 @@ final class Relocation {
             }
         } else if (original.isPresent() && !Collections.disjoint(slots.all(), StoppedVolume.label(original.get()).slots().all())) {
             throw new CommandFailure("this copy would join the original's cluster; first give all its slots other addresses: "
-                    + "cairn quorum move --state " + state.dir() + " NR,ADDR,PORT...");
+                    + "'cairn quorum move --state " + Advice.quote(state.dir()) + " NR,ADDR,PORT...'");
         }
     }
 

@@ -1,6 +1,7 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.DeviceLabel;
+import dev.cairn.node.Advice;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.text.Bytes;
@@ -43,7 +44,7 @@ final class ResizeCommand extends Cairn.Subcommand {
         try {
             resized = NodeClient.mountedAt(environment(), dir).order("/resize" + sizes, WITHIN, Resized.newBuilder()).build();
         } catch (SocketTimeoutException e) {
-            throw new CommandFailure("the node has not answered; 'cairn df " + dir + "' shows whether the volume has grown", e);
+            throw new CommandFailure("the node has not answered; 'cairn df " + Advice.quote(dir) + "' shows whether the volume has grown", e);
         }
         if (json) {
             json(resized);

@@ -36,10 +36,10 @@ final class ScrubCommand extends Cairn.Group {
                 return;
             }
             var done = report.getProgress();
-            print("%s", headline(report));
+            advise("%s", headline(report));
             if (done.getChecksummedBlocks() > 0) print("%d blocks of an older format got a checksum", done.getChecksummedBlocks());
             if (done.getUnverifiedBlocks() > 0) {
-                print("%d blocks have no checksum; a scrub of a writable mount adds them after 'cairn upgrade'",
+                advise("%d blocks have no checksum; a scrub of a writable mount adds them after 'cairn upgrade DIR'",
                         done.getUnverifiedBlocks());
             }
             if (done.getDefragmentedBytes() > 0) print("%s defragmented", Bytes.human(done.getDefragmentedBytes()));
@@ -56,11 +56,11 @@ final class ScrubCommand extends Cairn.Group {
                 total == 0 ? 100 : 100 * done.getDoneBytes() / total, done.getFiles());
         var rate = "running at up to " + Bytes.human(report.getRateBytesPerSecond()) + "/s";
         return switch (report.getState()) {
-            case NEVER_RUN, UNRECOGNIZED -> "this node has not scrubbed the volume; 'cairn scrub start' begins";
-            case RUNNING -> total == 0 ? rate + "; 'cairn scrub status' shows the progress"
+            case NEVER_RUN, UNRECOGNIZED -> "this node has not scrubbed the volume; 'cairn scrub start DIR' begins";
+            case RUNNING -> total == 0 ? rate + "; 'cairn scrub status DIR' shows the progress"
                     : "%s: %s, about %s left".formatted(rate, read, clock(report.getRemainingSeconds()));
-            case STOPPED -> "stopped: " + read + "; 'cairn scrub start' resumes";
-            case FAILED -> "failed (" + report.getFailure() + "): " + read + "; 'cairn scrub start' resumes";
+            case STOPPED -> "stopped: " + read + "; 'cairn scrub start DIR' resumes";
+            case FAILED -> "failed (" + report.getFailure() + "): " + read + "; 'cairn scrub start DIR' resumes";
             case FINISHED -> "finished at %s after %s: %s".formatted(Instant.ofEpochSecond(report.getFinishedSec()),
                     clock(report.getRunningMillis() / 1000), read);
         };
@@ -87,7 +87,7 @@ final class ScrubCommand extends Cairn.Group {
             var node = node();
             var report = node.scrub(order);
             while (await && report.getState() == ScrubReport.State.RUNNING) {
-                progress().now(headline(report));
+                progress().now(advice().complete(headline(report)));
                 Thread.sleep(ASK_EVERY);
                 report = node.scrub("status");
             }

@@ -27,7 +27,7 @@ final class StaleMounts {
     /// Ends killed nodes that hang. Their devices and ports are free then, and who waited for them gets an error. Only root can do that;
     /// others are told what root has to do.
     static void release(Environment environment, Progress progress) throws IOException {
-        // Without a configuration in its state directory it was started by `cairn node`, and will be again.
+        // Without a configuration in its state directory it was started by `cairn node` of Cairn 0.2, and will be again.
         for (var state : RunningNodes.of(environment.variables()).list())
             if (state.exists()) release(environment, state, NodeConfig.load(state.config()).mounts(), progress);
     }

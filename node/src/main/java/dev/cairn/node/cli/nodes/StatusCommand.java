@@ -1,6 +1,8 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.linux.MountTable;
 import dev.cairn.node.Condition;
+import dev.cairn.node.MountPoints;
 import dev.cairn.node.RunningNodes;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
@@ -17,17 +19,27 @@ final class StatusCommand extends StateCommand.Printing {
     @Override
     public void run() throws IOException {
         var nodes = stateOption == null ? RunningNodes.of(environment().variables()).list() : List.<StateDirectory>of();
-        if (nodes.isEmpty()) look(state());
+        if (nodes.isEmpty()) nodes = stoppedNodes();
         for (var node : nodes) {
             if (!json && node != nodes.getFirst()) print("");
             look(node);
         }
     }
 
+    /// The nodes that have left a dead mount. Without any, the usual volume, or else those that this user has mounted before.
+    private List<StateDirectory> stoppedNodes() throws IOException {
+        if (stateOption != null) return List.of(state());
+        var known = MountPoints.of(environment().variables()).list().stream().filter(entry -> entry.state().exists()).toList();
+        var mounted = MountTable.read();
+        var dead = known.stream().filter(entry -> mounted.cairnAt(entry.mountPoint())).toList();
+        if (dead.isEmpty() && (known.isEmpty() || state().exists())) return List.of(state());
+        return (dead.isEmpty() ? known : dead).stream().map(MountPoints.Entry::state).distinct().toList();
+    }
+
     private void look(StateDirectory state) {
         var running = state.exists() ? state.running().orElse(null) : null;
         if (running == null) {
-            problem(state, new Condition(Condition.Name.NOT_RUNNING, whyNotRunning(state)), Cairn.NOT_RUNNING);
+            problem(state, new Condition(Condition.Name.NOT_RUNNING, whyNotRunning(state), howToStart(state)), Cairn.NOT_RUNNING);
             return;
         }
         try {
@@ -39,6 +51,11 @@ final class StatusCommand extends StateCommand.Printing {
             problem(state, new Condition(Condition.Name.NOT_ANSWERING,
                     "the node with pid " + running.pid() + " does not answer at " + running.http() + " (" + e.getMessage() + ")"), Cairn.FAILED);
         }
+    }
+
+    private static String howToStart(StateDirectory state) {
+        if (!state.exists()) return "check the path, or make a volume with 'cairn up --state STATE DIR', where DIR is its mount point";
+        return state.nodeAlive() ? Condition.Name.STARTING.action : FormerNode.howToStart(state).orElse(Condition.Name.NOT_RUNNING.action);
     }
 
     private static String whyNotRunning(StateDirectory state) {

@@ -12,6 +12,7 @@ import dev.cairn.proto.ClusterSlot;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.Space;
+import dev.cairn.quorum.server.Fencing;
 import dev.cairn.transaction.mount.MountStatus;
 import java.time.Duration;
 import java.time.Instant;
@@ -90,6 +91,9 @@ final class StatusText {
     private void addSlots() {
         if (cluster.getSlotsCount() > 1 || !status.hasSlot()) {
             cluster.getSlotsList().forEach(slot -> add("slot", slot(slot)));
+        }
+        if (status.getLacksFenceCommand()) {
+            add("fence", "not set; " + Fencing.WITHOUT_COMMAND);
         }
     }
 

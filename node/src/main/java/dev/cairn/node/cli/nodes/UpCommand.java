@@ -2,6 +2,8 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.linux.MountTable;
+import dev.cairn.node.Advice;
+import dev.cairn.node.MountPoints;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.CommandFailure;
@@ -18,7 +20,8 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "up",
         description = {"Makes a volume on this machine if there is none, starts its node, mounts it at DIR and waits until it is usable.", "",
-            "The volume lives in two sparse files under STATE. Repeating the command is safe. Several volumes",
+            "Without --state, it starts the node that had DIR last, also one of 'cairn mount'.", "",
+            "A new volume lives in two sparse files under STATE. Repeating the command is safe. Several volumes",
             "run side by side with a --state of their own."})
 final class UpCommand extends StateCommand {
     @Option(names = "--meta-size", paramLabel = "SIZE",
@@ -38,11 +41,17 @@ final class UpCommand extends StateCommand {
 
     @Override
     public void run() throws IOException {
+        var former = new FormerNode(MountPoints.of(environment().variables()), MountTable.read());
+        if (stateOption == null) former.of(environment().absolute(dirArgument), state()).ifPresent(found -> {
+            stateOption = found.state().dir();
+            dirArgument = found.mountPoint();
+        });
         var dir = environment().absolute(dirArgument);
         var state = state();
         var transport = transportName == null ? null : parsed(() -> Transport.of(transportName), why -> "--" + why);
         if (dir.startsWith(state.dir()) || state.dir().startsWith(dir))
             throw usage("DIR and STATE lie within each other (" + dir + " and " + state.dir() + ")");
+        if (!state.exists()) former.checkNewVolume(dir, state);
         state.create();
         // Two of these commands at once would both make the volume.
         try (var turnstile = FileChannel.open(state.dir().resolve("up.lock"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
@@ -55,6 +64,11 @@ final class UpCommand extends StateCommand {
         report(state, dir);
     }
 
+    @Override
+    public Advice advice() {
+        return dirArgument == null ? super.advice() : super.advice().withDir(environment().absolute(dirArgument));
+    }
+
     /// @param transport null: as it was
     private void bringUp(StateDirectory state, Path dir, Transport transport) throws IOException {
         var process = new NodeProcess(environment(), state, progress());
@@ -62,6 +76,9 @@ final class UpCommand extends StateCommand {
         var config = Relocation.settle(state.config(), progress());
         StaleMounts.release(environment(), progress());
         if (!state.nodeAlive()) {
+            FormerNode.howToStart(state).ifPresent(how -> {
+                throw new CommandFailure("the node in " + state.dir() + " has a configuration file of its own: " + how);
+            });
             // What a killed node left mounted at another directory would stay for ever: nobody starts there again.
             for (var mount : config.mounts())
                 if (!copy && !mount.dir().equals(dir)) StaleMounts.detach(mount.dir(), progress());

@@ -47,7 +47,7 @@ final class UpgradeCommand extends StateCommand.Printing {
     private FormatRaised running(NodeClient node) throws IOException {
         var status = node.status().report();
         if (status.getVersion().startsWith("0.1.")) {
-            throw new CommandFailure("this node runs Cairn %s; restart every node with Cairn %s, one at a time, then run 'cairn upgrade'"
+            throw new CommandFailure("this node runs Cairn %s; restart every node with Cairn %s, one at a time, then repeat this command"
                     .formatted(status.getVersion(), Formats.programVersion()));
         }
         var raised = node.order("/upgrade", WITHIN, FormatRaised.newBuilder()).build();

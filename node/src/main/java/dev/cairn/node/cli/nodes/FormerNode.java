@@ -1,0 +1,74 @@
+package dev.cairn.node.cli.nodes;
+
+import dev.cairn.linux.MountTable;
+import dev.cairn.node.Advice;
+import dev.cairn.node.MountPoints;
+import dev.cairn.node.NodeConfig;
+import dev.cairn.node.StateDirectory;
+import dev.cairn.node.cli.CommandFailure;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Optional;
+import java.util.regex.Pattern;
+
+/// Keeps `cairn up` from putting an empty volume in the place of one that programs expect at a directory.
+record FormerNode(MountPoints mountPoints, MountTable mounted) {
+    private static final Pattern SERVICE = Pattern.compile("/etc/cairn/([\\w.-]+)\\.conf");
+
+    /// For `up` without `--state`: the node that had the directory, unless that is the default one or there is none.
+    ///
+    /// @throws CommandFailure when another volume belongs there and its node cannot be found
+    Optional<MountPoints.Entry> of(Path dir, StateDirectory usual) throws IOException {
+        var entry = mountPoints.find(dir);
+        if (entry.isPresent() && entry.get().state().equals(usual)) {
+            return Optional.empty();
+        }
+        if (entry.isPresent() && !entry.get().state().exists()) {
+            throw new CommandFailure(("%s was last mounted by the node in %s, which is not there; bring that directory back, "
+                    + "or run 'cairn up --state STATE DIR' to mount another volume").formatted(dir, entry.get().state().dir()));
+        }
+        var current = entry.filter(found -> isFor(found.state(), found.mountPoint()));
+        if (current.isEmpty() && mounted.cairnAt(dir) && !isFor(usual, dir)) {
+            throw taken(dir);
+        }
+        return current;
+    }
+
+    /// Before `up` makes a volume in this state directory.
+    void checkNewVolume(Path dir, StateDirectory state) throws IOException {
+        if (Files.exists(state.metaImage())) {
+            return;    // only its configuration is made anew
+        }
+        if (Files.exists(state.journal()) || Files.exists(state.dir().resolve("node_id"))) {
+            throw new CommandFailure("%s belongs to a node and has no node.conf; start that node the way it was started before"
+                    .formatted(state.dir()));
+        }
+        // The dead mount of a volume that has been deleted is in nobody's way.
+        boolean deleted = mounted.cairnAt(dir) && mountPoints.find(dir).filter(entry -> !entry.state().exists()).isPresent();
+        if (mounted.at(dir).isPresent() && !deleted) {
+            throw taken(dir);
+        }
+    }
+
+    private CommandFailure taken(Path dir) {
+        var other = mounted.at(dir).orElseThrow();
+        return new CommandFailure("%s is in use as the mount point of %s (%s); ".formatted(dir, other.source(), other.type())
+                + (other.isCairn() ? "start its node the way it was started before, or free the directory with 'cairn umount DIR'"
+                        : "choose another directory"));
+    }
+
+    private static boolean isFor(StateDirectory state, Path dir) {
+        return state.exists() && NodeConfig.load(state.config()).mounts().stream().anyMatch(mount -> mount.dir().equals(dir));
+    }
+
+    /// How to start a node that `cairn node` runs. `up` would start it beside its service manager, and with old settings.
+    static Optional<String> howToStart(StateDirectory state) {
+        return state.origin().map(config -> {
+            var service = SERVICE.matcher(config.toString());
+            var command = "'cairn node %s'".formatted(Advice.quote(config));
+            return service.matches() ? "start it with 'systemctl start cairn@%s', which runs %s".formatted(service.group(1), command)
+                    : "start its service, or run " + command;
+        });
+    }
+}
