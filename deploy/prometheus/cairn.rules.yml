@@ -164,8 +164,8 @@ groups:
         expr: cairn_metadata_damaged_total > 0
         labels: {severity: page}
         annotations:
-          summary: "Metadata blocks on {{ $labels.instance }} could not be trusted; reading what they hold gets EIO"
-          action: "The node's log names the blocks. Do not overwrite anything: check the disk, restore from the copy if there is one."
+          summary: "Metadata blocks on {{ $labels.instance }} failed their checks"
+          action: "The node's log names the blocks. Check the disk. If files were lost, cairn status says so, and how to repair the volume."
 
       - alert: CairnArchiveTrouble
         expr: cairn_condition{name=~"tier-trouble|no-agent"} == 1

@@ -17,7 +17,7 @@ package dev.cairn.allocator;
 ///
 ///     floor = 3 × job    two jobs that are out at once, and what half-merged commit logs still occupy
 ///
-/// A commit log that has been merged in part keeps the block in which the last job ended, its index and its filter until
+/// A commit log that has been merged in part keeps the block in which the last job ended, its index, filter and summary until
 /// nothing of it is left; merging takes no more logs together than keep a job's blocks (`MergePlanner`). A merge that is
 /// complete never leaves more than it began with, but for what is said of levels below. So with fewer than two jobs out, a
 /// whole job's blocks are free, always: the floor, less the other job, less what half-merged logs keep. That is the end of
@@ -28,8 +28,8 @@ package dev.cairn.allocator;
 /// is at least the floor and a share and a log for each mount. Mounts that need more than that while nothing has come back
 /// wait for merging, which gets on. `ReservePolicyTest` plays the worst that mounts and merging may do.
 ///
-/// Not in the formula: a run of a *level* of which a job has consumed a part keeps its index, its filter and the block in
-/// which the job ended until the rest is consumed as well: at most 3 blocks of a run of 16, and 69 of one of 1024. A job
+/// Not in the formula: a run of a *level* of which a job has consumed a part keeps its index, its filter, its summary and the block in
+/// which the job ended until the rest is consumed as well: some 5 blocks of a run of 16, and a sixth of one of 1024. A job
 /// leaves at most two such runs: its one upper input, and the one lower input that it was in when its space was full, for
 /// lower inputs follow each other in key order, and those before are consumed to their ends. By so much, and its own index
 /// and filter, can a job leave less than there was. The next job on these keys frees it, and so do the eager merges of low

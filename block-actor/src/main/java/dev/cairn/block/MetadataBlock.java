@@ -37,7 +37,7 @@ public final class MetadataBlock {
 
     /// What the payload is.
     public enum Kind {
-        ITEMS(1), INDEX(2), BLOOM(3);
+        ITEMS(1), INDEX(2), BLOOM(3), SUMMARY(4);
 
         private final byte code;
 
@@ -50,6 +50,7 @@ public final class MetadataBlock {
                 case 1 -> ITEMS;
                 case 2 -> INDEX;
                 case 3 -> BLOOM;
+                case 4 -> SUMMARY;
                 default -> null;
             };
         }

@@ -2,6 +2,7 @@ package dev.cairn.filesystem;
 
 import dev.cairn.block.Formats;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Items;
 import java.lang.invoke.MethodHandles;
@@ -75,23 +76,36 @@ public final class Checksums {
 
     /// Sets the sums of the blocks from `first` on. Call it before the inode counts these blocks.
     public static void put(Tx tx, Inode inode, long first, long[] sums) {
-        update(tx, inode.ino, first, first + sums.length, sums, inode.onlineBlocks > 0);
+        update(tx, inode, first, first + sums.length, sums, inode.onlineBlocks > 0);
     }
 
-    public static void remove(Tx tx, long ino, Mapping blocks) {
+    public static void remove(Tx tx, Inode inode, Mapping blocks) {
         if (blocks.online()) {
-            update(tx, ino, blocks.first(), blocks.end(), null, true);
+            update(tx, inode, blocks.first(), blocks.end(), null, true);
         }
     }
 
-    private static void update(Tx tx, long ino, long first, long end, long[] sums, boolean mayExist) {
+    private static void update(Tx tx, Inode inode, long first, long end, long[] sums, boolean mayExist) {
+        long ino = inode.ino;
         for (long start = first - first % GROUP_BLOCKS; areKept(tx) && start < end; start += GROUP_BLOCKS) {
             var key = Keys.checksums(ino, start / GROUP_BLOCKS);
             int from = (int) Math.max(0, first - start);
             int to = (int) Math.min(GROUP_BLOCKS, end - start);
             // Deleting or rewriting a large file does not read its old sums.
             boolean whole = to - from == GROUP_BLOCKS;
-            byte[] before = whole || !mayExist ? null : tx.get(key);
+            byte[] before;
+            try {
+                before = whole || !mayExist ? null : tx.get(key);
+            } catch (Errno.Failure lost) {
+                if (sums != null) {
+                    throw lost;
+                }
+                // Lost sums must not keep blocks from being freed. They stay lost for the blocks that are left.
+                if (inode.onlineBlocks == 0) {
+                    tx.delete(key);
+                }
+                continue;
+            }
             boolean absent = !mayExist || (!whole && before == null);
             var group = decode(ino, before);
             if (sums == null) {

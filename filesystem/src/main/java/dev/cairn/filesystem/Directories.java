@@ -6,11 +6,14 @@ import static dev.cairn.transaction.Errno.ENAMETOOLONG;
 import static dev.cairn.transaction.Errno.ENOENT;
 
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Items;
 import dev.cairn.transaction.items.Key;
 import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.function.Supplier;
 
 /// The items of names: entries, readdir positions and backrefs. What the calls make of them is in [Namespace].
 public final class Directories {
@@ -43,7 +46,18 @@ public final class Directories {
     public static Entry find(Items items, long dir, byte[] name) {
         long hash = NameHash.of(name);
         for (long n = 0; ; n++) {
-            byte[] value = items.get(Keys.entry(dir, hash, n));
+            byte[] value;
+            try {
+                value = items.get(Keys.entry(dir, hash, n));
+            } catch (Errno.Failure lost) {
+                var found = new ArrayList<Entry>();
+                Names.search(items, Keys.readdir(dir, 0), Keys.readdir(dir, -1), entry -> {
+                    if (NameHash.of(entry.name()) == hash) found.add(entry);
+                });
+                // Of several names with one hash, nothing tells which one had this number.
+                if (n > 0 || found.size() != 1 || !Arrays.equals(found.getFirst().name(), name)) throw lost;
+                return Entry.decode(dir, found.getFirst().encode(), n);
+            }
             if (value == null) return null;
             if (Entry.named(value, name)) return Entry.decode(dir, value, n);
         }
@@ -133,15 +147,18 @@ public final class Directories {
         Inodes.requireDirectory(tx, dir);
         if (after < 1 && !sink.entry(dir, DT_DIR, 1, DOT, null)) return;
         if (after < 2) {
-            long parent = parent(tx, dir);
-            if (!sink.entry(parent == 0 ? dir : parent, DT_DIR, 2, DOT_DOT, null)) return;
+            Long parent = unlessLost(() -> parent(tx, dir));
+            if (parent != null && !sink.entry(parent == 0 ? dir : parent, DT_DIR, 2, DOT_DOT, null)) return;
         }
-        var cursor = tx.scan(Keys.readdir(dir, Math.max(after + 1, POSITION_FIRST)), Keys.readdir(dir, -1));
+        var names = new Names(tx, dir, Math.max(after + 1, POSITION_FIRST));
+        deliver(tx, names, plus, limit, sink);
+        if (names.mayLackNames()) sink.namesLost();
+    }
+
+    private static void deliver(Tx tx, Names names, boolean plus, int limit, DirectorySink sink) {
         if (!plus) {
-            while (cursor.next()) {
-                var entry = Entry.decode(dir, cursor.value(), -1);
-                if (!sink.entry(entry.ino(), entry.type(), cursor.key().second(), entry.name(), null)) return;
-            }
+            for (Entry entry; (entry = names.next()) != null; )
+                if (!sink.entry(entry.ino(), entry.type(), entry.pos(), entry.name(), null)) return;
             return;
         }
         // In batches, so that the inodes that are not in memory are fetched together and not one by one.
@@ -149,21 +166,25 @@ public final class Directories {
         var batch = new ArrayList<Entry>(batchMax);
         for (boolean more = true; more; ) {
             batch.clear();
-            while (batch.size() < batchMax && (more = cursor.next())) {
-                var entry = Entry.decode(dir, cursor.value(), -1);
-                if (entry.pos() != cursor.key().second())
-                    throw Inode.damaged(dir, "entry at %d says %d".formatted(cursor.key().second(), entry.pos()));
-                batch.add(entry);
-            }
+            for (Entry entry; batch.size() < batchMax && (entry = names.next()) != null; ) batch.add(entry);
+            more = batch.size() == batchMax;
             for (var entry : batch) {
                 tx.lockInode(entry.ino(), LockMode.READ);
                 tx.want(Keys.inode(entry.ino()));
             }
             for (var entry : batch) {
                 // A name without an inode would be damage; the listing goes on, and using the name tells.
-                var inode = Inodes.loadOrNull(tx, entry.ino());
+                var inode = unlessLost(() -> Inodes.loadOrNull(tx, entry.ino()));
                 if (!sink.entry(entry.ino(), entry.type(), entry.pos(), entry.name(), inode)) return;
             }
+        }
+    }
+
+    private static <T> T unlessLost(Supplier<T> read) {
+        try {
+            return read.get();
+        } catch (Errno.Failure lost) {
+            return null;
         }
     }
 

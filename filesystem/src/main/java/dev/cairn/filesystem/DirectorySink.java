@@ -11,4 +11,7 @@ public interface DirectorySink {
     /// @param inode  for readdirplus, otherwise null; also null for `.` and `..` of readdirplus
     /// @return false when there is no room for this entry; it is delivered again by the next readdir
     boolean entry(long ino, int type, long cookie, byte[] name, Inode inode);
+
+    /// Damage may have cost names in the part of the directory that was passed.
+    default void namesLost() {}
 }

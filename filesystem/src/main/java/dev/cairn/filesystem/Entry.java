@@ -40,6 +40,10 @@ public record Entry(long ino, int type, long pos, byte[] name, long n) {
                 Arrays.copyOfRange(from, NAME_AT, from.length), n);
     }
 
+    static boolean namesDirectory(byte[] bytes, int start, int length) {
+        return length > NAME_AT && bytes[start + TYPE_AT] == Inode.S_IFDIR >>> 12;
+    }
+
     static boolean named(byte[] value, byte[] name) {
         return value.length == NAME_AT + name.length
                 && Arrays.equals(value, NAME_AT, value.length, name, 0, name.length);

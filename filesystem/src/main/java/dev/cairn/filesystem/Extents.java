@@ -233,7 +233,7 @@ public final class Extents {
         var taken = take(tx, inode, from, end, itemsMax, _ -> true);
         for (var part : taken.parts) {
             if (part.mapped()) tx.freeData(part.blocks());
-            Checksums.remove(tx, inode.ino, part);
+            Checksums.remove(tx, inode, part);
         }
         return taken.done;
     }

@@ -101,6 +101,10 @@ public final class Inode {
         return (mode & S_IFMT) == S_IFDIR;
     }
 
+    static boolean encodesDirectory(byte[] bytes, int start, int length) {
+        return length == BYTES && ((int) U32.get(bytes, start + MODE_AT) & S_IFMT) == S_IFDIR;
+    }
+
     public boolean isRegular() {
         return (mode & S_IFMT) == S_IFREG;
     }

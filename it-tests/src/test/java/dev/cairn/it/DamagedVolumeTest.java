@@ -105,7 +105,9 @@ class DamagedVolumeTest {
             volume.up();
             wipe(volume);
             assertThat(TestVolume.shell("ls -l '" + volume.mount + "'").err()).contains("Input/output error");
-            assertThat(up(volume).orFail().err()).contains("warning", "device-error");
+            Scratch.await(Duration.ofSeconds(30), "the damage to be noted",
+                    () -> !LargeReadTest.metrics(volume).contains("cairn_metadata_lost_items 0.0"));
+            assertThat(up(volume).orFail().err()).contains("warning", "metadata-damaged");
 
             volume.kill(volume.pid());
             wipe(volume);

@@ -6,6 +6,7 @@ import dev.cairn.block.simulated.Recording;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Directories;
+import dev.cairn.filesystem.SummaryRule;
 import dev.cairn.filesystem.data.DataIo;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.FileData;
@@ -128,7 +129,7 @@ final class SimulatedVolume implements AutoCloseable {
     private MountClient mount(long incarnation, long cacheBytes, long dirtyBytes, MountListener listener) {
         return MountClient.start(kit.system(), new MountClient.Options(FSID, "node", incarnation, metadataGate, dataGate,
                 () -> CompletableFuture.completedFuture(null), cacheBytes,
-                dirtyBytes, Duration.ofHours(1), 2, new SimpleMeterRegistry(), listener));
+                dirtyBytes, Duration.ofHours(1), 2, SummaryRule.INSTANCE, new SimpleMeterRegistry(), listener));
     }
 
     /// Another mount of a fresh volume.

@@ -2,6 +2,7 @@ package dev.cairn.node;
 
 import dev.cairn.filesystem.Format1Items;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.SummaryRule;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.mount.KernelListener;
@@ -54,7 +55,7 @@ record VolumeClient(MountClient mount, KernelListener listener) {
         long latest = System.nanoTime() + REGISTERED_WITHIN.toNanos();
         var mount = MountClient.start(server.system(), new MountClient.Options(devices.label().fsid(), identity.nodeId(), identity.incarnation(),
                 devices.metadata(), devices.data(), devices::letIn, cacheBytes, Math.max(1 << 20, Runtime.getRuntime().maxMemory() / DIRTY_PART_OF_HEAP),
-                COMMIT_INTERVAL, Math.max(4, 2 * Runtime.getRuntime().availableProcessors()), meters, listener));
+                COMMIT_INTERVAL, Math.max(4, 2 * Runtime.getRuntime().availableProcessors()), SummaryRule.INSTANCE, meters, listener));
         try {
             // A server that refuses to start will not answer later either. Slots that are not there yet are waited for without end:
             // `status` names them.
@@ -80,7 +81,8 @@ record VolumeClient(MountClient mount, KernelListener listener) {
                 return null;
             });
             client.awaitRoot(root, who, server, new ServerQuestion(server.system(), devices.label().fsid()), cancelled);
-            await(root, Duration.ZERO, () -> "the volume's root directory cannot be read from " + devices.metadata().name() + "; the log says which block");
+            await(root, Duration.ZERO, () -> "the volume's root directory cannot be read from " + devices.metadata().name()
+                    + "; copy the files out of a mount with -o rescue, or run 'cairn check --repair --state STATE'");
             if (old.get()) Format1Conversion.items(client, () -> {
                 if (devices instanceof LocalDevices local) new ServerQuestion(server.system(), local.label().fsid())
                         .resize(Resize.newBuilder().setMetadataBlocks(local.capacity().getMetadataBlocks()).build(), REGISTERED_WITHIN);

@@ -15,7 +15,6 @@ import dev.cairn.quorum.QuorumStatus;
 import dev.cairn.quorum.server.Fencing;
 import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.transaction.mount.MountStatus;
-import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -87,10 +86,10 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         addOfSlots(found);
         addOfServer(volume.server().status(), found);
         volume.mounted().ifPresent(mount -> addOfMount(mount, found));
-        double damaged = meters.find("cairn.metadata.damaged").counters().stream().mapToDouble(Counter::count).sum();
-        if (damaged > 0) {
-            found.add(new Condition(Name.DEVICE_ERROR, "%.0f metadata blocks could not be trusted since the node started"
-                    .formatted(damaged)));
+        if (meters.find("cairn.metadata.lost.items").gauges().stream().anyMatch(lost -> lost.value() > 0)) {
+            boolean merges = volume.devices().label().format() >= Formats.V4;
+            found.add(new Condition(Name.METADATA_DAMAGED, "a metadata block is damaged, and its files get EIO; the log names the block"
+                    + (merges ? "" : ". Merging cannot pass it before 'cairn upgrade --state STATE'")));
         }
         found.addAll(volume.devices().conditions());
         return found;

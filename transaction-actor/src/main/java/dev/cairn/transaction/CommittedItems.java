@@ -36,6 +36,7 @@ public final class CommittedItems implements Items {
     private final RunSet runs;
     private final BlockCache cache;
     private final Needs needs = new Needs();
+    private boolean salvages;
 
     /// @param cacheBytes heap for decoded blocks
     public CommittedItems(Manifest manifest, BlockDevice metadata, long fsid, long cacheBytes) {
@@ -45,6 +46,14 @@ public final class CommittedItems implements Items {
     public CommittedItems(RunSet runs, BlockCache cache) {
         this.runs = runs;
         this.cache = cache;
+    }
+
+    /// The same items for a caller who knows that no block of this manifest has been freed. A block that cannot be read is damaged then,
+    /// and costs only what it held. [Unreadable] is left for a device that fails as a whole.
+    public CommittedItems salvaging() {
+        var same = new CommittedItems(runs, cache);
+        same.salvages = true;
+        return same;
     }
 
     public RunScrub scrub() {
@@ -62,6 +71,7 @@ public final class CommittedItems implements Items {
             needs.begin();
             try {
                 var found = runs.get(key, cache, needs);
+                if (found != null && found.lost()) throw Errno.EIO.failure();
                 return found == null ? null : found.value();
             } catch (NotReady _) {
                 fetch(needs);
@@ -73,48 +83,91 @@ public final class CommittedItems implements Items {
 
     /// The cursor never throws [NotReady].
     @Override
-    public Cursor scan(Key first, Key last) {
+    public Walk scan(Key first, Key last) {
         return new Walk(first, last);
     }
 
     private void fetch(Needs lacking) {
         var result = cache.loadHere(lacking);
+        for (int i = 0; salvages && !result.complete() && i < Needs.FAILURES_THAT_PROVE_DAMAGE; i++) result = cache.loadHere(lacking);
         if (!result.complete()) throw new Unreadable(result);
     }
 
-    private final class Walk implements Cursor {
+    /// A cursor that also shows what is left of lost items.
+    public final class Walk implements Cursor {
         private final Key last;
         private final Needs lacking = new Needs();
         private Key from;
         private RunCursor cursor;
         private Key key;
         private byte[] value;
+        private long seq;
+        private boolean withLost, lost, gapBefore;
 
-        public Walk(Key first, Key last) {
+        private Walk(Key first, Key last) {
             from = first;
             this.last = last;
         }
 
         @Override
+        public Walk withLost() {
+            withLost = true;
+            return this;
+        }
+
+        @Override
         public boolean next() {
+            gapBefore = false;
             while (true) {
                 lacking.begin();
                 try {
                     if (cursor == null) cursor = runs.seek(from, last, cache, lacking);
-                    while (cursor.next()) {
-                        key = cursor.key();
-                        value = cursor.value();
-                        from = key.next();
+                    while (step()) {
+                        // A new cursor begins at the last key, not behind it, so that it sees a gap that follows this key.
+                        if (key != null && cursor.compareKey(key) == 0) continue;
+                        from = key = cursor.key();
+                        lost = cursor.lost();
+                        var former = lost ? cursor.former() : null;
+                        value = lost ? former.value() : cursor.value();
+                        seq = lost ? former.seq() : cursor.seq();
                         lacking.clear();
-                        if (value != null) return true;
+                        if (lost && !withLost) throw Errno.EIO.failure();
+                        if (value != null || lost) return true;
                     }
                     return false;
                 } catch (NotReady _) {
-                    // A cursor that has thrown is of no use: another one goes on behind the last key.
+                    // A cursor that has thrown is of no use: another one goes on from the last key.
                     fetch(lacking);
                     cursor = null;
                 }
             }
+        }
+
+        private boolean step() {
+            boolean found = cursor.next();
+            gapBefore |= cursor.gapBefore();
+            if (gapBefore && !withLost) throw Errno.EIO.failure();
+            return found;
+        }
+
+        @Override
+        public boolean lost() {
+            return lost;
+        }
+
+        @Override
+        public boolean gapBefore() {
+            return gapBefore;
+        }
+
+        /// Of a lost item: the newest value that is left of it, which may be outdated, or null.
+        public byte[] formerValue() {
+            return value;
+        }
+
+        /// Of the transaction that wrote [#value] or [#formerValue].
+        public long seq() {
+            return seq;
         }
 
         @Override
@@ -124,6 +177,7 @@ public final class CommittedItems implements Items {
 
         @Override
         public byte[] value() {
+            if (lost) throw Errno.EIO.failure();
             return value;
         }
     }

@@ -147,7 +147,7 @@ public final class Allocation {
                 var fresh = tx.reserveReplacement(Math.min(cutEnd - cutFrom, zeroBlocksLeft), goal);
                 if (fresh == null && cutFrom == from) throw tx.lackOfData();
                 if (fresh == null) return cutFrom;
-                Checksums.remove(tx, inode.ino, mapping.slice(cutFrom, cutFrom + fresh.count()));
+                Checksums.remove(tx, inode, mapping.slice(cutFrom, cutFrom + fresh.count()));
                 Extents.replace(tx, inode, new Mapping(cutFrom, fresh.count(), fresh.start(), Extents.UNWRITTEN));
                 cutFrom += fresh.count();
                 zeroBlocksLeft -= fresh.count();

@@ -84,7 +84,7 @@ public final class Archive {
         var taken = Extents.take(tx, inode, from, end, EXTENTS_PER_STEP, keepPreallocated ? Mapping::online : Mapping::mapped);
         for (var part : taken.parts()) {
             tx.freeData(part.blocks());
-            Checksums.remove(tx, ino, part);
+            Checksums.remove(tx, inode, part);
             if (part.online()) Extents.add(tx, inode, Mapping.offline(part.first(), part.count(), version));
         }
         // The archive has zeros there: it has what was read.
@@ -242,7 +242,7 @@ public final class Archive {
             for (var part : taken.parts()) {
                 if (part.online() && Checksums.areKept(tx))
                     Checksums.put(tx, target, part.first() + shift, Checksums.get(tx, source.ino, part.first(), part.end()));
-                Checksums.remove(tx, source.ino, part);
+                Checksums.remove(tx, source, part);
                 Extents.add(tx, target, new Mapping(part.first() + shift, part.count(), part.place(), part.flags()));
             }
             // The source may have had more bytes in the block that is the target's last one now.

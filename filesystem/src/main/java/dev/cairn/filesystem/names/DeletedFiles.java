@@ -51,7 +51,7 @@ public final class DeletedFiles {
 
     /// The seq of the oldest; of none the greatest that there is.
     static long since(Tx tx) {
-        var oldest = tx.scan(Keys.deleted(0, 0), Keys.deleted(-1, -1));
+        var oldest = tx.scan(Keys.deleted(0, 0), Keys.deleted(-1, -1)).withLost();
         return oldest.next() ? oldest.key().first() : -1;
     }
 

@@ -24,7 +24,7 @@ public final class Orphans {
     /// The first orphan, or file that is being cut, whose inode number is greater than `after`, or 0.
     public static long next(Tx tx, long after) {
         if (after == -1) return 0;
-        var cursor = tx.scan(Keys.orphan(after + 1), Keys.orphan(-1));
+        var cursor = tx.scan(Keys.orphan(after + 1), Keys.orphan(-1)).withLost();
         return cursor.next() ? cursor.key().first() : 0;
     }
 

@@ -58,7 +58,8 @@ public final class RemovedNames {
         var lasting = new ArrayList<Key>();
         long reached = 0, deletedSince = DeletedFiles.since(tx);
         int count = 0;
-        for (var names = tx.scan(Keys.removedFrom(0), Keys.removedFrom(Math.min(through + 1, tx.seq()))); count < PER_STEP && names.next(); count++) {
+        for (var names = tx.scan(Keys.removedFrom(0), Keys.removedFrom(Math.min(through + 1, tx.seq()))).withLost();
+                count < PER_STEP && names.next(); count++) {
             var key = names.key();
             reached = key.first();
             gone.add(key);
@@ -92,7 +93,7 @@ public final class RemovedNames {
     }
 
     private static Cursor all(Items items) {
-        return items.scan(Keys.removedFrom(0), Keys.removedFrom(-1));
+        return items.scan(Keys.removedFrom(0), Keys.removedFrom(-1)).withLost();
     }
 
     private RemovedNames() {}

@@ -10,6 +10,9 @@ import dev.cairn.filesystem.names.DeletedFiles;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.run.Needs;
+import java.util.ArrayList;
+import java.util.Collections;
 import java.util.function.Function;
 
 /// Admin requests that read much. They read what is committed, on their own thread and without locks, so they hold up nobody.
@@ -17,7 +20,7 @@ final class AdminScans {
     /// Room for the rows. Beside them, changes have a place in two indexes, and a search its way down from directory to directory.
     private static final int CHANGES_BYTES_MAX = AdminIoctl.MESSAGE_BYTES_MAX - 200;
     private static final int FOUND_BYTES_MAX = 4500;
-    /// A scan that meets a reused block begins again with a newer manifest.
+    /// A scan that meets a reused block begins again with a newer manifest. A block that fails again and again is damaged.
     private static final int RETRIES_MAX = 10;
 
     private record View(long horizon, CommittedItems items) {}
@@ -26,13 +29,16 @@ final class AdminScans {
 
     /// `complete`: all mounts commit first, so the view has everything that was done before the request.
     private static <T> T scan(AdminCall call, OperationKind kind, boolean complete, Function<View, T> reader) {
+        var failures = new ArrayList<String>();
         for (int retries = 0; ; retries++) {
             boolean commits = complete || retries > 0;
             var view = call.run(kind, tx -> new View(commits ? tx.horizon() : 0, tx.committed()));
+            boolean damaged = retries > 0 && Collections.frequency(failures, failures.getLast()) >= Needs.FAILURES_THAT_PROVE_DAMAGE;
             try {
-                return reader.apply(view);
+                return reader.apply(damaged ? new View(view.horizon, view.items.salvaging()) : view);
             } catch (CommittedItems.Unreadable e) {
-                if (!e.stale() || retries == RETRIES_MAX) throw e;
+                if (retries == RETRIES_MAX) throw e;
+                failures.add(e.getMessage());
             }
         }
     }

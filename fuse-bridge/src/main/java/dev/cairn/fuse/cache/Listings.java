@@ -31,6 +31,8 @@ public final class Listings {
         /// How much of its last page the kernel's cache of this pass fills.
         private int usedPageBytes;
         private boolean cacheable;
+        /// Damage may have cost names. The pass then ends with an error, after all names that can be read.
+        public boolean lacksNames;
 
         private Listing(long dir, Version version, long lastCookie) {
             this.dir = dir;
@@ -82,6 +84,7 @@ public final class Listings {
             return fresh;
         }
         var next = new Listing(before.dir, before.version, before.lastCookie);
+        next.lacksNames = before.lacksNames;
         next.reachedCookie = before.reachedCookie;
         next.usedPageBytes = before.usedPageBytes;
         next.cacheable = before.matches(version) && afterCookie <= before.reachedCookie;

@@ -153,7 +153,13 @@ public final class Reclaimer {
     public CompletableFuture<Void> reapLeftOvers() {
         return start(chores, () -> {
             int freed = 0;
-            for (long ino = nextOrphan(0); ino != 0 && !stopped; ino = nextOrphan(ino)) if (reap(ino)) freed++;
+            for (long ino = nextOrphan(0); ino != 0 && !stopped; ino = nextOrphan(ino)) {
+                try {
+                    if (reap(ino)) freed++;
+                } catch (Errno.Failure e) {
+                    log.warn("inode {} has no name and cannot be freed: {}", ino, e.errno());
+                }
+            }
             if (freed > 0) log.info("freed {} files that were unlinked but open, or being truncated, when a mount ended", freed);
         });
     }

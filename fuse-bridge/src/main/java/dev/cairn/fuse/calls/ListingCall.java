@@ -93,6 +93,7 @@ final class ListingCall implements Call, DirectorySink {
         atEnd = true;
         buffer.beginListing(plus, bytesMax);
         Directories.readdir(tx, buffer.node(), afterCookie, plus, bytesMax / (DIRENT_BYTES_USUAL + (plus ? ENTRY_BYTES : 0)) + 1, this);
+        if (atEnd && listing.lacksNames) throw Errno.EIO.failure();
         // The empty reply completes the kernel's cache. A snapshot's directory loses no names, so any cache of it is right.
         dropsCache = atEnd && !request.isInSnapshot() && !listing.mayStayCached();
         if (dropsCache) request.mayWait();
@@ -110,6 +111,11 @@ final class ListingCall implements Call, DirectorySink {
         if (!buffer.entry(leavesSnapshot ? SnapshotNodes.DIRECTORY_ST_INO : ino, type, cookie, name, inode)) return false;
         listing.add(cookie, name.length);
         return true;
+    }
+
+    @Override
+    public void namesLost() {
+        listing.lacksNames = true;
     }
 
     private void done() {

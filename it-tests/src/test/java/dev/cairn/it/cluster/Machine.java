@@ -8,6 +8,7 @@ import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Directories;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.SummaryRule;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.names.Orphans;
 import dev.cairn.filesystem.values.Outcome;
@@ -113,7 +114,7 @@ final class Machine extends Cluster.Process implements MountListener {
         var metadata = new Fenced(cluster.metadata, rid);
         mount = new Mount(new MountSettings(Cluster.FSID, rid, "node" + nr, incarnation(), metadata,
                 new TrackedDevice(new Fenced(cluster.data, rid), task -> onIo(of, task)), until -> leaseEndNanos = until, () -> {},
-                new BlockCache(new Fenced(cluster.metadata, 0), Cluster.FSID, 1 << 20, new SimpleMeterRegistry(), Tags.empty()),
+                new BlockCache(new Fenced(cluster.metadata, 0), Cluster.FSID, 1 << 20, new SimpleMeterRegistry(), Tags.empty()), SummaryRule.INSTANCE,
                 task -> onIo(of, task), task -> onIo(of, task), 1 << 20, Duration.ofSeconds(5), 3, new CoordinatorMeters(new SimpleMeterRegistry()), this));
     }
 

@@ -140,7 +140,8 @@ final class Pass {
             if (block.damage() != null) {
                 // A merge may have freed the block. It is damaged only if a later manifest still has it.
                 runs = newest().scrub();
-                if (has(runs, block)) report(mount, Damage.Kind.METADATA, null, block.damage());
+                // A damaged filter, index or summary costs nothing, and the mount has its run rewritten.
+                if (block.holdsItems() && has(runs, block)) report(mount, Damage.Kind.METADATA, null, block.damage());
                 reportInSnapshots(Damage.Kind.METADATA, null, block.damage(), tx -> has(tx.committed().scrub(), block));
             }
             progress.setRun(block.run()).setRunBlock(block.ordinal() + 1).setDoneBytes(progress.getDoneBytes() + RunScrub.BLOCK_BYTES);
@@ -183,8 +184,7 @@ final class Pass {
         try {
             return Scrubbing.nextInode(mount.get(Tx::committed), progress.getIno());
         } catch (CommittedItems.Unreadable e) {
-            if (skippedInos > 0) throw e;
-            return Scrubbing.nextInode(newest(), progress.getIno());
+            return Scrubbing.nextInode(newest().salvaging(), progress.getIno());
         }
     }
 

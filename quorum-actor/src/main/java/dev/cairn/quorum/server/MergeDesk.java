@@ -1,6 +1,8 @@
 package dev.cairn.quorum.server;
 
 import dev.cairn.block.Extent;
+import dev.cairn.block.Formats;
+import dev.cairn.proto.ClaimMerge;
 import dev.cairn.proto.CompleteMerge;
 import dev.cairn.proto.MergeAvailable;
 import dev.cairn.proto.MergeJob;
@@ -81,7 +83,8 @@ final class MergeDesk {
         draft.send(rid, ServerMessage.newBuilder().setMergeAvailable(MergeAvailable.getDefaultInstance()));
     }
 
-    void claim(DecisionDraft draft, long rid, long nr, long nowNanos) {
+    void claim(DecisionDraft draft, long rid, long nr, ClaimMerge claim, long nowNanos) {
+        planner.rewrite(claim.getDamagedRunIdsList());
         var plan = planner.next(zeal(nowNanos));
         for (int i = 0; i < SUNK_AT_ONCE && plan instanceof MergePlanner.Plan.Sink(RunRef run, int level); i++) {
             draft.emit(ServerEvent.newBuilder().setRunSunk(
@@ -127,6 +130,11 @@ final class MergeDesk {
             var run = state.runs().get(runId);
             if (run != null) job.addInputs(run);
         }
+        if (state.format() >= Formats.V4) {
+            // The reserve counts on merges that leave no more than they began with, and a first summary adds to that.
+            boolean grows = job.getInputsList().stream().anyMatch(run -> !Runs.isInline(run) && run.getSummaryBlocks() == 0);
+            job.setMarksLosses(true).setWithSummary(!grows || !state.pools().metadataLow(state.mountCount()));
+        }
         // Levels below hold older versions only. So do commit logs above newer ones: a round takes the oldest of them.
         for (var run : older(task))
             job.addOlder(RunRef.newBuilder().setRunId(run.getRunId()).setLevel(run.getLevel())
@@ -162,7 +170,9 @@ final class MergeDesk {
         var applied = ServerEvent.MergeApplied.newBuilder().setJobId(merge.getJobId()).addAllInputs(merge.getInputsList());
         if (merge.hasOutput()) {
             applied.setOutput(merge.getOutput());
-            applied.getOutputBuilder().setTidy(merge.getOutput().getDeletions() == 0).setFull(full(task, merge));
+            // Deletions in a gap stay, however often they are rewritten.
+            applied.getOutputBuilder().setTidy(merge.getOutput().getDeletions() == 0 || merge.getOutput().getLostItems() > 0)
+                    .setFull(full(task, merge));
             // Whatever it still calls a deletion has no victim: counted, it would be rewritten over and over.
             if (older(task).isEmpty()) applied.getOutputBuilder().clearDeletions();
         }
@@ -186,6 +196,7 @@ final class MergeDesk {
     }
 
     private void dropped(DecisionDraft draft, long jobId, long nowNanos) {
+        planner.forgoRewriting(state.tasks().get(jobId).getInputRunIdsList());
         draft.emit(ServerEvent.newBuilder().setMergeDropped(ServerEvent.MergeDropped.newBuilder().setJobId(jobId)));
         noOfferBefore = nowNanos + ABANDONED_NANOS;
     }

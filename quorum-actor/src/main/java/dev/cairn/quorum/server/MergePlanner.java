@@ -10,6 +10,7 @@ import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.HashSet;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Set;
 
@@ -62,6 +63,8 @@ final class MergePlanner {
     }
 
     private final ServerState state;
+    /// Runs in which a mount has met a damaged block. A new server hears of them when a mount meets them again.
+    private final Set<Long> damaged = new LinkedHashSet<>();
 
     MergePlanner(ServerState state) {
         this.state = state;
@@ -72,14 +75,33 @@ final class MergePlanner {
         if (state.tasks().size() >= JOBS_MAX) return null;
         Set<Long> busy = new HashSet<>();     // asked only, never walked
         for (var task : state.tasks().values()) busy.addAll(task.getInputRunIdsList());
-        var round = logJob(zeal, busy);
-        return round != null ? round : levelJob(zeal, busy);
+        damaged.removeIf(runId -> state.runs().get(runId) == null);
+        var plan = logJob(zeal, busy);
+        if (plan == null) plan = rewritingJob(busy);
+        return plan != null ? plan : levelJob(zeal, busy);
+    }
+
+    void rewrite(List<Long> runIds) {
+        for (long runId : runIds) if (state.runs().get(runId) != null) damaged.add(runId);
+    }
+
+    /// A job that fails on these runs must not keep all others from their turn.
+    void forgoRewriting(List<Long> runIds) {
+        runIds.forEach(damaged::remove);
+    }
+
+    private Plan rewritingJob(Set<Long> busy) {
+        for (long runId : damaged) {
+            var run = state.runs().get(runId);
+            if (run.getLevel() > 0 && !busy.contains(runId)) return job(List.of(run), List.of(), run.getLevel());
+        }
+        return null;
     }
 
     /// A cheap look, after every commit: whether [#next] is worth asking.
     boolean mayWant(Zeal zeal) {
         if (state.tasks().size() >= JOBS_MAX) return false;
-        if (zeal != Zeal.BUSY || !state.round().isEmpty() || logsPress()) return true;
+        if (zeal != Zeal.BUSY || !state.round().isEmpty() || logsPress() || !damaged.isEmpty()) return true;
         for (int level = 1; level < RunTable.LEVELS_MAX; level++)
             if (state.runs().weight(level) > levelBlocks(level)) return true;
         return false;
@@ -132,7 +154,7 @@ final class MergePlanner {
                         || dense(logs.stream().mapToLong(RunRef::getDeletions).sum(), items(state.runs().level(1).values()));
                 case TIDY, LOW -> true;
             };
-            if (!due) return null;
+            if (!due && logs.stream().noneMatch(run -> damaged.contains(run.getRunId()))) return null;
             round = oldestLogs();
         }
         ByteString from = round.getFirst().getFirstKey(), last = round.getFirst().getLastKey();
@@ -157,8 +179,8 @@ final class MergePlanner {
                 inlineBytes += run.getInlineBlock().size();
             } else {
                 full++;
-                // Until the round ends: the block in which a job ended, index and filter. The reserve counts on this bound.
-                kept += 1 + run.getIndexBlocks() + run.getBloomBlocks();
+                // Until the round ends: the block in which a job ended, index, filter and summary. The reserve counts on this bound.
+                kept += 1 + run.getIndexBlocks() + run.getBloomBlocks() + run.getSummaryBlocks();
             }
             if (!oldest.isEmpty() && (full > policy.roundLogs() || kept > policy.mergeJobBlocks() || inlineBytes > ROUND_INLINE_BYTES_MAX)) break;
             oldest.add(run);
@@ -297,6 +319,6 @@ final class MergePlanner {
                 weight += Runs.weight(upper.get(i));
             }
         chosen.addAll(lower);
-        return new Plan.Job(chosen, targetLevel, from, through, List.of(), Math.clamp(weight + 3, SPACE_BLOCKS_MIN, most), false);
+        return new Plan.Job(chosen, targetLevel, from, through, List.of(), Math.clamp(weight + 4, SPACE_BLOCKS_MIN, most), false);
     }
 }

@@ -173,7 +173,7 @@ public final class ServerCore {
             case REFILL -> once(request, nowNanos, () -> commits.refill(draft, rid, nr, request.getRefill(), nowNanos));
             case CHANGE_SNAPSHOTS -> changeSnapshots(request, nowNanos);
             case SET_LIMITS -> once(request, nowNanos, () -> totals.setLimits(draft, request));
-            case CLAIM_MERGE -> once(request, nowNanos, () -> merges.claim(draft, rid, nr, nowNanos));
+            case CLAIM_MERGE -> once(request, nowNanos, () -> merges.claim(draft, rid, nr, request.getClaimMerge(), nowNanos));
             case COMPLETE_MERGE -> once(request, nowNanos, () -> merges.complete(draft, request, request.getCompleteMerge(), nowNanos));
             case ABANDON_MERGE -> once(request, nowNanos,
                     () -> merges.abandon(draft, request, request.getAbandonMerge().getJobId(), nowNanos));

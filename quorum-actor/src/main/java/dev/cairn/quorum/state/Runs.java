@@ -22,7 +22,7 @@ public final class Runs {
 
     /// Blocks of its own that it was written with.
     static long ownBlocks(RunRef run) {
-        return isInline(run) ? 0 : (long) run.getDataBlocks() + run.getIndexBlocks() + run.getBloomBlocks();
+        return isInline(run) ? 0 : (long) run.getDataBlocks() + run.getIndexBlocks() + run.getBloomBlocks() + run.getSummaryBlocks();
     }
 
     /// What it weighs in a merge: live blocks; an inline run will fill one at most.
@@ -79,7 +79,7 @@ public final class Runs {
             blocks += extent.getCount();
         }
         if (isInline(run)) return blocks == 0 ? null : "it is inline and has %d blocks".formatted(blocks);
-        if (run.getDataBlocks() < 1 || run.getIndexBlocks() < 0 || run.getBloomBlocks() < 0)
+        if (run.getDataBlocks() < 1 || run.getIndexBlocks() < 0 || run.getBloomBlocks() < 0 || run.getSummaryBlocks() < 0)
             return "it has %d data blocks".formatted(run.getDataBlocks());
         if (blocks != ownBlocks(run)) return "its extents hold %d blocks, not %d".formatted(blocks, ownBlocks(run));
         return null;

@@ -12,6 +12,7 @@ import dev.cairn.transaction.mount.MountStatus;
 import dev.cairn.transaction.mount.Submitter;
 import dev.cairn.transaction.mount.TrackedDevice;
 import dev.cairn.transaction.run.BlockCache;
+import dev.cairn.transaction.run.Summary;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Tags;
 import java.time.Duration;
@@ -38,7 +39,7 @@ public final class MountClient implements Submitter {
     /// @param ioThreads       threads that may block on the devices
     public record Options(long fsid, String nodeId, long nodeIncarnation, DeviceGate metadata, DeviceGate data,
                           Supplier<CompletionStage<Void>> letIn, long cacheBytesMax, long dirtyBytesMax, Duration commitInterval, int ioThreads,
-                          MeterRegistry meters, MountListener listener) {}
+                          Summary.Rule summaryRule, MeterRegistry meters, MountListener listener) {}
 
     /// Each mount has a rid of its own, so none needs more than one.
     static final long EPOCH = 1;
@@ -66,7 +67,8 @@ public final class MountClient implements Submitter {
             var lease = new Lease();
             var caller = new DeviceUser(rid, EPOCH);
             return new MountSettings(options.fsid(), rid, options.nodeId(), options.nodeIncarnation(), lease.guard(options.metadata().open(caller)),
-                    new TrackedDevice(lease.guard(options.data().open(caller)), io), lease::until, lease::end, cache, io, background, options.dirtyBytesMax(), options.commitInterval(), LOCKS_AT_ONCE,
+                    new TrackedDevice(lease.guard(options.data().open(caller)), io), lease::until, lease::end, cache, options.summaryRule(),
+                    io, background, options.dirtyBytesMax(), options.commitInterval(), LOCKS_AT_ONCE,
                     meters, options.listener());
         }, soon, s -> status = s), "mount-" + UUID.randomUUID(), DispatcherSelector.fromConfig("cairn.calling-thread-dispatcher"));
     }

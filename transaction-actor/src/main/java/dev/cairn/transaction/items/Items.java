@@ -5,7 +5,7 @@ import java.util.List;
 
 /// Items as they were at one moment: the newest version of each.
 public interface Items {
-    /// The value of a key, or null when there is none. Not to be changed.
+    /// The value of a key, or null when there is none. Not to be changed. Fails with EIO when damage has cost the answer.
     byte[] get(Key key);
 
     /// From `first` to `last`, both included.

@@ -34,6 +34,16 @@ public record Key(byte zone, long first, byte type, long second, long third) imp
         throw new IllegalStateException("no key follows the last one");
     }
 
+    /// The key before this one; [#MIN] has none.
+    public Key previous() {
+        if (third != 0) return new Key(zone, first, type, second, third - 1);
+        if (second != 0) return new Key(zone, first, type, second - 1, -1);
+        if (type != 0) return new Key(zone, first, (byte) (type - 1), -1, -1);
+        if (first != 0) return new Key(zone, first - 1, (byte) -1, -1, -1);
+        if (zone != 0) return new Key((byte) (zone - 1), -1, (byte) -1, -1, -1);
+        throw new IllegalStateException("no key precedes the first one");
+    }
+
     public void write(MemorySegment into, long at) {
         into.set(ValueLayout.JAVA_BYTE, at, zone);
         into.set(U64, at + 1, first);

@@ -60,7 +60,8 @@ public final class CommitWriter {
     }
 
     private static CommitWritten run(MountSettings settings, WriteCommit commit) {
-        try (var writer = new RunWriter(settings.metadata(), settings.fsid(), commit.transactionSeq(), commit.space())) {
+        var summaryRule = commit.withSummary() ? settings.summaryRule() : null;
+        try (var writer = new RunWriter(settings.metadata(), settings.fsid(), commit.transactionSeq(), commit.space(), summaryRule)) {
             for (var item : commit.items()) writer.add(item.key(), item.seq(), item.value());
             var run = writer.finish(settings.rid(), 0);
             settings.metadata().flush();

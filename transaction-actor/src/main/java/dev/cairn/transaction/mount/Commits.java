@@ -1,6 +1,7 @@
 package dev.cairn.transaction.mount;
 
 import dev.cairn.block.Extent;
+import dev.cairn.block.Formats;
 import dev.cairn.proto.CommitLog;
 import dev.cairn.proto.ExchangeSeqs;
 import dev.cairn.proto.LogCommitted;
@@ -173,7 +174,7 @@ final class Commits {
             effects.after(REFILL_WAIT, this::retry);
             return;
         }
-        effects.add(new MountEffect.WriteCommit(frozen.seq, items, runSpace));
+        effects.add(new MountEffect.WriteCommit(frozen.seq, items, runSpace, transactions.format >= Formats.V4));
     }
 
     void written(CommitWritten outcome) {

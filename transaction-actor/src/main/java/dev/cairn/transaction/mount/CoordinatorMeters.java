@@ -30,6 +30,7 @@ public final class CoordinatorMeters {
     private final Counter committedItems, damaged;
     /// The blocks that `damaged` has counted, as the log describes them.
     private final Set<String> damagedBlocks = new HashSet<>();
+    private final AtomicLong lostItems = new AtomicLong();
     private final MeterRegistry registry;
     /// Gauges are read by other threads than the coordinator's: they see what was last published.
     private final List<Consumer<Transactions>> publishers = new ArrayList<>();
@@ -43,6 +44,8 @@ public final class CoordinatorMeters {
         restarts = counter("cairn.operation.restarts", "Attempts of operations that lacked blocks, a lock, space or a commit");
         slowed = counter("cairn.operation.slowed", "Operations delayed because merging lags behind");
         damaged = counter("cairn.metadata.damaged", "Metadata blocks that could not be trusted");
+        Gauge.builder("cairn.metadata.lost.items", lostItems::get)
+                .description("Items that damaged metadata blocks have cost; a block counts as one until a merge has met it").register(registry);
         refills = counter("cairn.refills", "Times that this mount asked the server for blocks, beside those that commits bring");
         revokes = timer("cairn.lock.revokes", "Locks given back because another mount wants them, from the request on");
         leaseLapses = counter("cairn.lease.lapses", "Times that operations had to stop because no server renewed the lease");
@@ -87,6 +90,10 @@ public final class CoordinatorMeters {
     /// Counts each block once, however many operations meet it.
     void damaged(List<String> blocks) {
         for (var block : blocks) if (damagedBlocks.size() < DAMAGED_BLOCKS_MAX && damagedBlocks.add(block)) damaged.increment();
+    }
+
+    void lost(long items) {
+        lostItems.set(items);
     }
 
     void waiting(Waiting reason, int more) {

@@ -7,10 +7,15 @@ import dev.cairn.proto.ManifestDelta;
 import dev.cairn.proto.MergeJob;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.run.RunSet;
+import dev.cairn.transaction.run.Substitutes.Damage;
 import dev.cairn.transaction.state.Transactions;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Set;
 
 /// Keeps the mount's copy of the manifest up to date, and claims the jobs that merge its runs, one at a time.
 final class Manifests {
+    private final CoordinatorMeters meters;
     private final Effects effects;
     private final ServerSession session;
     private final Transactions transactions;
@@ -18,8 +23,13 @@ final class Manifests {
     private boolean asked;
     /// From the claim of a job until its end.
     private boolean merging;
+    /// Damaged blocks that the manifest still uses, and the runs among theirs that the server has not been told of.
+    private final Set<Damage> damaged = new LinkedHashSet<>();
+    private final Set<Long> toRewrite = new LinkedHashSet<>();
+    private long versionCounted = -1, lostItems;
 
-    Manifests(Effects effects, ServerSession session, Transactions transactions) {
+    Manifests(CoordinatorMeters meters, Effects effects, ServerSession session, Transactions transactions) {
+        this.meters = meters;
         this.effects = effects;
         this.session = session;
         this.transactions = transactions;
@@ -48,10 +58,28 @@ final class Manifests {
         return true;
     }
 
+    /// Has the runs rewritten in which readers have met damage. That mends a filter or an index, and records lost items for good.
+    void reportDamage() {
+        var runs = transactions.runs();
+        if (runs.version() != versionCounted) {
+            versionCounted = runs.version();
+            lostItems = runs.lostItems();
+            damaged.removeIf(block -> !runs.uses(block.runId(), block.ordinal()));
+        }
+        for (var block : transactions.cache.substitutes.takeDamage()) {
+            if (!runs.uses(block.runId(), block.ordinal()) || !damaged.add(block)) continue;
+            meters.damaged(List.of(block.description()));
+            toRewrite.add(block.runId());
+        }
+        meters.lost(lostItems + damaged.stream().filter(Damage::losesItems).count());
+        if (!toRewrite.isEmpty()) claimMerge();
+    }
+
     void claimMerge() {
         if (merging) return;
         merging = true;
-        session.send(ServerRequest.newBuilder().setClaimMerge(ClaimMerge.getDefaultInstance()));
+        session.send(ServerRequest.newBuilder().setClaimMerge(ClaimMerge.newBuilder().addAllDamagedRunIds(toRewrite)));
+        toRewrite.clear();
     }
 
     void claimed(MergeJob job) {

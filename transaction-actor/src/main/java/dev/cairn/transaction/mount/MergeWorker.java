@@ -23,7 +23,7 @@ public final class MergeWorker {
 
     private static MountEvent merge(MountSettings settings, MergeJob job) {
         try {
-            var done = MergeRun.merge(job, settings.metadata(), settings.fsid());
+            var done = MergeRun.merge(job, settings.metadata(), settings.fsid(), settings.summaryRule(), settings.cache().substitutes::found);
             return new MountEvent.MergeEnded(ServerRequest.newBuilder().setCompleteMerge(done));
         } catch (WritesLostException e) {
             return new MountEvent.WritesLost(e);

@@ -77,7 +77,7 @@ public final class MountCore {
         session = new ServerSession(settings.fsid(), settings.rid(), effects);
         registration = new Registration(settings, effects, session, transactions);
         refills = new Refills(settings.meters(), effects, session, transactions);
-        manifests = new Manifests(effects, session, transactions);
+        manifests = new Manifests(settings.meters(), effects, session, transactions);
         limits = new LimitQuestions(session, transactions.limits);
         lockRequests = new LockRequests(session, settings.locksAtOnce());
         openFiles = new OpenFiles(settings, effects, session, transactions);
@@ -153,6 +153,7 @@ public final class MountCore {
         transactions.limits.tick();
         registration.tick();
         refills.tick();
+        manifests.reportDamage();
         commits.tick();
     }
 

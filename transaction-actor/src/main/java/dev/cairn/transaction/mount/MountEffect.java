@@ -25,7 +25,7 @@ public sealed interface MountEffect {
     ///
     /// @param items in key order; none only when they go inline
     /// @param space enough blocks for the run; null: encode the items inline
-    record WriteCommit(long transactionSeq, Iterable<Item> items, List<Extent> space) implements MountEffect {}
+    record WriteCommit(long transactionSeq, Iterable<Item> items, List<Extent> space, boolean withSummary) implements MountEffect {}
 
     /// For the [MergeWorker]; ends with [MountEvent.MergeEnded].
     record Merge(MergeJob job) implements MountEffect {}

@@ -2,6 +2,7 @@ package dev.cairn.transaction.mount;
 
 import dev.cairn.block.BlockDevice;
 import dev.cairn.transaction.run.BlockCache;
+import dev.cairn.transaction.run.Summary;
 import java.time.Duration;
 import java.util.concurrent.Executor;
 import java.util.function.LongConsumer;
@@ -19,7 +20,8 @@ import java.util.function.LongConsumer;
 /// @param commitInterval  the longest time that anything stays uncommitted
 /// @param locksAtOnce     in one message to the server
 public record MountSettings(long fsid, long rid, String nodeId, long nodeIncarnation, BlockDevice metadata, TrackedDevice data,
-                            LongConsumer leaseRenewed, Runnable leaseEnded, BlockCache cache, Executor io, Executor background, long dirtyBytesMax, Duration commitInterval, int locksAtOnce,
+                            LongConsumer leaseRenewed, Runnable leaseEnded, BlockCache cache, Summary.Rule summaryRule,
+                            Executor io, Executor background, long dirtyBytesMax, Duration commitInterval, int locksAtOnce,
                             CoordinatorMeters meters, MountListener listener) {
     public MountSettings {
         if (dirtyBytesMax < 1 << 20) throw new IllegalArgumentException("dirtyBytesMax of " + dirtyBytesMax + " is below 1 MiB");

@@ -28,7 +28,7 @@ import org.slf4j.LoggerFactory;
 /// Runs a mount's [Operation]s one at a time, asks for what an attempt lacked, and runs them again when it has come.
 final class Operations {
     private static final Logger log = LoggerFactory.getLogger(Operations.class);
-    /// Blocks that are not what so many manifests said in turn, each the newest when it was asked for, are damaged.
+    /// An operation gets EIO when its blocks could be neither read nor salvaged with so many manifests in turn.
     private static final int STALE_MANIFESTS_MAX = 8;
 
     private final CoordinatorMeters meters;
@@ -274,6 +274,7 @@ final class Operations {
     }
 
     private void loaded(Parked waiter, LoadResult result) {
+        if (result.substituted() > 0) waiter.lacking().staleManifests = 0;
         if (result.complete()) {
             resume(waiter);
             return;

@@ -79,10 +79,13 @@ public final class BlockCache {
     /// Some 100 µs of checking and decompressing, at the most.
     private static final int WITHOUT_WAITING_BLOCKS_MAX = 4;
 
+    private static final Decoded NOT_READ = new Decoded.Damaged("not read: the I/O threads have stopped");
+
     private record Flight(Need need, CompletableFuture<Decoded> answer) {}
 
     final BlockDevice meta;
     final long fsid;
+    public final Substitutes substitutes;
     private final long bytesMax;
     private final LongAdder hits = new LongAdder(), misses = new LongAdder(), evictions = new LongAdder(),
             damages = new LongAdder();
@@ -100,6 +103,7 @@ public final class BlockCache {
         this.meta = meta;
         this.fsid = fsid;
         this.bytesMax = bytesMax;
+        substitutes = new Substitutes(meta, fsid);
         counter(meters, tags, "hits", "Blocks found in memory", hits);
         counter(meters, tags, "misses", "Blocks that had to be fetched", misses);
         counter(meters, tags, "evictions", "Blocks dropped to make room", evictions);
@@ -127,9 +131,18 @@ public final class BlockCache {
             }
         }
         var held = needs.held(run, ordinal);
+        if (held == null) held = substitutes.get(run, ordinal);
         if (held == null) misses.increment();
         else hits.increment();
         return held;
+    }
+
+    /// A data block, as [#get].
+    ///
+    /// @param index null for a run with one data block
+    ItemBlock items(Run run, int ordinal, RunIndex index, Needs needs) {
+        var substitute = index == null ? null : index.substitute(ordinal);
+        return substitute != null ? substitute : (ItemBlock) get(run, ordinal, needs);
     }
 
     synchronized Slots slots(Run run) {
@@ -167,13 +180,17 @@ public final class BlockCache {
 
     /// Reads everything that `needs` lacks, at once on `io`; then holds it in `needs`, caches it, and calls `whenDone`
     /// exactly once, on one of those threads (or the caller's, when nothing has to be read). Until then `needs` must be
-    /// left alone.
+    /// left alone. A block that has proved to be damaged gets a substitute.
     public void load(Needs needs, Executor io, Consumer<LoadResult> whenDone) {
         var wanted = needs.missing();
         var answers = new ArrayList<CompletableFuture<Decoded>>(wanted.size());
         var ours = new ArrayList<Flight>();
         for (var need : wanted) {
             var mine = new CompletableFuture<Decoded>();
+            if (needs.isDamaged(need)) {
+                answers.add(substitute(need, io));
+                continue;
+            }
             var theirs = flights.putIfAbsent(new BlockId(need.run().id, need.ordinal()), mine);
             if (theirs == null) ours.add(new Flight(need, mine));
             answers.add(theirs == null ? mine : theirs);
@@ -182,19 +199,30 @@ public final class BlockCache {
             try {
                 io.execute(() -> read(batch));
             } catch (RejectedExecutionException e) {
-                for (var flight : batch) land(flight, new Decoded.Damaged("not read: the I/O threads have stopped"));
+                for (var flight : batch) land(flight, NOT_READ);
             }
         }
         CompletableFuture.allOf(answers.toArray(CompletableFuture[]::new))
                 .thenRun(() -> report(needs, wanted, answers, whenDone));
     }
 
+    private CompletableFuture<Decoded> substitute(Need need, Executor io) {
+        try {
+            return CompletableFuture.supplyAsync(() -> substitutes.make(need.run(), need.ordinal(), need.index()), io);
+        } catch (RejectedExecutionException e) {
+            return CompletableFuture.completedFuture(NOT_READ);
+        }
+    }
+
     /// As [#load], on the calling thread alone: it waits for the device, and for nobody else.
     public LoadResult loadHere(Needs needs) {
         var wanted = needs.missing();
         var ours = new ArrayList<Flight>();
-        for (var need : wanted) ours.add(new Flight(need, new CompletableFuture<>()));
-        var answers = ours.stream().map(Flight::answer).toList();
+        var answers = new ArrayList<CompletableFuture<Decoded>>(wanted.size());
+        for (var need : wanted) {
+            answers.add(needs.isDamaged(need) ? substitute(need, Runnable::run) : new CompletableFuture<>());
+            if (!answers.getLast().isDone()) ours.add(new Flight(need, answers.getLast()));
+        }
         batches(ours).forEach(this::read);
         var results = new ArrayList<LoadResult>(1);
         report(needs, wanted, answers, results::add);
@@ -203,7 +231,7 @@ public final class BlockCache {
 
     private void report(Needs needs, List<Need> wanted, List<CompletableFuture<Decoded>> answers,
             Consumer<LoadResult> whenDone) {
-        int loaded = 0;
+        int loaded = 0, substituted = 0;
         var stale = new ArrayList<String>();
         var damaged = new ArrayList<String>();
         for (int i = 0; i < wanted.size(); i++) {
@@ -211,19 +239,25 @@ public final class BlockCache {
             switch (answers.get(i).join()) {
                 case Decoded.Foreign _ when needs.isAhead(need) -> { }
                 case Decoded.Damaged _ when needs.isAhead(need) -> { }
-                case Decoded.Foreign(var why) -> stale.add(need.run().describe(meta, need.ordinal()) + ": " + why);
-                case Decoded.Damaged(var why) -> damaged.add(need.run().describe(meta, need.ordinal()) + ": " + why);
+                case Decoded.Foreign(var why) -> stale.add(failed(needs, need, why));
+                case Decoded.Damaged(var why) -> damaged.add(failed(needs, need, why));
                 case Decoded block -> {
                     needs.hold(need, block);
                     loaded++;
+                    if (needs.isDamaged(need)) substituted++;
                 }
             }
         }
         try {
-            whenDone.accept(new LoadResult(loaded, stale, damaged));
+            whenDone.accept(new LoadResult(loaded, substituted, stale, damaged));
         } catch (RuntimeException e) {
             log.error("{}: an operation that waited for blocks failed to resume", meta.name(), e);
         }
+    }
+
+    private String failed(Needs needs, Need need, String why) {
+        needs.failed(need);
+        return need.run().describe(meta, need.ordinal()) + ": " + why;
     }
 
     /// Blocks of one run in a row are read together, up to what a buffer holds.

@@ -4,6 +4,9 @@ import static dev.cairn.transaction.run.RunFormat.BLOOM_BITS_AT;
 
 /// One block of a run's bloom filter: says for sure that a probe is not in the run, or that it probably is.
 final class BloomBlock implements Decoded {
+    /// Stands in for a damaged block.
+    static final BloomBlock EXCLUDES_NOTHING = new BloomBlock(new byte[] {0, 0, 0, 8, -1}, 8);
+
     private final byte[] payload;
     private final int bits;
 

@@ -6,7 +6,11 @@ import dev.cairn.transaction.items.Item;
 import dev.cairn.transaction.items.Key;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.VarHandle;
+import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.List;
+import java.util.function.LongPredicate;
+import java.util.stream.IntStream;
 
 /// The items of one data block, sorted by key; columns as drawn in [RunFormat]. Checked once when decoded, then trusted:
 /// searching and walking touch the bytes in place and allocate nothing.
@@ -21,8 +25,11 @@ final class ItemBlock implements Decoded {
     private final int lengthsAt;
     /// Where the value of each item begins; one more entry for the end of the last.
     private final int[] valueAt;
+    /// Of a substitute for a damaged block: its run's filter, which tells some probes that its gaps cannot hide. Otherwise null.
+    private final LongPredicate filter;
 
-    private ItemBlock(byte[] raw, int count, int[] valueAt) {
+    private ItemBlock(byte[] raw, int count, int[] valueAt, LongPredicate filter) {
+        this.filter = filter;
         this.raw = raw;
         this.count = count;
         this.seqsAt = RunFormat.KEYS_AT + count * Key.BYTES;
@@ -36,8 +43,25 @@ final class ItemBlock implements Decoded {
         int count = (int) U32.get(raw, RunFormat.COUNT_AT);
         if (count < 1 || count > (raw.length - RunFormat.KEYS_AT) / RunFormat.ITEM_BYTES)
             return new Damaged("%d items in %d bytes".formatted(count, raw.length));
+        return decode(raw, count, null);
+    }
+
+    /// A block that no device has. It may be empty, or larger than a stored one.
+    ///
+    /// @param items ascending, with their marks in their seqs
+    static ItemBlock of(List<Item> items, LongPredicate filter) {
+        var columns = new ItemColumns(items.size(), items.stream().mapToInt(item -> item.deleted() ? 0 : item.value().length).sum());
+        for (var item : items) columns.add(item.key(), item.seq(), item.value());
+        var raw = new byte[RunFormat.KEYS_AT + columns.itemBytes()];
+        if (!items.isEmpty()) columns.assemble(items.size(), raw);
+        var decoded = decode(raw, items.size(), filter);
+        if (decoded instanceof ItemBlock block) return block;
+        throw new IllegalArgumentException(decoded.toString());
+    }
+
+    private static Decoded decode(byte[] raw, int count, LongPredicate filter) {
         var valueAt = new int[count + 1];
-        var block = new ItemBlock(raw, count, valueAt);
+        var block = new ItemBlock(raw, count, valueAt, filter);
         int at = block.lengthsAt + count * Short.BYTES;
         for (int i = 0; i < count; i++) {
             int length = (short) U16.get(raw, block.lengthsAt + i * Short.BYTES) & 0xffff;
@@ -121,14 +145,38 @@ final class ItemBlock implements Decoded {
         return low;
     }
 
-    /// The item with exactly this key, or -1.
-    int find(Key key) {
-        int i = lowerBound(key);
-        return i < count && compare(i, key) == 0 ? i : -1;
+    /// The block for a walk that begins at `low`: if that key lies in a gap, the walk begins with a lost item there.
+    ItemBlock enteredAt(Key low) {
+        int at = lowerBound(low);
+        if (at == 0 || !gapFollows(at - 1) || at < count && compare(at, low) == 0) return this;
+        var items = new ArrayList<>(List.of(new Item(low, seq(at - 1) | RunFormat.MARKS, null)));
+        for (int i = at; i < count; i++) items.add(new Item(key(i), seq(i) | marks(i), value(i)));
+        return of(items, filter);
     }
 
     long seq(int i) {
-        return (long) U64.get(raw, seqsAt + i * Long.BYTES);
+        return (long) U64.get(raw, seqsAt + i * Long.BYTES) & ~RunFormat.MARKS;
+    }
+
+    long marks(int i) {
+        return (long) U64.get(raw, seqsAt + i * Long.BYTES) & RunFormat.MARKS;
+    }
+
+    boolean lost(int i) {
+        return (marks(i) & RunFormat.LOST) != 0;
+    }
+
+    boolean gapFollows(int i) {
+        return (marks(i) & RunFormat.GAP) != 0;
+    }
+
+    boolean hasLosses() {
+        return IntStream.range(0, count).anyMatch(i -> marks(i) != 0);
+    }
+
+    /// Whether a gap of this block may have held a key with this probe.
+    boolean gapMayHide(long probeHash) {
+        return filter == null || filter.test(probeHash);
     }
 
     boolean deleted(int i) {

@@ -64,12 +64,12 @@ final class ItemColumns {
         added(seq, length, valueOrNull == null);
     }
 
-    void add(ItemBlock from, int i) {
+    void add(ItemBlock from, int i, long marks) {
         int length = from.valueLength(i);
         makeRoom(length);
         System.arraycopy(from.raw(), from.keyAt(i), keys, count * Key.BYTES, Key.BYTES);
         System.arraycopy(from.raw(), from.valueStart(i), values, valueEnd(), length);
-        added(from.seq(i), length, from.deleted(i));
+        added(from.seq(i) | marks, length, from.deleted(i));
     }
 
     private void added(long seq, int length, boolean deleted) {
@@ -77,6 +77,13 @@ final class ItemColumns {
         ItemBlock.U16.set(lengths, count * Short.BYTES, (short) (deleted ? RunFormat.DELETED : length));
         valueEnds[count] = valueEnd() + length;
         count++;
+    }
+
+    /// Adds the newest item to the summary.
+    void summarizeLast(Summary summary) {
+        int i = count - 1, start = i == 0 ? 0 : valueEnds[i - 1];
+        boolean deleted = (short) ItemBlock.U16.get(lengths, i * Short.BYTES) == (short) RunFormat.DELETED;
+        summary.add(keys, i * Key.BYTES, (long) ItemBlock.U64.get(seqs, i * Long.BYTES), deleted ? null : values, start, valueEnds[i] - start);
     }
 
     /// How many of the first items make a payload of at most `bytes`; never less than one.

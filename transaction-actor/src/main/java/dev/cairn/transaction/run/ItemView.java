@@ -31,7 +31,12 @@ public class ItemView {
     }
 
     public final boolean deleted() {
-        return block.deleted(at);
+        return block.deleted(at) && !lost();
+    }
+
+    /// Whether a damaged block held the current value, or may have held it.
+    public boolean lost() {
+        return block.lost(at);
     }
 
     /// 0 for a deletion.
@@ -39,8 +44,9 @@ public class ItemView {
         return block.valueLength(at);
     }
 
-    /// A copy; null for a deletion.
+    /// A copy; null for a deletion. The item must not be [#lost].
     public final byte[] value() {
+        if (lost()) throw new IllegalStateException(key() + " is lost");
         return block.value(at);
     }
 

@@ -13,7 +13,9 @@ import java.util.Set;
 /// too small to keep them that long. Belongs to one operation; used by one thread at a time.
 public final class Needs {
     /// One thing to load: a data block, a bloom block, or the whole index (at the ordinal of its first block).
-    record Need(Run run, int ordinal) {
+    ///
+    /// @param index by which the reader has come to a data block, or null. A substitute must fit the borders of that index
+    record Need(Run run, int ordinal, RunIndex index) {
         int blocks() {
             return ordinal == run.indexOrdinal() && run.indexBlocks > 0 ? run.indexBlocks : 1;
         }
@@ -22,11 +24,16 @@ public final class Needs {
     record BlockId(long runId, int ordinal) {}
 
     private static final int MANY_BLOCKS = 32;
+    /// A block that has been freed looks damaged too. Whoever reads asks for the manifest after each failure, and the first answer may
+    /// be older than the first failure. So a block that is still needed after three failures was live when it first failed.
+    public static final int FAILURES_THAT_PROVE_DAMAGE = 3;
 
     private final Map<BlockId, Need> missing = new LinkedHashMap<>();
     /// Of the missing, those that no answer depends on yet: what is wrong with them is not told.
     private final Set<BlockId> ahead = new HashSet<>();
     private final Map<BlockId, Decoded> held = new HashMap<>();
+    /// How often each block could not be had.
+    private final Map<BlockId, Integer> failures = new HashMap<>();
     private final ItemView view = new ItemView();
 
     /// Begins an attempt: nothing is missing yet.
@@ -40,6 +47,7 @@ public final class Needs {
         missing.clear();
         ahead.clear();
         held.clear();
+        failures.clear();
     }
 
     /// A long scan has passed most of the blocks that are held. What it needs again is in the cache, or is read again.
@@ -58,8 +66,12 @@ public final class Needs {
     }
 
     void note(Run run, int ordinal) {
+        note(run, ordinal, null);
+    }
+
+    void note(Run run, int ordinal, RunIndex index) {
         var id = new BlockId(run.id, ordinal);
-        if (!missing.containsKey(id)) missing.put(id, new Need(run, ordinal));
+        if (index != null || !missing.containsKey(id)) missing.put(id, new Need(run, ordinal, index));
         ahead.remove(id);
     }
 
@@ -67,8 +79,17 @@ public final class Needs {
     void noteAhead(Run run, int ordinal) {
         var id = new BlockId(run.id, ordinal);
         if (missing.containsKey(id)) return;
-        missing.put(id, new Need(run, ordinal));
+        missing.put(id, new Need(run, ordinal, null));
         ahead.add(id);
+    }
+
+    void failed(Need need) {
+        failures.merge(new BlockId(need.run.id, need.ordinal), 1, Integer::sum);
+    }
+
+    boolean isDamaged(Need need) {
+        if (need.ordinal < need.run.dataBlocks && need.run.dataBlocks > 1 && need.index == null) return false;
+        return !failures.isEmpty() && failures.getOrDefault(new BlockId(need.run.id, need.ordinal), 0) >= FAILURES_THAT_PROVE_DAMAGE;
     }
 
     boolean isAhead(Need need) {

@@ -1,6 +1,7 @@
 package dev.cairn.transaction.run;
 
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.MetadataBlock;
 import dev.cairn.proto.RunRef;
 import dev.cairn.transaction.items.Key;
 
@@ -11,7 +12,7 @@ final class Run {
     final int level;
     /// The live window, both ends included. What a run holds below or above it has been merged elsewhere.
     final Key firstKey, lastKey;
-    final int dataBlocks, indexBlocks, bloomBlocks;
+    final int dataBlocks, indexBlocks, bloomBlocks, summaryBlocks;
     /// Leading data blocks that are gone.
     final int trimmed;
     /// The items of a run that lives in the manifest itself; null for a run on the device.
@@ -32,10 +33,11 @@ final class Run {
         dataBlocks = ref.getDataBlocks();
         indexBlocks = ref.getIndexBlocks();
         bloomBlocks = ref.getBloomBlocks();
+        summaryBlocks = ref.getSummaryBlocks();
         trimmed = ref.getTrimmedBlocks();
         if (level < 0 || firstKey.compareTo(lastKey) > 0) throw contradiction("level or window");
         if (!ref.getInlineBlock().isEmpty()) {
-            if (dataBlocks != 1 || indexBlocks != 0 || bloomBlocks != 0 || trimmed != 0 || ref.getExtentsCount() > 0)
+            if (dataBlocks != 1 || indexBlocks != 0 || bloomBlocks != 0 || summaryBlocks != 0 || trimmed != 0 || ref.getExtentsCount() > 0)
                 throw contradiction("an inline run with blocks on the device");
             inline = switch (InlineRun.decode(ref.getInlineBlock())) {
                 case ItemBlock block -> block;
@@ -47,13 +49,13 @@ final class Run {
             return;
         }
         inline = null;
-        if (dataBlocks < 1 || indexBlocks < 0 || bloomBlocks < 0 || trimmed < 0 || trimmed >= dataBlocks
+        if (dataBlocks < 1 || indexBlocks < 0 || bloomBlocks < 0 || summaryBlocks < 0 || trimmed < 0 || trimmed >= dataBlocks
                 || indexBlocks != RunFormat.indexBlocks(dataBlocks))
             throw contradiction("block counts");
         int extents = ref.getExtentsCount();
         ordinals = new int[extents];
         starts = new long[extents];
-        long total = 0, expected = (long) dataBlocks + indexBlocks + bloomBlocks;
+        long total = 0, expected = (long) dataBlocks + indexBlocks + bloomBlocks + summaryBlocks;
         for (var extent : ref.getExtentsList()) total += extent.getCount();
         // Blocks that were trimmed may still be listed or not; which of the two shows in the sum.
         long ordinal;
@@ -89,8 +91,18 @@ final class Run {
         return firstKey.compareTo(key) <= 0 && lastKey.compareTo(key) >= 0;
     }
 
-    int blocks() {
+    int summaryOrdinal() {
         return dataBlocks + indexBlocks + bloomBlocks;
+    }
+
+    int blocks() {
+        return summaryOrdinal() + summaryBlocks;
+    }
+
+    MetadataBlock.Kind kind(int ordinal) {
+        return ordinal < dataBlocks ? MetadataBlock.Kind.ITEMS
+                : ordinal < dataBlocks + indexBlocks ? MetadataBlock.Kind.INDEX
+                : ordinal < summaryOrdinal() ? MetadataBlock.Kind.BLOOM : MetadataBlock.Kind.SUMMARY;
     }
 
     /// The block of the device that is block `ordinal` of this run.

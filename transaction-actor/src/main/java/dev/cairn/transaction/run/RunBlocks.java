@@ -21,11 +21,11 @@ final class RunBlocks {
         }
     }
 
-    /// Checks and decodes one block of items or of the filter.
+    /// Checks one block, and decodes it if it holds items or a part of the filter.
     static Decoded decode(long fsid, Run run, int ordinal, MemorySegment block) {
         return switch (open(fsid, run, ordinal, block)) {
             case Decoded.Payload(var raw) when ordinal < run.dataBlocks -> ItemBlock.decode(raw);
-            case Decoded.Payload(var raw) -> BloomBlock.decode(raw);
+            case Decoded.Payload(var raw) when run.kind(ordinal) == MetadataBlock.Kind.BLOOM -> BloomBlock.decode(raw);
             case Decoded other -> other;
         };
     }
@@ -37,9 +37,7 @@ final class RunBlocks {
             case MetadataBlock.Damaged(var why) -> new Decoded.Damaged(why);
             case MetadataBlock.Foreign(var why) -> new Decoded.Foreign(why);
             case MetadataBlock.Whole(var stored, var kind, var found, var encoding, var rawBytes) -> {
-                var kindExpected = ordinal < run.dataBlocks ? MetadataBlock.Kind.ITEMS
-                        : ordinal < run.dataBlocks + run.indexBlocks ? MetadataBlock.Kind.INDEX
-                        : MetadataBlock.Kind.BLOOM;
+                var kindExpected = run.kind(ordinal);
                 if (kind != kindExpected || found != ordinal)
                     yield new Decoded.Damaged("it says %s, block %d of its run; expected %s, block %d"
                             .formatted(kind, found, kindExpected, ordinal));

@@ -1,5 +1,6 @@
 package dev.cairn.transaction.run;
 
+import dev.cairn.transaction.items.Item;
 import dev.cairn.transaction.items.Key;
 import dev.cairn.transaction.items.NotReady;
 import java.util.List;
@@ -19,6 +20,7 @@ public final class RunCursor extends ItemView {
         int ordinal = -1;
         /// What of the current run belongs to the walk.
         Key low, high;
+        RunIndex index;
         /// Where in `block` the walk ends.
         int end;
         int blocksWalked;
@@ -34,6 +36,7 @@ public final class RunCursor extends ItemView {
     private final BlockCache cache;
     private final Needs needs;
     private final MergeHeap<Source> heap;
+    private boolean lost, gapBefore;
 
     /// @param logs   that overlap the range, newest first
     /// @param levels from upper to lower
@@ -67,6 +70,7 @@ public final class RunCursor extends ItemView {
                 var top = heap.top();
                 if (top.block != block || top.at != index())
                     if (top.block.compare(top.at, block, index()) != 0) break;
+                heap.topLeaves();
                 if (++top.at < top.end) {
                     heap.topMoved();
                     continue;
@@ -77,11 +81,29 @@ public final class RunCursor extends ItemView {
                 else heap.removeTop();
             }
             if (!ready) throw NotReady.INSTANCE;
+            gapBefore = heap.hasGap() && compareKey(last) < 0;
         }
         if (heap.isEmpty()) return false;
         var top = heap.top();
         show(top.block, top.at);
+        lost = heap.topIsLost();
         return true;
+    }
+
+    @Override
+    public boolean lost() {
+        return lost;
+    }
+
+    /// Whether unknown keys may be missing between the previous key and this one, or the end of the range.
+    public boolean gapBefore() {
+        return gapBefore;
+    }
+
+    /// Of a lost item: the newest version that is left, which may be outdated. Its value is null when none is left.
+    public Item former() {
+        var source = heap.newestKnown();
+        return new Item(key(), source.block.seq(source.at), source.block.value(source.at));
     }
 
     /// Goes to the next block of a source that has items for the walk; no block means that there is none.
@@ -98,17 +120,23 @@ public final class RunCursor extends ItemView {
                 int begin = firstBlock(run, source);
                 if (begin < 0) return false;
                 source.ordinal = begin;
+                source.lastKey = run.lastKey;
             }
             while (source.ordinal < run.dataBlocks) {
-                var block = run.inline != null ? run.inline : (ItemBlock) cache.get(run, source.ordinal, needs);
+                var block = run.inline != null ? run.inline : cache.items(run, source.ordinal, source.index, needs);
                 if (block == null) {
                     noteAhead(run, source);
                     return false;
                 }
                 source.blocksWalked++;
                 source.ordinal++;
-                int count = block.count(), end = block.compare(count - 1, source.high);
+                if (block.count() == 0) continue;
                 source.at = block.compare(0, source.low) >= 0 ? 0 : block.lowerBound(source.low);
+                if (source.at > 0 && block.gapFollows(source.at - 1)) {
+                    block = block.enteredAt(source.low);
+                    source.at = block.lowerBound(source.low);
+                }
+                int count = block.count(), end = block.compare(count - 1, source.high);
                 source.end = end <= 0 ? count : block.upperBound(source.high);
                 if (end >= 0) source.ordinal = RUN_DONE;
                 if (source.at < source.end) {
@@ -123,9 +151,9 @@ public final class RunCursor extends ItemView {
 
     /// The block where the walk enters a run; -1 when its index is missing.
     private int firstBlock(Run run, Source source) {
+        source.index = run.dataBlocks == 1 ? null : (RunIndex) cache.get(run, run.indexOrdinal(), needs);
         if (run.dataBlocks == 1) return 0;
-        var index = (RunIndex) cache.get(run, run.indexOrdinal(), needs);
-        if (index != null) return Math.max(index.blockOf(source.low), run.trimmed);
+        if (source.index != null) return Math.max(source.index.blockOf(source.low), run.trimmed);
         needs.note(run, run.indexOrdinal());
         // A walk that enters at the run's beginning knows its first block without the index.
         if (source.low == run.firstKey) noteIfMissing(run, run.trimmed);
@@ -133,16 +161,15 @@ public final class RunCursor extends ItemView {
     }
 
     private void noteIfMissing(Run run, int ordinal) {
-        if (cache.get(run, ordinal, needs) == null) needs.note(run, ordinal);
+        if (cache.get(run, ordinal, needs) == null) needs.noteAhead(run, ordinal);
     }
 
     private void noteAhead(Run run, Source source) {
-        needs.note(run, source.ordinal);
+        needs.note(run, source.ordinal, source.index);
         if (run.dataBlocks == 1) return;
         int end = Math.min(run.dataBlocks - 1, source.ordinal + Math.min(READAHEAD_BLOCKS_MAX, source.blocksWalked));
         if (end == source.ordinal) return;
-        var index = (RunIndex) cache.get(run, run.indexOrdinal(), needs);
-        if (index != null) end = Math.min(end, index.blockOf(source.high));
+        end = Math.min(end, source.index.blockOf(source.high));
         for (int ordinal = source.ordinal + 1; ordinal <= end; ordinal++)
             if (cache.get(run, ordinal, needs) == null) needs.noteAhead(run, ordinal);
     }

@@ -8,7 +8,8 @@ import dev.cairn.transaction.items.Key;
 ///
 ///     ordinal  0 …            data_blocks    items, ascending through all blocks
 ///              data_blocks …  index_blocks   the first key of each data block; none when there is one data block
-///              …              bloom_blocks   one filter for the run, cut by hash; none when there is one data block
+///              …              bloom_blocks   one filter for the run, cut by hash; none when there is one data block, or a gap
+///              …              summary_blocks every key once more, see [Summary]; from format 4 on
 ///
 /// Each is one 64 KiB block of the metadata device that begins with the header of [MetadataBlock] (fsid, address, run id,
 /// ordinal, kind, encoding, raw length, CRC32C). The index and the filter come last because a writer that streams
@@ -21,7 +22,7 @@ import dev.cairn.transaction.items.Key;
 ///
 ///      0  u32        n        items, at least 1
 ///      4  n × 26     keys     strictly ascending
-///         n × u64    seqs
+///         n × u64    seqs     the two highest bits are the marks [#LOST] and [#GAP]
 ///         n × u16    lengths  of the values; 0xffff marks a deletion
 ///                    values   one after the other, to the end of the payload
 ///
@@ -42,6 +43,11 @@ final class RunFormat {
 
     static final int COUNT_AT = 0, KEYS_AT = 4;
     static final int DELETED = 0xffff;
+    /// Marks an item whose current value was in a damaged block. What the item holds is an older value, or nothing.
+    static final long LOST = 1L << 63;
+    /// Marks an item behind which unknown keys may be missing, up to the next item of the run. Older runs may be outdated there.
+    static final long GAP = 1L << 62;
+    static final long MARKS = LOST | GAP;
     /// What an item takes beside its value.
     static final int ITEM_BYTES = Key.BYTES + Long.BYTES + Short.BYTES;
     static final int ITEM_BYTES_MAX = ITEM_BYTES + Item.VALUE_BYTES_MAX;

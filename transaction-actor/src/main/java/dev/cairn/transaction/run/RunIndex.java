@@ -1,13 +1,23 @@
 package dev.cairn.transaction.run;
 
 import dev.cairn.transaction.items.Key;
+import java.util.Arrays;
+import java.util.Map;
 
 /// The first key of each data block of a run: all index blocks of the run together.
 final class RunIndex implements Decoded {
     private final byte[] keys;
     private final int blocks;
+    /// Of a rebuilt index: what stands in for the blocks that could not be read. Their true borders are unknown, so a reader of this
+    /// index takes these, even where a cache still has the true block.
+    final Map<Integer, ItemBlock> substitutes;
 
     RunIndex(byte[] keys) {
+        this(keys, Map.of());
+    }
+
+    RunIndex(byte[] keys, Map<Integer, ItemBlock> substitutes) {
+        this.substitutes = substitutes;
         this.keys = keys;
         this.blocks = keys.length / Key.BYTES;
     }
@@ -44,6 +54,15 @@ final class RunIndex implements Decoded {
             else high = middle;
         }
         return Math.max(0, low - 1);
+    }
+
+    /// Null unless this index has a substitute for the block.
+    ItemBlock substitute(int block) {
+        return substitutes.isEmpty() ? null : substitutes.get(block);
+    }
+
+    Key firstKey(int block) {
+        return Key.of(Arrays.copyOfRange(keys, block * Key.BYTES, (block + 1) * Key.BYTES));
     }
 
     @Override

@@ -7,14 +7,14 @@ import java.util.List;
 import java.util.stream.Collectors;
 
 /// Reads the blocks of one manifest's runs from the device, past all caches, and verifies them. That includes the indexes, the filters
-/// and the superseded items, which no lookup may need until a merge does.
+/// and the superseded items, which no lookup may need until a merge does. A mount has the runs with damaged blocks rewritten.
 public final class RunScrub {
     public static final int BLOCK_BYTES = RunFormat.BLOCK_BYTES;
 
     /// One block of a run.
     ///
     /// @param damage null when the block is sound
-    public record Verified(long run, int ordinal, String damage) {}
+    public record Verified(long run, int ordinal, boolean holdsItems, String damage) {}
 
     private final List<Run> runs;
     private final BlockCache cache;
@@ -39,7 +39,11 @@ public final class RunScrub {
             int ordinal = Math.max(run.trimmed, run.id == runId ? fromOrdinal : 0);
             if (run.id < runId || ordinal >= run.blocks()) continue;
             var damage = damage(run, ordinal, buffer.asSlice(0, BLOCK_BYTES));
-            return new Verified(run.id, ordinal, damage == null ? null : run.describe(cache.meta, ordinal) + ": " + damage);
+            boolean holdsItems = ordinal < run.dataBlocks;
+            if (damage != null) {
+                cache.substitutes.found(new Substitutes.Damage(run.id, ordinal, run.describe(cache.meta, ordinal), holdsItems));
+            }
+            return new Verified(run.id, ordinal, holdsItems, damage == null ? null : run.describe(cache.meta, ordinal) + ": " + damage);
         }
         return null;
     }

@@ -3,6 +3,7 @@ package dev.cairn.transaction.run;
 import dev.cairn.proto.Manifest;
 import dev.cairn.proto.ManifestDelta;
 import dev.cairn.proto.RunRef;
+import dev.cairn.transaction.items.Item;
 import dev.cairn.transaction.items.Key;
 import dev.cairn.transaction.items.NotReady;
 import java.util.ArrayList;
@@ -28,6 +29,8 @@ public final class RunSet {
     private static final int LEVEL_MAX = 63;
     private static final Run[] NONE = {};
     private static final int ABSENT = -1, MISSING = -2;
+    /// What a lookup finds in a gap.
+    private static final ItemBlock IN_GAP = ItemBlock.of(List.of(new Item(Key.MIN, RunFormat.LOST, null)), null);
 
     private final long version;
     /// Newest first.
@@ -60,6 +63,16 @@ public final class RunSet {
         long bytes = 0;
         for (var log : logs) bytes += log.ref.getInlineBlock().size();
         return bytes;
+    }
+
+    /// How many items of the runs are marked as lost, or lie in gaps. Damage that no merge has met yet is not counted.
+    public long lostItems() {
+        return all().mapToLong(run -> run.ref.getLostItems()).sum();
+    }
+
+    /// Whether this version still uses a block of a run.
+    public boolean uses(long runId, int ordinal) {
+        return all().anyMatch(run -> run.id == runId && run.trimmed <= ordinal);
     }
 
     Stream<Run> all() {
@@ -219,6 +232,7 @@ public final class RunSet {
             block = run.inline;
         } else {
             int ordinal = 0;
+            RunIndex index = null;
             if (run.dataBlocks > 1) {
                 boolean missing = false;
                 if (run.bloomBlocks > 0) {
@@ -231,7 +245,7 @@ public final class RunSet {
                         return ABSENT;
                     }
                 }
-                var index = (RunIndex) cache.get(run, run.indexOrdinal(), needs);
+                index = (RunIndex) cache.get(run, run.indexOrdinal(), needs);
                 if (index == null) {
                     needs.note(run, run.indexOrdinal());
                     missing = true;
@@ -240,14 +254,16 @@ public final class RunSet {
                 ordinal = index.blockOf(key);
                 if (ordinal < run.trimmed) return ABSENT;
             }
-            block = (ItemBlock) cache.get(run, ordinal, needs);
+            block = cache.items(run, ordinal, index, needs);
             if (block == null) {
-                needs.note(run, ordinal);
+                needs.note(run, ordinal, index);
                 return MISSING;
             }
         }
-        int at = block.find(key);
-        if (at >= 0) needs.view().show(block, at);
+        int at = block.lowerBound(key);
+        if (at < block.count() && block.compare(at, key) == 0) needs.view().show(block, at);
+        else if (at > 0 && block.gapFollows(at - 1)) needs.view().show(IN_GAP, 0);
+        else return ABSENT;
         return at;
     }
 

@@ -11,7 +11,7 @@ import java.util.Arrays;
 import java.util.List;
 
 /// Writes one run, item by item in ascending order of keys, into space given beforehand, and never beyond it. Holds one
-/// data block, 16 blocks of output, and 8 bytes for each probe of the filter. Blocks on the disk; not for two threads.
+/// data block, 16 blocks of output, the summary, and 8 bytes for each probe of the filter. Blocks on the disk; not for two threads.
 /// Writing is not durable before the caller flushes the device.
 public final class RunWriter implements AutoCloseable {
     private final long runId;
@@ -27,37 +27,49 @@ public final class RunWriter implements AutoCloseable {
     private long[] probes = new long[1024];
     private int probeCount;
 
-    private long items, deletions, minSeq = -1, maxSeq;
+    /// Null when the run gets none.
+    private final Summary summary;
+    private boolean hasGap;
+
+    private long items, deletions, lostItems, minSeq = -1, maxSeq;
     private Key lastKey;
     private ItemBlock lastBlock;
     private int lastIndex;
     private Key firstKey;
 
-    /// @param space used from its front, in this order
-    public RunWriter(BlockDevice meta, long fsid, long runId, List<Extent> space) {
+    /// @param space       used from its front, in this order
+    /// @param summaryRule null for a run without a [Summary], as formats before 4 need it
+    public RunWriter(BlockDevice meta, long fsid, long runId, List<Extent> space, Summary.Rule summaryRule) {
         this.runId = runId;
+        summary = summaryRule == null ? null : new Summary(summaryRule);
         output = new BlockOutput(meta, fsid, runId, space);
     }
 
-    /// A true upper bound of the blocks (index and filter included) that a run of these items takes.
+    /// Blocks that are enough for a run of these items, with index and filter. The summary gets an eighth and what compression saves,
+    /// and is cut short if it needs more: a true bound would double what every mount has to keep in hand.
     ///
     /// @param rawBytes the sum of [dev.cairn.transaction.items.Item#bytesInRun] over the items
     public static long blocksNeededAtMost(long items, long rawBytes) {
-        return items == 0 ? 0 : blocks(RunFormat.dataBlocksAtMost(rawBytes), items);
+        long dataBlocks = RunFormat.dataBlocksAtMost(rawBytes);
+        return items == 0 ? 0 : blocks(dataBlocks, items) + 1 + dataBlocks / 8;
     }
 
     private static long blocks(long dataBlocks, long probes) {
         return dataBlocks + RunFormat.indexBlocks(dataBlocks) + RunFormat.bloomBlocks(dataBlocks, probes);
     }
 
-    /// Whether an item with a value of this size can still be added within the space, whatever the order of things.
+    /// Whether an item with a value of this size can still be added within the space, with the whole summary.
     public boolean fits(int valueBytes) {
-        long data = dataBlocks
-                + RunFormat.dataBlocksAtMost((long) pending.itemBytes() + ItemColumns.bytesOf(valueBytes));
-        return blocks(data, probeCount + 1L) <= output.total();
+        return blocksWith(valueBytes) + (summary == null ? 0 : summary.blocksWith(valueBytes)) <= output.total();
     }
 
-    /// @throws IllegalStateException when the item does not [#fits]
+    private long blocksWith(int valueBytes) {
+        long data = dataBlocks
+                + RunFormat.dataBlocksAtMost((long) pending.itemBytes() + ItemColumns.bytesOf(valueBytes));
+        return blocks(data, probeCount + 1L);
+    }
+
+    /// @throws IllegalStateException when the space has no room for the item
     /// @throws IllegalArgumentException when the key does not follow the one before
     public void add(Key key, long seq, byte[] valueOrNull) throws DeviceException {
         var before = lastKey();
@@ -68,38 +80,49 @@ public final class RunWriter implements AutoCloseable {
         lastKey = key;
         lastBlock = null;
         if (firstKey == null) firstKey = key;
-        if (valueOrNull == null) deletions++;
-        added(seq, RunFormat.probeHash(key));
+        added(seq, valueOrNull == null, RunFormat.probeHash(key));
+    }
+
+    /// Adds an item whose value is lost.
+    public void addLost(Key key, long seq) throws DeviceException {
+        add(key, seq | RunFormat.LOST, null);
     }
 
     /// As [#add], straight from another run's block.
-    void add(ItemBlock from, int i) throws DeviceException {
+    ///
+    /// @param marks replace those that the item has there
+    void add(ItemBlock from, int i, long marks) throws DeviceException {
         if (lastBlock != null ? lastBlock.compare(lastIndex, from, i) >= 0
                 : lastKey != null && from.compare(i, lastKey) <= 0)
             throw new IllegalArgumentException("run %x: %s does not follow %s".formatted(runId, from.key(i), lastKey()));
         makeRoom(from.valueLength(i));
-        pending.add(from, i);
+        pending.add(from, i, marks);
         if (firstKey == null) firstKey = from.key(i);
-        if (from.deleted(i)) deletions++;
         lastBlock = from;
         lastIndex = i;
-        added(from.seq(i), from.probeHash(i));
+        added(from.seq(i) | marks, from.deleted(i), from.probeHash(i));
     }
 
-    private Key lastKey() {
+    /// Null before the first item.
+    Key lastKey() {
         return lastBlock == null ? lastKey : lastBlock.key(lastIndex);
     }
 
     private void makeRoom(int valueLength) throws DeviceException {
-        if (!fits(valueLength))
+        if (blocksWith(valueLength) > output.total())
             throw new IllegalStateException("run %x: a value of %d bytes does not fit its space of %d blocks any more"
                     .formatted(runId, valueLength, output.total()));
         while (pending.count() > 0
                 && RunFormat.KEYS_AT + pending.itemBytes() + ItemColumns.bytesOf(valueLength) > rawAim) closeBlock();
     }
 
-    private void added(long seq, long probe) {
+    private void added(long seqAndMarks, boolean deleted, long probe) {
+        long seq = seqAndMarks & ~RunFormat.MARKS;
         items++;
+        if (seq != seqAndMarks) lostItems++;
+        else if (deleted) deletions++;
+        hasGap |= (seqAndMarks & RunFormat.GAP) != 0;
+        if (summary != null) pending.summarizeLast(summary);
         if (Long.compareUnsigned(seq, minSeq) < 0) minSeq = seq;
         if (Long.compareUnsigned(seq, maxSeq) > 0) maxSeq = seq;
         // Keys that differ in `third` alone follow each other: one probe for all of them.
@@ -154,15 +177,17 @@ public final class RunWriter implements AutoCloseable {
         while (pending.count() > 0) closeBlock();
         if (dataBlocks > 1) {
             putIndex();
-            putBloom();
+            // A filter would deny the unknown keys of a gap.
+            if (!hasGap) putBloom();
         }
-        int index = (int) RunFormat.indexBlocks(dataBlocks);
+        int index = (int) RunFormat.indexBlocks(dataBlocks), summaryAt = output.written();
+        if (summary != null) putSummary();
         var ref = RunRef.newBuilder().setRunId(runId).setOwnerRid(ownerRid).setLevel(level)
                 .setMinSeq(minSeq).setMaxSeq(maxSeq).setItems(items).setDeletions(deletions)
                 .setFirstKey(ByteString.copyFrom(firstKey.toBytes()))
                 .setLastKey(ByteString.copyFrom(lastKey().toBytes()))
-                .setDataBlocks(dataBlocks).setIndexBlocks(index)
-                .setBloomBlocks(output.written() - dataBlocks - index);
+                .setDataBlocks(dataBlocks).setIndexBlocks(index).setBloomBlocks(summaryAt - dataBlocks - index)
+                .setSummaryBlocks(output.written() - summaryAt).setLostItems(lostItems);
         for (var extent : output.finish())
             ref.addExtents(dev.cairn.proto.Extent.newBuilder().setStart(extent.start()).setCount(extent.count()));
         return ref.build();
@@ -190,6 +215,12 @@ public final class RunWriter implements AutoCloseable {
             int length = block.payload().length;
             output.put(MetadataBlock.Kind.BLOOM, block.payload(), length, RunFormat.ENCODING_RAW, length);
         }
+    }
+
+    private void putSummary() throws DeviceException {
+        for (var payload : summary.finish())
+            if (output.written() < output.total())
+                output.put(MetadataBlock.Kind.SUMMARY, payload, payload.length, RunFormat.ENCODING_RAW, payload.length);
     }
 
     /// Gives the buffers back; what was not finished is abandoned.

@@ -169,6 +169,7 @@ public final class Attempt implements Tx {
         byte[] dirty = mount.dirty(key);
         if (dirty != null) return dirty == ItemTable.DELETED ? null : dirty;
         var committed = mount.committed(key, lacking.needs);
+        if (committed != null && committed.lost()) throw Errno.EIO.failure();
         return committed == null ? null : committed.value();
     }
 
@@ -252,7 +253,7 @@ public final class Attempt implements Tx {
 
     @Override
     public Tx snapshot(RunSet runs, long seq) {
-        return new SnapshotTx(new CommittedItems(runs, mount.cache), seq, mount.data, space(), volumeSeconds());
+        return new SnapshotTx(new CommittedItems(runs, mount.cache).salvaging(), seq, mount.data, space(), volumeSeconds());
     }
 
     @Override

@@ -11,6 +11,7 @@ import dev.cairn.proto.RunRef;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.VolumeClock;
+import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.items.Cursor;
@@ -36,7 +37,7 @@ import java.util.function.Consumer;
 /// runs of the manifest. The first hit is the newest version.
 public final class Transactions {
     /// Blocks by which the metadata share must exceed what the dirty items need, so that one more operation always fits.
-    private static final long SHARE_MARGIN_BLOCKS = 4;
+    private static final long SHARE_MARGIN_BLOCKS = 5;
     /// An extent or an inode, in a run.
     private static final int FINISH_ITEM_BYTES = 128;
     /// Above it a commit writes a run: the server keeps inline items in its own state.
@@ -140,7 +141,7 @@ public final class Transactions {
     Cursor scan(Key first, Key last, Needs needs) {
         var tables = new ItemTable[] {
             open.items, frozen == null ? null : frozen.items, carried.isEmpty() ? null : carried};
-        return new MergedCursor(tables, beneath.seek(first, last, cache, needs), first, last);
+        return new MergedCursor(tables, beneath.seek(first, last, cache, needs), first, last, Errno.EIO.failure());
     }
 
     /// What this mount has in hand counts as free, not as held: it is what the user can still write. Metadata counts only

@@ -18,14 +18,18 @@ public final class MergedCursor implements Cursor {
     private final int[] changes;
     private final RunCursor runs;
     private final Key last;
+    private final RuntimeException loss;
     private boolean runsDone;
     private boolean started;
     /// The key walked to, or before the first step the one to begin with, and which table it is from, or [#RUNS].
     private Key position;
     private int from = RUNS;
+    private boolean withLost, gapBefore;
 
     /// @param tables newest first; nulls are left out
-    public MergedCursor(ItemTable[] tables, RunCursor runs, Key first, Key last) {
+    /// @param loss   thrown where damage has cost an item
+    public MergedCursor(ItemTable[] tables, RunCursor runs, Key first, Key last, RuntimeException loss) {
+        this.loss = loss;
         this.tables = tables;
         this.walks = new ItemTree.Walk[tables.length];
         this.heads = new Key[tables.length];
@@ -38,8 +42,30 @@ public final class MergedCursor implements Cursor {
 
     @Override
     public boolean next() {
-        while (advance()) if (!(from == RUNS ? runs.deleted() : ItemTable.isDeleted(references[from]))) return true;
-        return false;
+        gapBefore = false;
+        boolean found;
+        do {
+            found = advance();
+            gapBefore |= runs.gapBefore();
+            if (!withLost && (gapBefore || found && lost())) throw loss;
+        } while (found && (from == RUNS ? runs.deleted() : ItemTable.isDeleted(references[from])));
+        return found;
+    }
+
+    @Override
+    public Cursor withLost() {
+        withLost = true;
+        return this;
+    }
+
+    @Override
+    public boolean lost() {
+        return from == RUNS && runs.lost();
+    }
+
+    @Override
+    public boolean gapBefore() {
+        return gapBefore;
     }
 
     // To the next key in order, deleted or not.
@@ -93,6 +119,7 @@ public final class MergedCursor implements Cursor {
     // A table keeps values that are replaced until the attempt has ended.
     @Override
     public byte[] value() {
+        if (lost()) throw loss;
         return from == RUNS ? runs.value() : tables[from].valueOf(references[from]);
     }
 }

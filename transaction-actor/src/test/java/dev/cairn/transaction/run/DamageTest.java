@@ -39,7 +39,7 @@ class DamageTest {
     /// Loads until the item is there or something is wrong.
     private static LoadResult readAll(RunSet set, BlockCache cache, Key key) {
         var needs = new Needs();
-        var result = new AtomicReference<>(new LoadResult(0, List.of(), List.of()));
+        var result = new AtomicReference<>(new LoadResult(0, 0, List.of(), List.of()));
         for (int i = 0; i < 4; i++) {
             needs.begin();
             try {
@@ -79,10 +79,11 @@ class DamageTest {
         if (ordinal < run.getDataBlocks()) assertThat(damaged).isBetween(1, items.size() / 40);
         else assertThat(damaged).isEqualTo((items.size() + 19) / 20);
 
+        // Before format 4 a merge cannot record a loss.
         var job = MergeJob.newBuilder().addInputs(run).setOutputRunId(99).setTargetLevel(1)
                 .addSpace(dev.cairn.proto.Extent.newBuilder().setStart(100).setCount(40)).build();
         if (ordinal < run.getDataBlocks())
-            assertThatThrownBy(() -> MergeRun.merge(job, volume.meta, Volume.FSID)).isInstanceOf(DeviceException.class)
+            assertThatThrownBy(() -> volume.merge(job)).isInstanceOf(DeviceException.class)
                     .hasMessageContaining("meta: block " + address(ordinal));
     }
 
@@ -101,11 +102,11 @@ class DamageTest {
         assertThat(readAll(set(run), cache, items.getFirst().key()).complete()).isTrue();
         var needs = new Needs();
         var all = new Run(run);
-        for (int i = 0; i < all.blocks(); i++) needs.note(all, i);
+        for (int i = 0; i < all.summaryOrdinal(); i++) needs.note(all, i);
         var result = new AtomicReference<LoadResult>();
         cache.load(needs, Runnable::run, result::set);
         assertThat(result.get().damaged()).singleElement().asString().contains("EIO");
-        assertThat(result.get().loaded()).isEqualTo(all.blocks() - 1);
+        assertThat(result.get().loaded()).isEqualTo(all.summaryOrdinal() - 1);
         volume.meta.heal();
         assertThat(Volume.scan(set(run), Key.MIN, Key.MAX, cache)).hasSize(items.size());
     }
@@ -146,7 +147,7 @@ class DamageTest {
         switch (ItemBlock.decode(raw)) {
             case Decoded.Damaged(var why) -> assertThat(why).isNotEmpty();
             case ItemBlock block -> {
-                for (int i = 0; i < block.count(); i++) assertThat(block.find(block.key(i))).isEqualTo(i);
+                for (int i = 0; i < block.count(); i++) assertThat(block.lowerBound(block.key(i))).isEqualTo(i);
                 assertThat(block.value(block.count() - 1) == null || block.valueLength(0) <= raw.length).isTrue();
             }
             case Decoded other -> throw new AssertionError(other);

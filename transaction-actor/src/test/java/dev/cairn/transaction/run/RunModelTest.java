@@ -31,8 +31,8 @@ class RunModelTest {
                 volume.commit(items, random.nextBoolean(), random);
                 model.putAll(items);
             } else {
-                var job = volume.job(random.nextInt(2), 1 + random.nextInt(6), 1 + random.nextInt(12), random);
-                if (job != null) volume.apply(job, MergeRun.merge(job, volume.meta, Volume.FSID));
+                var job = volume.job(random.nextInt(2), 1 + random.nextInt(6), 2 + random.nextInt(11), random);
+                if (job != null) volume.apply(job, volume.merge(job));
             }
             cache.retain(volume.set);
             if (seq % 5 == 0) check(volume, cache, keys, random);
@@ -40,7 +40,7 @@ class RunModelTest {
         // To the end, job by job: no deletion is left.
         for (int level = 0; level < 2; level++)
             for (var job = volume.job(level, 100, 6, random); job != null; job = volume.job(level, 100, 6, random))
-                volume.apply(job, MergeRun.merge(job, volume.meta, Volume.FSID));
+                volume.apply(job, volume.merge(job));
         check(volume, cache, keys, random);
         assertThat(Volume.scan(volume.set, Key.MIN, Key.MAX, cache).values()).noneMatch(Item::deleted);
         // What the last job stopped in may still list blocks that it gave back.

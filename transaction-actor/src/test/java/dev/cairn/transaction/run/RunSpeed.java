@@ -46,7 +46,7 @@ final class RunSpeed {
             scan(volume, items, raw, "walk, 4 logs");
             var job = volume.job(0, 10, 900, random);
             start = System.nanoTime();
-            volume.apply(job, MergeRun.merge(job, volume.meta, Volume.FSID));
+            volume.apply(job, volume.merge(job));
             print("merge of 4", start, items.size(), raw);
             get(volume, items, "get, present, 1 run");
             get(volume, items.subList(0, 5000), "get, present, 1 run, 5000 keys");

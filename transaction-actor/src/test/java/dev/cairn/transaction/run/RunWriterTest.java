@@ -42,7 +42,7 @@ class RunWriterTest {
         var volume = new Volume((int) bound + 1);
         var run = volume.write(items, 0, List.of(new Extent(1, bound)));
         long used = run.getExtentsList().stream().mapToLong(dev.cairn.proto.Extent::getCount).sum();
-        assertThat(used).isEqualTo(run.getDataBlocks() + run.getIndexBlocks() + run.getBloomBlocks())
+        assertThat(used).isEqualTo(run.getDataBlocks() + run.getIndexBlocks() + run.getBloomBlocks() + run.getSummaryBlocks())
                 .isLessThanOrEqualTo(bound);
         readsBack(volume, run, items);
     }
@@ -76,7 +76,7 @@ class RunWriterTest {
                         calls.add(method.getName());
                         return method.getName().equals("startWriteBack") ? null : method.invoke(device, arguments);
                     });
-            try (var writer = new RunWriter(recorded, Volume.FSID, 1, List.of(new Extent(1, bound)))) {
+            try (var writer = new RunWriter(recorded, Volume.FSID, 1, List.of(new Extent(1, bound)), Volume.RULE)) {
                 for (var item : items) writer.add(item.key(), item.seq(), item.value());
                 writer.finish(0, 1);
             }
@@ -91,13 +91,14 @@ class RunWriterTest {
     /// A writer that goes on while the next item fits always finishes within its space, and wastes little of it.
     @Property(tries = 40)
     void a_full_writer_still_has_room_for_its_index_and_filter(@ForAll long seed,
-            @ForAll @IntRange(min = 1, max = 24) int blocks, @ForAll @IntRange(max = 4096) int valueMax) throws Exception {
+            @ForAll @IntRange(min = 2, max = 24) int blocks, @ForAll @IntRange(max = 4096) int valueMax, @ForAll boolean withSummary)
+            throws Exception {
         var random = new SplittableRandom(seed);
         var items = items(random, 40_000 / (1 + valueMax / 60), valueMax, 100);
         var volume = new Volume(100);
         var space = volume.allocate(blocks, 1 + random.nextInt(5), random);
         var added = new ArrayList<Item>();
-        try (var writer = new RunWriter(volume.meta, Volume.FSID, 1, space)) {
+        try (var writer = new RunWriter(volume.meta, Volume.FSID, 1, space, withSummary ? Volume.RULE : null)) {
             for (var item : items) {
                 if (!writer.fits(item.deleted() ? 0 : item.value().length)) break;
                 writer.add(item.key(), item.seq(), item.value());
@@ -106,15 +107,15 @@ class RunWriterTest {
             boolean stopped = added.size() < items.size();
             if (stopped) {
                 var next = items.get(added.size());
-                if (!writer.fits(next.deleted() ? 0 : next.value().length))
+                if (!withSummary && !writer.fits(next.deleted() ? 0 : next.value().length))
                     assertThatThrownBy(() -> writer.add(next.key(), 1, next.value()))
                             .isInstanceOf(IllegalStateException.class);
                 assertThat(writer.fits(Item.VALUE_BYTES_MAX)).isFalse();
             }
             var run = writer.finish(0, 1);
             // The last payload could have turned out incompressible: three blocks instead of one.
-            int used = run.getDataBlocks() + run.getIndexBlocks() + run.getBloomBlocks();
-            if (stopped) assertThat(used).isGreaterThanOrEqualTo(blocks - 3);
+            int used = run.getDataBlocks() + run.getIndexBlocks() + run.getBloomBlocks() + run.getSummaryBlocks();
+            if (stopped) assertThat(used).isGreaterThanOrEqualTo(blocks - (withSummary ? 4 : 3));
             readsBack(volume, run, added);
         }
     }
@@ -122,7 +123,7 @@ class RunWriterTest {
     @Test
     void keys_must_ascend_and_runs_are_not_empty() throws Exception {
         var volume = new Volume(10);
-        try (var writer = new RunWriter(volume.meta, Volume.FSID, 1, List.of(new Extent(0, 10)))) {
+        try (var writer = new RunWriter(volume.meta, Volume.FSID, 1, List.of(new Extent(0, 10)), Volume.RULE)) {
             assertThatThrownBy(() -> writer.finish(0, 0)).isInstanceOf(IllegalStateException.class);
             var key = new Key((byte) 1, 2, (byte) 3, 4, 5);
             writer.add(key, 1, new byte[0]);
@@ -183,7 +184,7 @@ class RunWriterTest {
             volume.commit(all, false, random);
         }
         var job = volume.job(0, 2, 400, random);
-        volume.apply(job, MergeRun.merge(job, volume.meta, Volume.FSID));
+        volume.apply(job, volume.merge(job));
         assertThat(volume.runs).hasSize(1);
         var cache = volume.cache(4 << 20);
         long live = items.stream().filter(item -> !item.deleted()).count();

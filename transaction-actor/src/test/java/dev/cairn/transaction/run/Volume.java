@@ -24,6 +24,7 @@ import java.util.TreeMap;
 /// What the server and a mount do with runs, in the simplest way that is right: a device, its free blocks, a manifest.
 final class Volume {
     static final long FSID = 0x1122334455667788L;
+    static final Summary.Rule RULE = (_, _, bytes, start, length) -> length < 200 && bytes[start] % 8 == 0;
     final SimulatedDevice meta;
     final BitSet taken = new BitSet();
     final List<RunRef> runs = new ArrayList<>();
@@ -78,7 +79,7 @@ final class Volume {
     }
 
     RunRef write(List<Item> items, int level, List<Extent> space) throws DeviceException {
-        try (var writer = new RunWriter(meta, FSID, nextId++, space)) {
+        try (var writer = new RunWriter(meta, FSID, nextId++, space, Volume.RULE)) {
             for (var item : items) writer.add(item.key(), item.seq(), item.value());
             return writer.finish(level == 0 ? 7 : 0, level);
         }
@@ -116,6 +117,7 @@ final class Volume {
         var low = from.stream().map(Volume::first).min(Key::compareTo).get();
         var high = from.stream().map(Volume::last).max(Key::compareTo).get();
         var job = MergeJob.newBuilder().setJobId(nextId++).setTargetLevel(fromLevel + 1).setOutputRunId(nextId++)
+                .setWithSummary(true).setMarksLosses(true)
                 .setFromKey(ByteString.copyFrom(low.toBytes()));
         from.reversed().forEach(job::addInputs);
         for (var run : runs) {
@@ -127,6 +129,10 @@ final class Volume {
         for (var extent : allocate(spaceBlocks, 1 + random.nextInt(8), random))
             job.addSpace(dev.cairn.proto.Extent.newBuilder().setStart(extent.start()).setCount(extent.count()));
         return job.build();
+    }
+
+    CompleteMerge merge(MergeJob job) throws DeviceException {
+        return MergeRun.merge(job, meta, FSID, RULE, _ -> {});
     }
 
     void apply(MergeJob job, CompleteMerge done) {
@@ -144,12 +150,12 @@ final class Volume {
             var run = runs.get(i);
             int trimmed = input.getTrimmedBlocks() - run.getTrimmedBlocks();
             if (input.getExhausted()) {
-                boolean listed = total(run) == run.getDataBlocks() + run.getIndexBlocks() + run.getBloomBlocks();
+                boolean listed = total(run) == run.getDataBlocks() + run.getIndexBlocks() + run.getBloomBlocks() + run.getSummaryBlocks();
                 freeFront(run, listed ? run.getTrimmedBlocks() : 0, Integer.MAX_VALUE);
                 runs.remove(i);
                 delta.addRemovedRunIds(input.getRunId());
             } else {
-                boolean listed = total(run) == run.getDataBlocks() + run.getIndexBlocks() + run.getBloomBlocks();
+                boolean listed = total(run) == run.getDataBlocks() + run.getIndexBlocks() + run.getBloomBlocks() + run.getSummaryBlocks();
                 freeFront(run, listed ? run.getTrimmedBlocks() : 0, trimmed);
                 var moved = run.toBuilder().setFirstKey(input.getFirstKey()).setTrimmedBlocks(input.getTrimmedBlocks());
                 if (!listsTrimmedBlocks && run.getInlineBlock().isEmpty())

@@ -62,7 +62,7 @@ class TransactionsTest {
         if (pendingInline) pendingRun = InlineRun.of(frozen.items.inOrder(), frozen.seq, RID);
         else {
             var space = transactions.takeRunSpace();
-            try (var writer = new RunWriter(device, FSID, frozen.seq, space)) {
+            try (var writer = new RunWriter(device, FSID, frozen.seq, space, (_, _, _, _, _) -> false)) {
                 for (var item : transactions.runItems()) writer.add(item.key(), item.seq(), item.value());
                 pendingRun = writer.finish(RID, 0);
             }
