@@ -4,7 +4,10 @@ package dev.cairn.allocator;
 ///
 /// @param id the mount's rid, or the number of the merge job
 public record HolderId(Kind kind, long id) implements Comparable<HolderId> {
-    public enum Kind { MOUNT, JOB }
+    public enum Kind { MOUNT, JOB, JOURNAL }
+
+    /// From format 4 on the server's journal lies on the metadata device.
+    public static final HolderId JOURNAL = new HolderId(Kind.JOURNAL, 0);
 
     public static HolderId mount(long rid) {
         return new HolderId(Kind.MOUNT, rid);
@@ -22,6 +25,10 @@ public record HolderId(Kind kind, long id) implements Comparable<HolderId> {
 
     @Override
     public String toString() {
-        return kind == Kind.MOUNT ? "mount %016x".formatted(id) : "merge job " + id;
+        return switch (kind) {
+            case MOUNT -> "mount %016x".formatted(id);
+            case JOB -> "merge job " + id;
+            case JOURNAL -> "the journal";
+        };
     }
 }

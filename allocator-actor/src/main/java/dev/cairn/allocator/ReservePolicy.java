@@ -12,7 +12,7 @@ package dev.cairn.allocator;
 ///   up half of the share, so no commit log is larger than the target;
 /// * one *merge job*: the blocks of its output are granted before its inputs are freed. A mount works at one job at a time.
 ///
-/// The server's own writes go into its journal, in the slots' state directories, and take no block of the device. It keeps
+/// The server's own writes go into its journal, which owns its blocks beforehand (`JournalSpace`). The server keeps
 /// what merging needs to get on whatever the mounts do, the *floor*, of which no refill takes anything:
 ///
 ///     floor = 3 × job    two jobs that are out at once, and what half-merged commit logs still occupy

@@ -297,6 +297,12 @@ public final class SpacePools {
                 && shares.values().stream().noneMatch(share -> share.data.overlaps(extent));
     }
 
+    /// Empty before format 4.
+    public ExtentSet journalBlocks() {
+        var share = shares.get(HolderId.JOURNAL);
+        return share == null ? new ExtentSet() : share.metadata;
+    }
+
     public ExtentSet metadataAvail() {
         return metadataAvail;
     }
@@ -331,7 +337,7 @@ public final class SpacePools {
         return metadataUsed - metadataSnapshots.kept().blocks() + policy.reserve(mounts) + 1 - metadataInPools();
     }
 
-    /// What an operator sees: total = used + free + reserved + held, exactly; the labels are among the used.
+    /// What an operator sees: total = used + free + reserved + held, exactly; the labels are among the used, the journal among the reserved.
     public SpaceReport report(int mounts, long inodes) {
         long metadataHeld = 0, dataHeld = 0;
         for (var share : shares.values()) {
@@ -339,10 +345,11 @@ public final class SpacePools {
             dataHeld += share.data.blocks();
         }
         long free = Math.max(0, metadataFreeBlocks() - policy.reserve(mounts));
+        long journal = journalBlocks().blocks();
         return SpaceReport.newBuilder()
                 .setMetadata(Space.newBuilder().setBlockBytes(METADATA_BLOCK_BYTES)
                         .setTotal(policy.metadataBlocks()).setUsed(metadataUsed + metadataFirst).setSnapshots(metadataSnapshots.kept().blocks())
-                        .setFree(free).setReserved(metadataInPools() - free).setHeld(metadataHeld))
+                        .setFree(free).setReserved(metadataInPools() - free + journal).setHeld(metadataHeld - journal))
                 .setData(Space.newBuilder().setBlockBytes(DATA_BLOCK_BYTES)
                         .setTotal(policy.dataBlocks()).setUsed(dataUsed + dataFirst).setSnapshots(dataSnapshots.kept().blocks())
                         .setFree(dataFree.blocks() - dataReserved()).setReserved(dataReserved()).setHeld(dataHeld))

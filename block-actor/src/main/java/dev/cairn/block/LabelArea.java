@@ -4,6 +4,7 @@ import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
 import java.nio.ByteOrder;
+import java.util.Arrays;
 import java.util.zip.CRC32C;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -12,8 +13,11 @@ import org.slf4j.LoggerFactory;
 ///
 ///          0  nothing of Cairn's: boot loaders and partition tables may have it
 ///     64 KiB  label, place 0: 4 KiB
+///     68 KiB  [LabelNote#JOURNAL_ANCHOR]
 ///    128 KiB  label, place 1: 4 KiB
+///    132 KiB  metadata device only: [LabelNote#CLAIM]
 ///    192 KiB  metadata device only: a [SlotMark] of 4 KiB for each quorum slot
+///    252 KiB  metadata device only: [LabelNote#JOURNAL_MARK]
 ///    256 KiB  the first usable block
 ///
 /// One place, little-endian:
@@ -128,10 +132,6 @@ final class LabelArea {
                 throw new DeviceException(device.name() + ": " + Formats.tooNew(version));
         var best = newest(places);
         if (best < 0) throw none(device, places);
-        for (int i = 0; i < PLACES; i++)
-            if (!places[i].equals(places[best]))
-                LOG.warn("{}: label at {} is {}; using the one at {} (sequence {})", device.name(), placeAt(i),
-                        words(places[i]), placeAt(best), ((Sound) places[best]).label.sequence());
         return ((Sound) places[best]).label;
     }
 
@@ -139,7 +139,7 @@ final class LabelArea {
         boolean nothing = true;
         for (var place : places) nothing &= place instanceof Nothing;
         if (nothing) return new DeviceException(device.name()
-                + ": carries no Cairn label; check the path, or see 'cairn mkfs --help' to make a volume");
+                + ": carries no Cairn label; check the path");
         return new DeviceException(("%s: no copy of its Cairn label is sound: at %d %s; "
                 + "at %d %s; restore the first 256 KiB of the device from a backup").formatted(device.name(),
                 placeAt(0), words(places[0]), placeAt(1), words(places[1])));
@@ -159,6 +159,12 @@ final class LabelArea {
         if (device.blocks() * device.blockBytes() < BYTES) return false;
         for (var place : places(device)) if (!(place instanceof Nothing)) return true;
         return false;
+    }
+
+    /// Whether the device has room for a label, and no copy of one can be read. A label of a newer format is not lost.
+    static boolean isLost(BlockDevice device) {
+        return device.blocks() * device.blockBytes() >= BYTES
+                && Arrays.stream(places(device)).allMatch(place -> place instanceof Nothing || place instanceof Broken);
     }
 
     private static int newest(Decoded[] places) {
@@ -187,7 +193,7 @@ final class LabelArea {
         for (var place : places(device))
             if (!place.equals(new Sound(label))) {
                 write(device, label);
-                LOG.info("{}: label written again in both places (sequence {})", device.name(), label.sequence());
+                LOG.warn("{}: a copy of its label was {}; both have sequence {} now", device.name(), words(place), label.sequence());
                 return;
             }
     }

@@ -46,6 +46,8 @@ public final class LocalDevice implements BlockDevice {
     // read afresh.
     private volatile String flushFailed;
     private volatile boolean discardUnsupported;
+    /// Null where the lock keeps everybody else out, or the devices are shared.
+    private volatile DeviceClaim claim;
 
     private LocalDevice(String name, int fd, Mode mode, int blockBytes) throws DeviceException {
         var opened = Libc.stat(fd);
@@ -145,6 +147,11 @@ public final class LocalDevice implements BlockDevice {
         blocks = usedBlocks;
     }
 
+    /// Writes and discards fail from now on if another machine has taken the claim.
+    void guardBy(DeviceClaim held) {
+        claim = held;
+    }
+
     /// The volume uses so many from now on. Never fewer: somebody may be writing there.
     void grow(long newBlocks) {
         if (newBlocks < blocks) throw new IllegalArgumentException("%s: from %d to %d blocks".formatted(name(), blocks, newBlocks));
@@ -228,6 +235,7 @@ public final class LocalDevice implements BlockDevice {
     @Override
     public void write(long offset, MemorySegment from) throws DeviceException {
         check("write", offset, from);
+        if (claim != null) claim.check();
         if (!shared || DirectTransfer.isAligned(offset, from)) transferOut(offset, from);
         else DirectTransfer.write(offset, from, this::transferIn, this::transferOut);
     }
@@ -293,6 +301,7 @@ public final class LocalDevice implements BlockDevice {
         long offset = extent.start() * blockBytes, length = extent.count() * blockBytes;
         check("discard", offset, length);
         if (discardUnsupported) return;
+        if (claim != null) claim.check();
         enter();
         try {
             int answer = stat.isBlockDevice() ? Libc.discard(fd, offset, length) : Libc.punchHole(fd, offset, length);

@@ -52,6 +52,16 @@ public record SlotTable(long version, List<QuorumSlot> all) {
         return new SlotTable(version + 1, next);
     }
 
+    /// The next version, in which all slots are new and found a group without any earlier journal.
+    public SlotTable refounded() {
+        return new SlotTable(version + 1, all.stream().map(slot -> new QuorumSlot(slot.nr(), slot.address(), slot.port(), version + 1)).toList());
+    }
+
+    /// Whether all slots have come with this version, by mkfs or by [#refounded].
+    public boolean isFounding() {
+        return all.stream().allMatch(slot -> slot.since() == version);
+    }
+
     /// The same version with the addresses that `moved` has for the same slots. A slot that moves keeps its journal and its vote.
     public SlotTable at(List<QuorumSlot> moved) {
         return new SlotTable(version, all.stream().map(slot ->

@@ -5,15 +5,23 @@ import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.linux.Libc;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.UnaryOperator;
 
 /// The two devices of one volume, open, locked for this process, and known to belong together.
 public final class VolumeDevices implements AutoCloseable {
+    private static final LabelProof NO_PROOF = (_, _, _, _) -> false;
+
     private final LocalDevice metadata, data;
     /// Read without the lock, which is held while a device may hang.
     private volatile DeviceLabel label;
 
-    private VolumeDevices(LocalDevice metadata, LocalDevice data, DeviceLabel label) {
+    private final Optional<Role> labelLost;
+    private final Optional<DeviceClaim> claim;
+
+    private VolumeDevices(LocalDevice metadata, LocalDevice data, DeviceLabel label, Optional<Role> labelLost, Optional<DeviceClaim> claim) {
+        this.labelLost = labelLost;
+        this.claim = claim;
         this.metadata = metadata;
         this.data = data;
         this.label = label;
@@ -25,14 +33,23 @@ public final class VolumeDevices implements AutoCloseable {
     /// @throws DeviceInUseException when a node, mkfs or a mount has one of them
     /// @throws DeviceException when a label is missing, damaged, newer, on the wrong device, or of another volume
     public static VolumeDevices open(Path metaPath, Path dataPath) throws DeviceException {
+        return open(metaPath, dataPath, NO_PROOF);
+    }
+
+    /// As above. A device that has lost both copies of its label gets the other device's, if `proof` says that it belongs to it.
+    public static VolumeDevices open(Path metaPath, Path dataPath, LabelProof proof) throws DeviceException {
         boolean shared;
-        try (var looked = open(metaPath, dataPath, LocalDevice.Mode.READ_ONLY)) {
+        try (var looked = open(metaPath, dataPath, LocalDevice.Mode.READ_ONLY, LabelProof.NONE_NEEDED)) {
             shared = looked.label().slots().isShared();
         }
-        return open(metaPath, dataPath, shared ? LocalDevice.Mode.SHARED : LocalDevice.Mode.READ_WRITE);
+        return open(metaPath, dataPath, shared ? LocalDevice.Mode.SHARED : LocalDevice.Mode.READ_WRITE, proof);
     }
 
     public static VolumeDevices open(Path metaPath, Path dataPath, LocalDevice.Mode mode) throws DeviceException {
+        return open(metaPath, dataPath, mode, NO_PROOF);
+    }
+
+    public static VolumeDevices open(Path metaPath, Path dataPath, LocalDevice.Mode mode, LabelProof proof) throws DeviceException {
         refuseSame(metaPath, dataPath);
         var meta = LocalDevice.open(metaPath, mode, Role.METADATA.blockBytes());
         LocalDevice data = null;
@@ -40,7 +57,7 @@ public final class VolumeDevices implements AutoCloseable {
             data = LocalDevice.open(dataPath, mode, Role.DATA.blockBytes());
             // Once they are open nobody can have exchanged the paths between the look and the use.
             if (meta.stat().sameAs(data.stat())) throw same(metaPath, dataPath);
-            return opened(meta, data, mode);
+            return opened(meta, data, mode, proof);
         } catch (DeviceException | RuntimeException | Error e) {
             meta.close();
             if (data != null) data.close();
@@ -48,17 +65,31 @@ public final class VolumeDevices implements AutoCloseable {
         }
     }
 
-    private static VolumeDevices opened(LocalDevice meta, LocalDevice data, LocalDevice.Mode mode) throws DeviceException {
-        var label = pair(meta, data);
+    private static VolumeDevices opened(LocalDevice meta, LocalDevice data, LocalDevice.Mode mode, LabelProof proof) throws DeviceException {
+        var lost = LostLabel.of(meta, data);
+        var label = lost.isPresent() ? lost.get().label() : pair(meta, data);
         checkSize(meta, label.metadata());
         checkSize(data, label.data());
-        if (mode != LocalDevice.Mode.READ_ONLY) {
-            LabelArea.repair(meta, label.withRole(Role.METADATA));
-            LabelArea.repair(data, label.withRole(Role.DATA));
-        }
+        if (lost.isPresent()) lost.get().require(proof);
         meta.limit(label.metadata().blocks());
         data.limit(label.data().blocks());
-        return new VolumeDevices(meta, data, label);
+        var claim = Optional.<DeviceClaim>empty();
+        // The lock on a file holds wherever the file can be opened.
+        if (mode == LocalDevice.Mode.READ_WRITE && !label.slots().isShared() && meta.stat().isBlockDevice()) {
+            claim = Optional.of(DeviceClaim.take(meta, label.fsid(), DeviceClaim.Place.of(meta), DeviceClaim.INTERVAL));
+            meta.guardBy(claim.get());
+            data.guardBy(claim.get());
+        }
+        try {
+            if (mode != LocalDevice.Mode.READ_ONLY) {
+                LabelArea.repair(meta, label.withRole(Role.METADATA));
+                LabelArea.repair(data, label.withRole(Role.DATA));
+            }
+        } catch (DeviceException e) {
+            claim.ifPresent(DeviceClaim::close);
+            throw e;
+        }
+        return new VolumeDevices(meta, data, label, lost.map(LostLabel::role), claim);
     }
 
     /// Reads both labels and checks them against each other.
@@ -120,6 +151,11 @@ public final class VolumeDevices implements AutoCloseable {
                 : metaPath + " and " + dataPath + " are the same device; a volume needs two devices");
     }
 
+    /// The device that had no label when it was opened. It has one again, unless it was opened for reading only.
+    public Optional<LocalDevice> labelLost() {
+        return labelLost.map(role -> role == Role.METADATA ? metadata : data);
+    }
+
     public LocalDevice metadata() {
         return metadata;
     }
@@ -170,6 +206,11 @@ public final class VolumeDevices implements AutoCloseable {
         change(now -> now.withSecret(next, leftOut));
     }
 
+    /// Writes to both labels that all slots are new, see [SlotTable#refounded]. No node of the volume may run.
+    public synchronized void refoundSlots() throws DeviceException {
+        change(now -> now.withSlots(now.slots().refounded()));
+    }
+
     /// Writes a higher format to both labels. Programs that do not know it refuse the devices from then on.
     public synchronized void raiseFormat(int format) throws DeviceException {
         if (format > label.format()) change(now -> format > now.format() ? now.withFormat(format) : now);
@@ -201,6 +242,7 @@ public final class VolumeDevices implements AutoCloseable {
 
     @Override
     public void close() {
+        claim.ifPresent(DeviceClaim::close);
         metadata.close();
         data.close();
     }

@@ -158,10 +158,10 @@ class LabelAreaTest {
             assertProblem(device, "no Cairn label");
             LabelArea.write(device, label(Role.DATA, 3));
             var newer = arena.allocate(LabelArea.PLACE_BYTES);
-            LabelArea.encode(label(Role.DATA, 3), 4, newer);
+            LabelArea.encode(label(Role.DATA, 3), Formats.NEWEST + 1, newer);
             device.write(LabelArea.placeAt(1), newer);
-            assertProblem(device, "has format 4");
-            assertProblem(device, "formats up to 3");
+            assertProblem(device, "has format " + (Formats.NEWEST + 1));
+            assertProblem(device, "formats up to " + Formats.NEWEST);
         }
         assertProblem(SimulatedDevice.create("sim", 4096, 10), "too few");
     }

@@ -236,7 +236,7 @@ class VolumeFormatTest {
         unopenable(meta, data, data.toString(), "too few for a Cairn label");
         TestFiles.sparse(data, 0);
         TestFiles.sparse(data, 32 * MIB);
-        unopenable(meta, data, data.toString(), "no Cairn label");
+        unopenable(meta, data, data.toString(), "no sound Cairn label", "cairn recover");
         TestFiles.put(meta, LabelArea.placeAt(0) + 50, "damage".getBytes(StandardCharsets.UTF_8));
         TestFiles.put(meta, LabelArea.placeAt(1) + 50, "damage".getBytes(StandardCharsets.UTF_8));
         unopenable(meta, data, "no copy of its Cairn label is sound", meta.toString(), "checksum");
@@ -244,6 +244,23 @@ class VolumeFormatTest {
         assertThatThrownBy(() -> VolumeDevices.open(meta, data)).isInstanceOf(DeviceException.class)
                 .hasMessageContaining(data.toString()).hasMessageContaining("no such file");
         LocalDevice.open(meta, LocalDevice.Mode.READ_WRITE, 65536).close();
+    }
+
+    @Test
+    void a_lost_label_is_rebuilt_only_with_proof_and_never_over_something_else() throws IOException {
+        format();
+        byte[] label = TestFiles.get(data, 0, (int) LabelArea.BYTES), zeros = new byte[label.length];
+        TestFiles.put(data, 0, zeros);
+        assertThatThrownBy(() -> VolumeDevices.open(meta, data, (_, _, _, _) -> false)).hasMessageNotContaining("mkfs");
+        assertThatThrownBy(() -> VolumeDevices.open(data, meta, LabelProof.NONE_NEEDED)).hasMessageContaining("their order");
+        VolumeDevices.open(meta, data, LocalDevice.Mode.READ_ONLY, LabelProof.NONE_NEEDED).close();
+        assertThat(TestFiles.get(data, 0, zeros.length)).isEqualTo(zeros);
+
+        TestFiles.put(data, 0, "XFSB".getBytes(StandardCharsets.UTF_8));
+        assertThatThrownBy(() -> VolumeDevices.open(meta, data, LabelProof.NONE_NEEDED)).hasMessageContaining("XFS");
+        TestFiles.put(data, 0, zeros);
+        VolumeDevices.open(meta, data, (_, lost, _, _) -> lost == DeviceLabel.Role.DATA).close();
+        assertThat(TestFiles.get(data, 0, label.length)).isEqualTo(label);
     }
 
     @Test

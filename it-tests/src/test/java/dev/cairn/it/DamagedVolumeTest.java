@@ -91,7 +91,8 @@ class DamagedVolumeTest {
     }
 
     private static void wipe(TestVolume volume) throws IOException {
-        for (long block = LABEL_BLOCKS; block < (64 << 20) / MetadataBlock.BYTES; block++)
+        // The journal lies at the end.
+        for (long block = LABEL_BLOCKS; block < (48 << 20) / MetadataBlock.BYTES; block++)
             exchange(volume.state.resolve("meta.img"), block, new byte[MetadataBlock.BYTES]);
     }
 

@@ -153,7 +153,8 @@ class FullAndFailingTest {
 
     @Test
     void a_full_disk_under_the_metadata_and_a_damaged_block_of_a_run() throws Exception {
-        var small = scratch.tmpfs("small", 2);
+        // The journal takes 8 MiB of it.
+        var small = scratch.tmpfs("small", 10);
         var meta = scratch.file("small/meta", META);
         var data = scratch.file("data", DATA);
         mkfs(meta, data);
@@ -230,7 +231,8 @@ class FullAndFailingTest {
         state = scratch.tmpfs("small", 16).resolve("state");
         var meta = scratch.file("meta", META);
         var data = scratch.file("data", 256L << 20);
-        mkfs(meta, data);
+        // From format 4 on, no commit of the only slot goes to its state directory.
+        TestVolume.cairn("mkfs", "--format", "3", "-Q", "0,127.0.0.1," + Scratch.freePort(), meta.toString(), data.toString()).orFail();
         mount(meta, data);
         var filler = scratch.dir.resolve("small/filler");
         TestVolume.shell("head -c 100M /dev/zero > '%s' 2>/dev/null || true".formatted(filler)).orFail();

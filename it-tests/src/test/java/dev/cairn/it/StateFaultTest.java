@@ -10,14 +10,14 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/// A state directory that has been damaged while the node was down: `up` says which file and touches nothing, and with the
+/// Before format 4 the journal is in the state directory. If that has been damaged while the node was down: `up` says which file and touches nothing, and with the
 /// file as it was all is there.
 @Timeout(300)
 @Tag("slow")
 class StateFaultTest {
     @Test
     void a_damaged_journal_is_named_and_nothing_is_lost() throws Exception {
-        try (var volume = TestVolume.create("256M", "256M")) {
+        try (var volume = TestVolume.ofFormat(3, "256M", "256M")) {
             for (int n = 0; n < 300; n++) Files.writeString(volume.mount.resolve("f" + n), "content " + n);
             volume.sync();
             volume.down();

@@ -57,6 +57,20 @@ public final class TestVolume implements AutoCloseable {
         }
     }
 
+    /// The same with an older format.
+    static TestVolume ofFormat(int format, String metaSize, String dataSize) throws IOException {
+        var volume = new TestVolume(metaSize, dataSize);
+        try {
+            shell("mkdir '%s' && cd '%1$s' && truncate -s %s meta.img && truncate -s %s data.img && '%s' mkfs -A --format %d -Q 0,127.0.0.1,%d meta.img data.img"
+                    .formatted(volume.state, metaSize, dataSize, launcher(), format, Scratch.freePort())).orFail();
+            volume.up();
+            return volume;
+        } catch (Throwable e) {
+            volume.close();
+            throw e;
+        }
+    }
+
     static Path repositoryRoot() {
         for (var at = Path.of("").toAbsolutePath(); at != null; at = at.getParent())
             if (Files.isExecutable(at.resolve("cairn")) && Files.isDirectory(at.resolve("it-tests"))) return at;

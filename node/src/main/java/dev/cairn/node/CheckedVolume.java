@@ -32,13 +32,7 @@ public final class CheckedVolume {
             var label = devices.label();
             if (label.format() == Formats.V1) throw new IOException("the volume has format 1; 'cairn upgrade %s %s' converts it, then it can be checked"
                     .formatted(Advice.quote(meta), Advice.quote(data)));
-            ServerState state = null;
-            for (var journal : journals.apply(label.fsidText())) {
-                var recorded = RecordedState.read(journal, label.fsid());
-                if (recorded != null && (state == null || recorded.eventNr() > state.eventNr())) state = recorded;
-            }
-            if (state == null && label.journalBorn())
-                throw new IOException("no journal of this volume was found on this machine; --state names the directory that its node had");
+            var state = RecordedState.read(label, devices.metadata(), devices.data(), journals.apply(label.fsidText()));
             if (state == null) return CheckReport.getDefaultInstance();
             if (halfConverted(state, devices)) throw new IOException("the conversion from format 1 was interrupted; mount the volume, then check it");
             return of(state, devices.metadata(), label.fsid(), true);

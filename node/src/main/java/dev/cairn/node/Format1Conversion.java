@@ -63,7 +63,7 @@ public final class Format1Conversion {
             if (!label.slots().isShared() && (label.journalBorn() || Format1Journal.isIn(journal))) {
                 Format1Journal.convert(journal, label.fsid(), devices.data());
             }
-            devices.raiseFormat(Formats.NEWEST);
+            StoppedVolume.raiseFormat(devices, label.slots().isShared() ? null : RecordedState.read(journal, label.fsid()));
             LOG.info("volume {} had format 1 and has format {} now", label.fsidText(), Formats.NEWEST);
         }
         if (Format1Journal.isIn(journal)) Format1Journal.delete(journal);

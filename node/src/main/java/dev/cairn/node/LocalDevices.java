@@ -3,6 +3,7 @@ package dev.cairn.node;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
@@ -14,6 +15,7 @@ import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.FencingCommand;
 import dev.cairn.quorum.journal.SlotLabels;
 import dev.cairn.quorum.server.DeviceSizes;
+import dev.cairn.quorum.server.JournalDevices;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Path;
@@ -41,14 +43,14 @@ final class LocalDevices extends NodeDevices implements DeviceSizes, SlotLabels 
         this.fence = fence;
     }
 
-    static LocalDevices open(NodeConfig.Devices volume, Optional<FencingCommand> fence) throws IOException {
+    static LocalDevices open(NodeConfig.Devices volume, Path journal, Optional<FencingCommand> fence) throws IOException {
         try {
             // What an earlier process of this node had begun has ended with it.
             fence.ifPresent(FencingCommand::letIn);
         } catch (QuorumException e) {
             throw new IOException("this node is fenced off from the devices: " + e.getMessage(), e);
         }
-        return new LocalDevices(VolumeDevices.open(volume.meta(), volume.data()), fence);
+        return new LocalDevices(VolumeDevices.open(volume.meta(), volume.data(), new ContentProof(List.of(journal))), fence);
     }
 
     /// See [Format1Conversion#atStart].
@@ -119,6 +121,12 @@ final class LocalDevices extends NodeDevices implements DeviceSizes, SlotLabels 
         } catch (DeviceException e) {
             throw new UncheckedIOException(e.getMessage(), e);
         }
+    }
+
+    /// Through the gates, so that a device that stalls or fails under the journal shows in the node's conditions.
+    JournalDevices forJournal() {
+        var server = new DeviceUser(0, 0);
+        return new JournalDevices(role -> (role == DeviceLabel.Role.METADATA ? metadata() : data()).open(server), () -> label().slots().all().size());
     }
 
     // ---- the slots

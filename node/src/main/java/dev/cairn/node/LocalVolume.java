@@ -86,7 +86,7 @@ final class LocalVolume {
             ServerAccess server;
             if (config.volume() instanceof NodeConfig.Devices files) {
                 var fence = config.fence().map(FencingCommand::new);
-                var local = LocalDevices.open(files, fence);
+                var local = LocalDevices.open(files, state.journal(), fence);
                 opened.push(local);
                 local.convert(state.journal());
                 devices = local;
@@ -186,7 +186,7 @@ final class LocalVolume {
 
     private static QuorumNode.Settings quorumSettings(int slot, StateDirectory state, LocalDevices devices, Fencing fencing) {
         var label = devices.label();
-        var server = new ServerEntity.Settings(devices.geometry(), devices, slot, label.journalBorn(), devices::markJournalBorn, fencing);
+        var server = new ServerEntity.Settings(devices.geometry(), devices, devices.forJournal(), slot, label.journalBorn(), devices::markJournalBorn, fencing);
         return new QuorumNode.Settings(server, label.slots(), devices, state.journal(), ConfigFactory.empty());
     }
 

@@ -2,6 +2,7 @@ package dev.cairn.node;
 
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
+import dev.cairn.block.LabelProof;
 import dev.cairn.block.LocalDevice;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
@@ -10,6 +11,7 @@ import dev.cairn.proto.FormatRaised;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.server.RecordedState;
+import dev.cairn.quorum.state.ServerState;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.net.InetSocketAddress;
@@ -26,14 +28,14 @@ public final class StoppedVolume {
     private StoppedVolume() {}
 
     public static DeviceLabel label(NodeConfig.Devices volume) throws IOException {
-        try (var devices = VolumeDevices.open(volume.meta(), volume.data(), LocalDevice.Mode.READ_ONLY)) {
+        try (var devices = VolumeDevices.open(volume.meta(), volume.data(), LocalDevice.Mode.READ_ONLY, LabelProof.NONE_NEEDED)) {
             return devices.label();
         }
     }
 
     /// Raises the format to the newest, or finishes a conversion that was interrupted.
     ///
-    /// @param state of a quorum slot; only format 1 needs its journal
+    /// @param state of a quorum slot; format 1 and the only slot need its journal
     public static FormatRaised upgrade(NodeConfig.Devices volume, StateDirectory state) throws IOException {
         DeviceLabel before;
         boolean itemsRemain;
@@ -41,15 +43,26 @@ public final class StoppedVolume {
             before = devices.label();
             if (before.slots().isShared()) requireSilent(before.slots());
             if (before.format() == Formats.V1) Format1Conversion.journalAndLabels(devices, state.journal());
-            devices.raiseFormat(Formats.NEWEST);
             // Several slots need a majority for any change: their first mount converts the items.
-            var recorded = before.slots().isShared() ? null : RecordedState.read(state.journal(), before.fsid());
+            var recorded = before.slots().isShared() ? null
+                    : RecordedState.read(devices.label(), devices.metadata(), devices.data(), List.of(state.journal()));
+            raiseFormat(devices, recorded);
             itemsRemain = recorded != null && CheckedVolume.halfConverted(recorded, devices);
         } catch (JournalException e) {
             throw new IOException(e.getMessage(), e);
         }
         if (itemsRemain) convertItems(volume, state, before.slots().all().getFirst().nr());
         return FormatRaised.newBuilder().setFormat(Formats.NEWEST).setFormatBefore(before.format()).build();
+    }
+
+    /// The labels change last: from then on the only slot looks for its journal on the metadata device.
+    ///
+    /// @param recorded the state of the only slot; null if there are several, or the volume has never been used
+    static void raiseFormat(VolumeDevices devices, ServerState recorded) throws IOException {
+        if (devices.label().format() < Formats.V4) {
+            RecordedState.moveToDevices(devices.metadata(), devices.data(), devices.label().fsid(), recorded);
+        }
+        devices.raiseFormat(Formats.NEWEST);
     }
 
     /// A client converts the items when it starts.
@@ -95,7 +108,7 @@ public final class StoppedVolume {
     }
 
     /// The locks on the devices do not show the nodes of other machines.
-    private static void requireSilent(SlotTable slots) throws IOException {
+    static void requireSilent(SlotTable slots) throws IOException {
         for (var slot : slots.all()) {
             if (!slot.isLoopback() && listens(slot)) {
                 throw new IOException("slot %d still answers at %s port %d; stop all nodes of the volume first"

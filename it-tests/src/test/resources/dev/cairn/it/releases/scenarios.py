@@ -121,7 +121,7 @@ def opens(number):
     unpack(name)
     cairn('up', '--state', 'state', 'm')
     compare(name, 'm')
-    same(ask('upgrade', 'm'), dict(format=3, format_before=2 if number == '2' else 3))
+    same(ask('upgrade', 'm'), dict(format=4, format_before=4 if number == '1' else int(number)))
     if number != '1':
         same(ask('stat', 'm/away')['offline_blocks'], '3000')
         same(ask('stat', 'm/kept')['retained_until'] > 7_000_000_000, True)
@@ -154,6 +154,7 @@ def interrupted():
                 upgrade.kill()
         assert upgrade.returncode in (0, -signal.SIGKILL)
     cairn('upgrade', '--state', 'state')
+    shutil.rmtree('state/journal')
     cairn('check', '--state', 'state')
     cairn('up', '--state', 'state', 'm')
     compare('format-1', 'm')
@@ -237,7 +238,7 @@ def old_cluster_at_new_addresses(port):
     unpack('format-1-cluster', '.')
     refused('no slot 5', 'quorum', 'move', '5,127.0.0.1,1', 'meta.img', 'data.img')
     same(ask('quorum', 'move', *slots(35, port), 'meta.img', 'data.img')['slots'], slots(35, port))
-    same(ask('upgrade', '--state', 'state0', 'meta.img', 'data.img'), dict(format=3, format_before=1))
+    same(ask('upgrade', '--state', 'state0', 'meta.img', 'data.img'), dict(format=4, format_before=1))
     mount_all(NEW)
     compare('format-1-cluster', 'm1')
     write('m2/a/b/added', 'after')
@@ -302,7 +303,7 @@ def rolling(old_launcher, port):
     restart(0, old)
     restart(0, NEW)
     with step('cairn upgrade'):
-        same(ask('upgrade', 'm1'), dict(format=3, format_before=2))
+        same(ask('upgrade', 'm1'), dict(format=4, format_before=2))
         for slot in range(3):
             until('TLS', lambda: 'with TLS' in read(f'state{slot}/node.log'))
         until('all slots', lambda: all(map(healthy, range(3))))

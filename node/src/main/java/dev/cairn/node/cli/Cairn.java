@@ -162,6 +162,7 @@ public final class Cairn implements Callable<Integer> {
         return switch (e) {
             case CommandFailure failure -> failure.getMessage();
             case dev.cairn.node.NodeConfig.Invalid invalid -> invalid.getMessage();
+            case dev.cairn.quorum.journal.JournalException journal -> journal.getMessage();
             case java.io.IOException io when io.getMessage() != null -> Reason.of(io);
             case java.io.UncheckedIOException io -> io.getMessage() + ": " + io.getCause().getMessage();
             default -> "internal error: " + e + " (CAIRN_DEBUG=1 shows where)";

@@ -28,6 +28,8 @@ import org.slf4j.LoggerFactory;
 ///
 /// The image decides: a log with a greater number was made for an image that never came.
 ///
+/// From format 4 on the server of the only slot writes to the metadata device instead, and this journal lives in memory.
+///
 /// When an entry cannot be written it is refused with the reason, and the next one is tried again: a disk that has room
 /// again, or works again, needs nobody's help. The fate of the refused entry is open until the next one has taken its place.
 final class FileJournal extends Journal {
@@ -39,6 +41,7 @@ final class FileJournal extends Journal {
     private final QuorumSlot slot;
     private volatile JournalState state = new JournalState();
     private volatile String trouble;
+    /// Null in memory.
     private FileLog log;
     private long number;
     private boolean closed;
@@ -63,6 +66,11 @@ final class FileJournal extends Journal {
             throw new JournalException("the journal in %s cannot be opened: %s. Free space or repair the disk"
                     .formatted(top, e.getMessage()), e);
         }
+    }
+
+    /// See [Journal#openWithoutFiles].
+    static FileJournal inMemory(Settings settings) {
+        return new FileJournal(directory(settings.directory()), settings);
     }
 
     private static Path directory(Path top) {
@@ -99,8 +107,8 @@ final class FileJournal extends Journal {
         for (long log : logs(directory)) {
             if (log <= image) continue;
             FileLog.read(log(directory, log), _ -> {
-                throw new JournalException("journal log %s has entries, but the image before them is missing. Restore it from a backup"
-                        .formatted(log(directory, log)));
+                throw new JournalException("journal log %s has entries, but the image before them is missing. %s"
+                        .formatted(log(directory, log), JournalException.ADVICE));
             });
         }
         return images.isEmpty() ? null : images.getLast();
@@ -225,7 +233,7 @@ final class FileJournal extends Journal {
         if (closed) return CompletableFuture.failedFuture(new JournalException("the journal is closed"));
         if (entry.hasRenew() || isPartOnly(entry.getSaveSnapshot())) return CompletableFuture.completedFuture(state.apply(entry));
         try {
-            var reply = entry.hasSaveSnapshot() ? snapshot(entry) : append(entry);
+            var reply = log == null ? remember(entry) : entry.hasSaveSnapshot() ? snapshot(entry) : append(entry);
             if (trouble != null) LOG.info("the journal in {} can be written again", directory);
             trouble = null;
             return CompletableFuture.completedFuture(reply);
@@ -241,6 +249,18 @@ final class FileJournal extends Journal {
     // What has come of a snapshot is forgotten with the process that sends it.
     private static boolean isPartOnly(JournalSaveSnapshot save) {
         return save.getPart() + 1 < save.getParts();
+    }
+
+    // The files tell this slot at its next start that it founds the group.
+    private JournalReply remember(JournalEntry entry) throws IOException {
+        if (entry.hasChangeSlots()) {
+            var next = new JournalState();
+            next.replaceBy(state.image());
+            next.apply(entry);
+            FileTree.create(directory.getParent());
+            replace(directory.getParent(), next);
+        }
+        return state.apply(entry);
     }
 
     private JournalReply append(JournalEntry entry) throws IOException {

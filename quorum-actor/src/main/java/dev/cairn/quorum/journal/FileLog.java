@@ -121,7 +121,7 @@ final class FileLog implements AutoCloseable {
         try {
             bytes = ByteBuffer.wrap(Files.readAllBytes(path));
         } catch (NoSuchFileException e) {
-            throw new JournalException("journal log %s is missing. Restore it from a backup".formatted(path), e);
+            throw new JournalException("journal log %s is missing. %s".formatted(path, JournalException.ADVICE), e);
         }
         if (bytes.limit() < HEADER_BYTES) throw damaged(path, 0, "it is shorter than its header");
         if (bytes.getInt(HEADER_CHECKSUM_AT) != checksum(bytes, 0, HEADER_CHECKSUM_AT, 0))
@@ -163,7 +163,7 @@ final class FileLog implements AutoCloseable {
     }
 
     private static JournalException damaged(Path path, int at, String how) {
-        return new JournalException("journal log %s is damaged at byte %d: %s. Restore it from a backup".formatted(path, at, how));
+        return new JournalException("journal log %s is damaged at byte %d: %s. %s".formatted(path, at, how, JournalException.ADVICE));
     }
 
     private static int checksum(ByteBuffer bytes, int from, int length, long salt) {

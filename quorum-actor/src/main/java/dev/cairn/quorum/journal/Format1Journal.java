@@ -162,6 +162,6 @@ public final class Format1Journal {
     }
 
     private JournalException damaged(String how) {
-        return new JournalException("the journal in %s is damaged: %s. Restore it from a backup".formatted(directory, how));
+        return new JournalException("the journal in %s is damaged: %s. %s".formatted(directory, how, JournalException.ADVICE));
     }
 }

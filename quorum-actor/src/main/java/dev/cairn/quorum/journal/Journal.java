@@ -58,6 +58,12 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
         return settings.slots.isShared() ? RatisJournal.join(settings) : FileJournal.begin(settings);
     }
 
+    /// For the only slot of a volume of format 4, whose server keeps its state on the metadata device. It reads no file, and writes
+    /// one only when the volume gets more slots.
+    public static Journal openWithoutFiles(Settings settings) {
+        return FileJournal.inMemory(settings);
+    }
+
     /// What the journal holds of one writer's stream.
     ///
     /// @param snapshot the latest one, or null

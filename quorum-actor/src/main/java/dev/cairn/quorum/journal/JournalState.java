@@ -154,7 +154,10 @@ final class JournalState {
     /// One change at a time: of two that were made from the same version the second one has to be thought over.
     private Outcome change(SlotTable next) {
         if (next.equals(slots)) return Outcome.DONE;
-        if (next.version() != slots.version() + 1) return Outcome.CONFLICT;
+        // A group that was founded anew begins at the version of its labels, in which all slots are new.
+        boolean follows = next.version() == slots.version() + 1 || next.version() > slots.version() && next.all().stream()
+                .allMatch(slot -> slot.since() > slots.version());
+        if (!follows) return Outcome.CONFLICT;
         slots = next;
         return Outcome.DONE;
     }

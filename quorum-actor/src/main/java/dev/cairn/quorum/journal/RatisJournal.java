@@ -97,9 +97,9 @@ final class RatisJournal extends Journal {
         self = peerId(settings.slot());
         var id = RaftGroupId.valueOf(RaftFiles.groupId(settings.fsid()));
         var all = peers(settings.slots());
-        // The slots of mkfs found the group together, and one that was alone founds it by itself. Whoever comes later says nothing
+        // The slots of mkfs or recover found the group together, and one that was alone founds it by itself. Whoever comes later says nothing
         // before the leader has told him who votes: several who know nothing could take themselves for a majority.
-        group = alone ? RaftGroup.valueOf(id, peer(settings.slot())) : settings.slots().version() == 0 ? RaftGroup.valueOf(id, all) : RaftGroup.valueOf(id);
+        group = alone ? RaftGroup.valueOf(id, peer(settings.slot())) : settings.slots().isFounding() ? RaftGroup.valueOf(id, all) : RaftGroup.valueOf(id);
         keeper = new PeerKeeper(settings, group, () -> later(0, () -> underWay.forEach((answer, message) -> attempt(message, answer))));
     }
 
@@ -158,6 +158,11 @@ final class RatisJournal extends Journal {
         Optional<JournalImage> before;
         try {
             before = FileJournal.leave(settings.directory());
+            if (before.isPresent() && settings.slots().version() > 0 && settings.slots().isFounding() && settings.slots().all().size() > 1) {
+                // They found a new group together, and this slot must not found another one with files from before.
+                FileJournal.left(settings.directory());
+                before = Optional.empty();
+            }
             var own = RaftFiles.directory(settings.directory(), settings.slot());
             for (var directory : RaftFiles.directories(settings.directory())) if (!directory.equals(own)) FileTree.delete(directory);
         } catch (IOException e) {

@@ -89,7 +89,13 @@ final class FormatDesk {
                         .formatted(mount.nodeId, program.version, format));
             }
         }
-        return Optional.empty();
+        long lacking = format >= Formats.V4 && state.journalBlocks().isEmpty() ? JournalSpace.blocksLacking(state) : 0;
+        return lacking > 0 ? Optional.of(noRoomForJournal(lacking)) : Optional.empty();
+    }
+
+    static String noRoomForJournal(long lackingBlocks) {
+        return ("format 4 keeps the journal on the metadata device, which lacks %d blocks of 64 KiB for it; delete something, or enlarge "
+                + "the device and run 'cairn resize DIR'").formatted(lackingBlocks);
     }
 
     private void raiseTo(DecisionDraft draft, int format) {

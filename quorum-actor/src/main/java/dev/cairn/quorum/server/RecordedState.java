@@ -1,18 +1,38 @@
 package dev.cairn.quorum.server;
 
 import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.block.BlockDevice;
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.Formats;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.quorum.journal.Journal;
+import dev.cairn.quorum.journal.JournalException;
+import dev.cairn.quorum.journal.JournalNotes;
+import dev.cairn.quorum.journal.LogScan;
 import dev.cairn.quorum.state.ServerState;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.util.List;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
-/// The server's state of a volume that is not running, read from a slot's journal. Nothing is written.
+/// Reads and replaces the server's state of a volume that is not running. Reading writes nothing.
 public final class RecordedState {
-    /// @param journalDirectory of a slot; of several slots, the one that ran last knows most
-    /// @return null when the journal holds nothing of the volume
-    /// @throws dev.cairn.quorum.journal.JournalException saying which file is damaged
+    private static final Logger LOG = LoggerFactory.getLogger(RecordedState.class);
+    /// More events, seqs, terms and inode groups than a journal can have lost or a slot can be ahead.
+    private static final long EVENTS_SKIPPED = 1L << 32;
+    private static final long SEQS_SKIPPED = 1L << 32;
+    private static final long TERMS_SKIPPED = 1000;
+    private static final long INODE_GROUPS_SKIPPED = 1L << 20;
+
+    private RecordedState() {}
+
+    /// The state in one slot's files. From format 4 on that need not be the volume's state.
+    ///
+    /// @return null when the files hold nothing of the volume
+    /// @throws JournalException saying which file is damaged
     public static ServerState read(Path journalDirectory, long fsid) throws IOException {
         var recorded = Journal.recorded(journalDirectory, fsid, ServerEntity.persistenceId(fsid));
         try {
@@ -25,5 +45,114 @@ public final class RecordedState {
         }
     }
 
-    private RecordedState() {}
+    /// The state in the journal on the metadata device. Needs no labels.
+    ///
+    /// @return null when the devices have no journal
+    /// @throws JournalException.Incomplete when the journal has lost its end
+    public static ServerState read(BlockDevice metadata, BlockDevice data, long fsid) throws DeviceException {
+        var scan = LogScan.of(metadata, data, fsid);
+        return scan.newest().isEmpty() ? null
+                : new JournalChoice(fsid, metadata.name(), Formats.V4, false, true).complete(new ServerState(), scan);
+    }
+
+    /// The newest state of a volume of any format.
+    ///
+    /// @param journalDirectories of slots; they need not exist
+    /// @return null when the volume has never been used
+    /// @throws JournalException when the journal is damaged, missing or older than the devices
+    public static ServerState read(DeviceLabel label, BlockDevice metadata, BlockDevice data, List<Path> journalDirectories)
+            throws IOException {
+        var choice = choice(label, metadata);
+        var scan = choice.needsDevices() ? LogScan.of(metadata, data, label.fsid()) : LogScan.nothing();
+        var fromFiles = choice.needsFiles() ? newestIn(journalDirectories, choice, scan, false) : new ServerState();
+        if (label.journalBorn() && choice.needsFiles() && !fromFiles.initialized() && scan.newest().isEmpty()) {
+            throw new JournalException.Incomplete(
+                    "no journal of this volume was found on this machine; --state names the directory that its node had");
+        }
+        var state = choice.complete(fromFiles, scan);
+        return state.initialized() ? state : null;
+    }
+
+    /// As [#read], but it takes a journal that is old or has lost its end, and passes over damaged files. The state may then refer to
+    /// blocks that have been used again.
+    ///
+    /// @return null when nothing is left
+    public static ServerState readWhatIsLeft(DeviceLabel label, BlockDevice metadata, BlockDevice data, List<Path> journalDirectories)
+            throws IOException {
+        var choice = choice(label, metadata);
+        var scan = LogScan.of(metadata, data, label.fsid());
+        var state = choice.best(newestIn(journalDirectories, choice, scan, true), scan);
+        if (!state.initialized()) return null;
+        if (state.eventNr() >= scan.durableEventNr()) return state;
+        // The lost events have given out names that blocks on the device and objects in tiers still carry.
+        return ServerState.restore(state.snapshot().toBuilder().setSeqEnd(state.seqEnd() + SEQS_SKIPPED)
+                .setTerm(state.term() + TERMS_SKIPPED).setNextInodeGroup(state.nextInodeGroup() + INODE_GROUPS_SKIPPED).build());
+    }
+
+    private static JournalChoice choice(DeviceLabel label, BlockDevice metadata) {
+        return new JournalChoice(label.fsid(), metadata.name(), label.format(), label.slots().isShared(), label.journalBorn());
+    }
+
+    private static ServerState newestIn(List<Path> directories, JournalChoice choice, LogScan scan, boolean skipDamaged)
+            throws IOException {
+        var newest = new ServerState();
+        long termOnDevice = directories.isEmpty() ? 0 : choice.best(newest, scan).term();
+        for (var directory : directories) {
+            try {
+                var state = read(directory, choice.fsid());
+                // The files of a deposed server's slot may end with events that never counted.
+                if (state != null && state.term() >= Math.max(termOnDevice, newest.term())
+                        && (state.term() > newest.term() || state.eventNr() > newest.eventNr())) newest = state;
+            } catch (JournalException e) {
+                if (!skipDamaged) throw e;
+                LOG.warn("the journal in {} is left out: {}", directory, e.getMessage());
+            }
+        }
+        return newest;
+    }
+
+    /// Makes `state` the state of a stopped volume of format 4, without its mounts and merge jobs. A crash leaves the former state or
+    /// this one. What was written to the metadata device before is durable first. The new state's event number is far ahead, so a
+    /// server prefers it to whatever the slots' files hold.
+    public static void replace(BlockDevice metadata, BlockDevice data, ServerState state) throws DeviceException {
+        long fsid = state.geometry().getFsid();
+        var scan = LogScan.of(metadata, data, fsid);
+        long reached = Math.max(scan.durableEventNr(), scan.newest().map(LogScan.Generation::eventNr).orElse(0L));
+        var next = ServerState.restore(state.snapshot().toBuilder().setEventNr(Math.max(state.eventNr(), reached) + EVENTS_SKIPPED).build());
+        for (long rid : state.mounts().keySet()) {
+            apply(next, ServerEvent.newBuilder().setMountGone(
+                    ServerEvent.MountGone.newBuilder().setRid(rid).setCause(ServerEvent.MountGone.Cause.PROCESS_ENDED)));
+        }
+        metadata.flush();
+        write(metadata, data, scan, next);
+        JournalNotes.writeMark(metadata, fsid, next.eventNr());
+        metadata.flush();
+    }
+
+    /// The step of an upgrade to format 4 before the labels change. It writes only to free blocks and to notes that older formats do
+    /// not use, so the volume can still go on as it was.
+    ///
+    /// @param state from the files of the only slot; null if the first server is to write the journal
+    public static void moveToDevices(BlockDevice metadata, BlockDevice data, long fsid, ServerState state) throws DeviceException {
+        // An interrupted upgrade may have left a journal that is out of date by now.
+        JournalNotes.ensureAnchor(metadata, fsid, List.of());
+        JournalNotes.ensureAnchor(data, fsid, List.of());
+        if (state == null) return;
+        long lacking = state.journalBlocks().isEmpty() ? JournalSpace.blocksLacking(state) : 0;
+        if (lacking > 0) throw new DeviceException(metadata.name() + ": " + FormatDesk.noRoomForJournal(lacking));
+        write(metadata, data, LogScan.nothing(), ServerState.restore(state.snapshot()));
+    }
+
+    private static void write(BlockDevice metadata, BlockDevice data, LogScan scan, ServerState state) throws DeviceException {
+        if (state.format() < Formats.V4) {
+            apply(state, ServerEvent.newBuilder().setFormatRaised(ServerEvent.FormatRaised.newBuilder().setFormat(Formats.V4)));
+        }
+        var journal = new DeviceJournal(metadata, data, scan, state, false);
+        journal.add(journal.reserve(state, List.of()));
+        journal.sync(state);
+    }
+
+    private static void apply(ServerState state, ServerEvent.Builder event) {
+        state.apply(event.setNr(state.eventNr() + 1).build());
+    }
 }

@@ -12,6 +12,7 @@ import dev.cairn.quorum.state.MountRecord;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.Total;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.function.LongSupplier;
@@ -113,6 +114,14 @@ public final class ServerCore {
         lastPushes = nowNanos;
         clock.start(nowNanos);
         merges.heardCommit(nowNanos);
+        return draft.take();
+    }
+
+    /// For the first term of a process that has the devices for itself: a mount that has opened them directly has ended. Its node may
+    /// have had another name, if the devices were moved.
+    Decision directMountsEnded() {
+        for (var mount : List.copyOf(state.mounts().values()))
+            if (!mount.served) mounts.gone(draft, mount.rid, ServerEvent.MountGone.Cause.PROCESS_ENDED);
         return draft.take();
     }
 

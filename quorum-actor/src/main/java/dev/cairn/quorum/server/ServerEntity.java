@@ -65,11 +65,12 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
 
     /// @param geometry        as the labels have it
     /// @param devices         hear what the journal says about the volume's size
+    /// @param journalDevices  hold the journal from format 4 on, and its mark before
     /// @param slot            number of the slot that this node takes
     /// @param journalBorn     what the volume's label says: its journal has held the volume's first event
     /// @param markJournalBorn writes that into the label; called on the term's thread once the event is persisted
-    public record Settings(VolumeGeometry geometry, DeviceSizes devices, int slot, boolean journalBorn, Runnable markJournalBorn,
-            Fencing fencing) {
+    public record Settings(VolumeGeometry geometry, DeviceSizes devices, JournalDevices journalDevices, int slot, boolean journalBorn,
+            Runnable markJournalBorn, Fencing fencing) {
         public Settings {
             Objects.requireNonNull(geometry);
             Objects.requireNonNull(devices);

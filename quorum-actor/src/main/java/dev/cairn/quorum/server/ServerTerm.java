@@ -5,6 +5,7 @@ import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.quorum.MessageParts;
+import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.server.ServerStatus.Phase;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.ServerProtocol.FromMount;
@@ -26,6 +27,7 @@ import org.apache.pekko.actor.typed.javadsl.Behaviors;
 import org.apache.pekko.persistence.typed.PersistenceId;
 import org.apache.pekko.persistence.typed.RecoveryCompleted;
 import org.apache.pekko.persistence.typed.SnapshotAdapter;
+import org.apache.pekko.persistence.typed.SnapshotCompleted;
 import org.apache.pekko.persistence.typed.SnapshotFailed;
 import org.apache.pekko.persistence.typed.javadsl.CommandHandler;
 import org.apache.pekko.persistence.typed.javadsl.Effect;
@@ -39,6 +41,9 @@ import org.slf4j.LoggerFactory;
 /// [ServerCore] decides: persist, send, in that order. It ends when persisting fails, since its state then holds
 /// decisions that the journal may lack; the next term begins with what the journal has.
 ///
+/// [TermJournal] says which batches go to the slots' files, and writes them to the metadata device. If the device has a newer state
+/// than the files, the term adopts it first: it persists an event that says nothing, and Pekko's snapshot of it is the new state.
+///
 /// [ServerEntity] gives it one piece of work at a time.
 final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEvent, ServerState> {
     private static final Logger LOG = LoggerFactory.getLogger(ServerTerm.class);
@@ -47,6 +52,8 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     /// Replaying as much takes less than starting a JVM.
     private static final long SNAPSHOT_AFTER_BYTES_MIN = 4 << 20;
     private static final int EVENT_OVERHEAD_BYTES = 100;
+    /// It has the number 0, so a replay passes over it.
+    private static final ServerEvent ADOPTION = ServerEvent.getDefaultInstance();
 
     sealed interface Command extends NoSerializationVerificationNeeded {}
 
@@ -66,6 +73,9 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     /// Where each mount's latest request came from: pushes go there.
     private final Map<Long, ActorRef<ToMount>> mounts = new HashMap<>();
     private final Set<Long> beingFenced = new HashSet<>();
+    private TermJournal journal;
+    /// The state from the device, until this term has made it its own.
+    private ServerState adopted;
     private ServerCore core;
     private long bytesSinceSnapshot;
     private long snapshotBytes;
@@ -109,6 +119,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     @Override
     public EventHandler<ServerState, ServerEvent> eventHandler() {
         return (state, event) -> {
+            if (adopted != null) return adopted;
             state.apply(event);
             bytesSinceSnapshot += event.getSerializedSize() + EVENT_OVERHEAD_BYTES;
             return state;
@@ -117,6 +128,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
 
     @Override
     public boolean shouldSnapshot(ServerState state, ServerEvent event, long sequenceNr) {
+        if (adopted != null) return !journal.isOnDevicesOnly();
         return bytesSinceSnapshot > Math.max(SNAPSHOT_AFTER_BYTES_MIN, snapshotBytes);
     }
 
@@ -144,7 +156,12 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     public SignalHandler<ServerState> signalHandler() {
         return newSignalHandlerBuilder()
                 .onSignal(RecoveryCompleted.class, (_, _) -> context.getSelf().tell(Begin.BEGIN))
+                .onSignal(SnapshotCompleted.class, (_, _) -> {
+                    if (adopted != null) context.getSelf().tell(Begin.BEGIN);
+                })
                 .onSignal(SnapshotFailed.class, (_, failed) -> {
+                    if (adopted != null) throw new JournalException("the slots cannot take over the journal from the metadata device: "
+                            + failed.getFailure().getMessage(), failed.getFailure());
                     snapshotTrouble = Optional.of("the server's snapshot could not be written: "
                             + failed.getFailure().getMessage());
                     LOG.warn(snapshotTrouble.get());
@@ -157,28 +174,57 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         return (state, command) -> switch (command) {
             case Begin _ -> begin(state);
             case Work work -> work(state, work);
-            case Fenced fenced -> fenced(fenced);
+            case Fenced fenced -> fenced(state, fenced);
         };
     }
 
     private Effect<ServerEvent, ServerState> begin(ServerState state) {
-        if (!state.initialized() && journalBorn) {
-            front.tell(new ServerEntity.TermRefused(("the journal of volume %016x is empty, but its label says that it was in "
-                    + "use: the volume's space and files are recorded there, and starting without it would give away blocks "
-                    + "in use. Start the node with the state directory that it had before, or restore it")
-                    .formatted(settings.fsid())));
+        if (journal != null) return startTerm(state);
+        journal = new TermJournal(settings.journalDevices(), settings.fsid(), lease);
+        ServerState newest;
+        try {
+            newest = journal.newest(state, settings.devices().capacity().getFormat(), journalBorn);
+        } catch (JournalException.Incomplete e) {
+            front.tell(new ServerEntity.TermRefused(e.getMessage()));
             return Effect().stop();
         }
+        if (newest == state) return startTerm(state);
+        adopted = newest;
+        if (journal.isOnDevicesOnly()) return Effect().persist(ADOPTION).thenRun(_ -> context.getSelf().tell(Begin.BEGIN));
+        LOG.info("the journal on the metadata device is ahead of the slots' files; the slots take it over");
+        return Effect().persist(ADOPTION);
+    }
+
+    private Effect<ServerEvent, ServerState> startTerm(ServerState state) {
+        adopted = null;
         core = new ServerCore(state, ServerSettings.DEFAULT, settings.devices()::capacity, System::currentTimeMillis);
-        var decision = core.startTerm(settings.geometry(), settings.slot(), System.nanoTime());
+        var started = core.startTerm(settings.geometry(), settings.slot(), System.nanoTime());
+        var decision = journal.isOnDevicesOnly() && !settings.journalDevices().hasServed() ? started.then(core.directMountsEnded()) : started;
         core.leasesOlderBy(lease.sinceFormerAnswers());
-        settings.devices().follow(state.geometry());
-        return Effect().persist(decision.events()).thenRun(begun -> {
+        return record(state, decision, false, () -> {
+            followLabels(state);
             // Before anything is served: a volume that has given away space must not look unborn.
             if (!journalBorn) settings.markJournalBorn().run();
+            settings.journalDevices().noteServing();
             lease.renew();
-            front.tell(new ServerEntity.TermBegan(context.getSelf(), status(begun)));
+            front.tell(new ServerEntity.TermBegan(context.getSelf(), status(state)));
             send(decision.sends());
+        });
+    }
+
+    /// Labels of format 4 promise a journal on the device, so they change only when that has been written.
+    private void followLabels(ServerState state) {
+        settings.devices().follow(state.geometry());
+        journal.labelsFollowed(state);
+    }
+
+    /// Runs `then` when the decision's events are durable.
+    private Effect<ServerEvent, ServerState> record(ServerState state, Decision decision, boolean tick, Runnable then) {
+        var batch = journal.prepare(state, decision.events(), tick);
+        var persisted = batch.isEmpty() || journal.isOnDevicesOnly() ? Effect().none() : Effect().persist(batch);
+        return persisted.thenRun(_ -> {
+            journal.write(state, batch, tick);
+            then.run();
         });
     }
 
@@ -194,7 +240,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         }
         if (work.tick) decision = decision.then(core.tick(now));
         decision.fences().forEach(this::fence);
-        return carryOut(decision, work.tick);
+        return carryOut(state, decision, work.tick);
     }
 
     // A second order for the same mount does no harm: the first may have failed.
@@ -204,7 +250,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
             context.pipeToSelf(settings.fencing().refuse(mount), (_, failure) -> new Fenced(mount, failure));
     }
 
-    private Effect<ServerEvent, ServerState> fenced(Fenced fenced) {
+    private Effect<ServerEvent, ServerState> fenced(ServerState state, Fenced fenced) {
         long rid = fenced.mount.rid();
         beingFenced.remove(rid);
         if (fenced.failure != null) {
@@ -215,20 +261,19 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         var decision = core.shutOut(settings.fencing().shutOut()).then(core.fenced(rid));
         decision.fences().forEach(this::fence);
         if (decision.events().isEmpty()) return Effect().none();
-        return Effect().persist(decision.events()).thenRun(_ -> {
+        return record(state, decision, false, () -> {
             send(decision.sends());
             mounts.remove(rid);
         });
     }
 
-    private Effect<ServerEvent, ServerState> carryOut(Decision decision, boolean tick) {
-        if (decision.events().isEmpty()) return Effect().none().thenRun(state -> done(state, decision, tick));
-        return Effect().persist(decision.events()).thenRun(state -> done(state, decision, tick));
+    private Effect<ServerEvent, ServerState> carryOut(ServerState state, Decision decision, boolean tick) {
+        return record(state, decision, tick, () -> done(state, decision, tick));
     }
 
     private void done(ServerState state, Decision decision, boolean tick) {
         // Before anybody hears of new blocks. A failure ends the term, and the next one begins with this.
-        if (decision.events().stream().anyMatch(event -> event.hasVolumeGrown() || event.hasFormatRaised())) settings.devices().follow(state.geometry());
+        if (decision.events().stream().anyMatch(event -> event.hasVolumeGrown() || event.hasFormatRaised())) followLabels(state);
         send(decision.sends());
         // Nodes and operators ask as well, each time under another name.
         if (mounts.size() > state.mountCount()) mounts.keySet().retainAll(state.mounts().keySet());

@@ -2,6 +2,7 @@ package dev.cairn.quorum.slots;
 
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigFactory;
+import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.link.LinkSettings;
@@ -140,8 +141,9 @@ public final class QuorumNode implements ServerAccess {
         }
 
         // Both take their time in loading classes, on different cores: side by side. The journal is ready first.
-        var opening = CompletableFuture.supplyAsync(() -> Journal.open(new Journal.Settings(settings.journalDirectory, settings.fsid(),
-                settings.self(), settings.slots, JOURNAL_TIMEOUT, settings.labels)),
+        var ofJournal = new Journal.Settings(settings.journalDirectory, settings.fsid(), settings.self(), settings.slots, JOURNAL_TIMEOUT, settings.labels);
+        boolean onDevices = settings.single() && settings.server.geometry().getFormat() >= Formats.V4;
+        var opening = CompletableFuture.supplyAsync(() -> onDevices ? Journal.openWithoutFiles(ofJournal) : Journal.open(ofJournal),
                 task -> Thread.ofPlatform().daemon().name("journal-open").start(task));
         QuorumNode node = null;
         try {
@@ -269,10 +271,11 @@ public final class QuorumNode implements ServerAccess {
         }
     }
 
-    /// Sharding has put the server here, where it cannot read the journal, although the others could serve.
+    /// Sharding has put the server here, where it cannot use the journal, although the others could serve.
     private boolean blocksServer() {
         var seen = quorum;
-        return latest.phase() == Phase.STARTING && latest.problem().isPresent() && seen.isOut(settings.self()) && seen.waitsFor().isEmpty();
+        return latest.phase() == Phase.STARTING && latest.problem().isPresent() && seen.waitsFor().isEmpty()
+                && (seen.isOut(settings.self()) || settings.server.journalDevices().wantAnotherSlot());
     }
 
     private static void checkAddress(QuorumSlot slot, SlotTable others) {

@@ -48,6 +48,7 @@ public final class ServerState {
     private final TreeMap<Long, MergeTask> tasks = new TreeMap<>();
     private long nextJobId = 1;
     private final List<Long> round = new ArrayList<>();
+    private List<Long> journalHeads = List.of();
 
     /// Events carry numbers, and one that was applied already is passed over: [ServerCore] applies its events as it
     /// decides them, and the journal hands them over once more when they have been persisted.
@@ -88,6 +89,7 @@ public final class ServerState {
             case VOLUME_GROWN -> grow(event.getVolumeGrown());
             case FORMAT_RAISED -> geometry = geometry.toBuilder().setFormat(event.getFormatRaised().getFormat()).build();
             case SLOT_NODE_CHANGED -> slotNodes.put(SlotId.of(event.getSlotNodeChanged()), event.getSlotNodeChanged());
+            case JOURNAL_RESIZED -> resizeJournal(event.getJournalResized());
             case CLOCK_REACHED -> clockSeconds = event.getClockReached().getUnixSeconds();
             case SNAPSHOT_CREATED -> snapshots.create(event.getSnapshotCreated(), runs.manifest());
             case SNAPSHOT_DELETED -> snapshots.delete(event.getSnapshotDeleted());
@@ -112,6 +114,15 @@ public final class ServerState {
     private void grow(ServerEvent.VolumeGrown grown) {
         pools.grow(grown.getMetadataBlocks(), grown.getDataBlocks());
         geometry = geometry.toBuilder().setMetadataBlocks(grown.getMetadataBlocks()).setDataBlocks(grown.getDataBlocks()).build();
+    }
+
+    private void resizeJournal(ServerEvent.JournalResized resized) {
+        if (journalHeads.isEmpty()) {
+            pools.join(HolderId.JOURNAL);
+            journalHeads = resized.getHeadsList();
+        }
+        pools.grant(HolderId.JOURNAL, Runs.extents(resized.getAddedList()), List.of());
+        for (var extent : resized.getReleasedList()) pools.returnMetadata(HolderId.JOURNAL, Runs.extent(extent));
     }
 
     private void join(ServerEvent.MountJoined joined) {
@@ -201,6 +212,7 @@ public final class ServerState {
             snapshot.setGeometry(geometry).setMetadataAvail(encode(pools.metadataAvail()))
                     .setMetadataFreed(encode(pools.metadataFreed())).setDataFree(encode(pools.dataFree()));
         if (geometry != null) snapshots.store().ifPresent(snapshot::setVolumeSnapshots);
+        if (!journalHeads.isEmpty()) snapshot.getJournalBuilder().setBlocks(encode(journalBlocks())).addAllHeads(journalHeads);
         for (var mount : mounts.values()) {
             var holder = HolderId.mount(mount.rid);
             var one = ServerSnapshot.MountSnapshot.newBuilder().setRid(mount.rid).setNodeId(mount.nodeId)
@@ -234,6 +246,10 @@ public final class ServerState {
                 made.getDataFirst(), decode(snapshot.getMetadataAvail()), decode(snapshot.getMetadataFreed()),
                 decode(snapshot.getDataFree()));
         state.snapshots = new SnapshotTable(state.pools, snapshot.getVolumeSnapshots());
+        if (snapshot.hasJournal()) {
+            state.journalHeads = snapshot.getJournal().getHeadsList();
+            state.pools.restoreShare(HolderId.JOURNAL, decode(snapshot.getJournal().getBlocks()), new ExtentSet());
+        }
         for (var mount : snapshot.getMountsList()) {
             var record = new MountRecord(mount.getRid(), mount.getNodeId(), mount.getNodeIncarnation(), mount.getServed());
             record.restore(mount.getForgottenNr(), mount.getKeptList());
@@ -331,6 +347,16 @@ public final class ServerState {
         return pools;
     }
 
+    /// The metadata blocks that the journal owns; empty before format 4. The caller does not change the set.
+    public ExtentSet journalBlocks() {
+        return pools.journalBlocks();
+    }
+
+    /// Four of those blocks, which never change: generations of the journal begin there.
+    public List<Long> journalHeads() {
+        return journalHeads;
+    }
+
     public SnapshotTable snapshots() {
         return snapshots;
     }
@@ -382,6 +408,7 @@ public final class ServerState {
         if (geometry == null) return;
         pools.verify(this::placeRuns);
         var holders = pools.holders();
+        holders.remove(HolderId.JOURNAL);
         for (long rid : mounts.keySet()) holders.remove(HolderId.mount(rid));
         for (long job : tasks.keySet()) holders.remove(HolderId.job(job));
         if (!holders.isEmpty()) throw new IllegalStateException("nobody knows " + holders + ", but they hold blocks");

@@ -6,12 +6,14 @@ import com.typesafe.config.ConfigFactory;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.block.TestPorts;
+import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.journal.MemoryLabels;
 import dev.cairn.quorum.server.DeviceSizes;
+import dev.cairn.quorum.server.JournalDevices;
 import dev.cairn.quorum.server.ServerEntity;
 import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.transaction.ServerProtocol;
@@ -52,7 +54,8 @@ final class TestNode implements AutoCloseable {
     }
 
     TestNode(Path directory, boolean journalBorn, MemoryLabels labels, int self, String overrides) {
-        var server = new ServerEntity.Settings(GEOMETRY, new FixedDevices(), self, journalBorn, markedBorn::incrementAndGet,
+        var devices = new JournalDevices(role -> SimulatedDevice.create(role.word(), role.blockBytes(), GEOMETRY.getMetadataBlocks()), () -> 1);
+        var server = new ServerEntity.Settings(GEOMETRY, new FixedDevices(), devices, self, journalBorn, markedBorn::incrementAndGet,
                 _ -> CompletableFuture.completedFuture(null));
         var config = ConfigFactory.parseString(overrides);
         node = QuorumNode.start(new QuorumNode.Settings(server, labels.read(), labels, directory, config), QuorumNode.startMounts(config));

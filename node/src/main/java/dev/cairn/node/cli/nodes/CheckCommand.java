@@ -8,10 +8,8 @@ import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.proto.CheckReport;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.function.Function;
 import picocli.CommandLine.Command;
@@ -63,19 +61,6 @@ final class CheckCommand extends StateCommand.Printing {
         if (!(config.volume() instanceof NodeConfig.Devices(var meta, var data)))
             throw new CommandFailure("the devices are at " + config.volume().source() + ": check the volume there");
         return offline(meta, data, _ -> List.of(state().journal()));
-    }
-
-    private List<Path> journals(String fsid) {
-        var journals = new ArrayList<Path>(List.of(state().journal()));
-        var mounted = environment().volumeState(fsid);
-        if (stateOption != null || !Files.isDirectory(mounted)) return journals;
-        journals.add(new StateDirectory(mounted).journal());
-        try (var slots = Files.newDirectoryStream(mounted, "slot-*")) {
-            slots.forEach(slot -> journals.add(new StateDirectory(slot).journal()));
-        } catch (IOException e) {
-            throw new CommandFailure("cannot look for the volume's journal: " + e, e);
-        }
-        return journals;
     }
 
     private CheckReport offline(Path meta, Path data, Function<String, List<Path>> journals) throws IOException {

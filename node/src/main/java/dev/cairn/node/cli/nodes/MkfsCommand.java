@@ -51,7 +51,7 @@ final class MkfsCommand extends Cairn.Subcommand {
     @Option(names = "--compliance", description = "Not even root can end or shorten a retention: see 'cairn retain --help'.")
     boolean compliance;
 
-    @Option(names = "--format", paramLabel = "NR", description = "2 makes a volume that Cairn 0.1 can use too. Default: the newest format.")
+    @Option(names = "--format", paramLabel = "NR", description = "2 makes a volume that Cairn 0.1 can use too, 3 one for Cairn 0.2. Default: the newest format.")
     int format = Formats.NEWEST;
 
     @Option(names = "--json", description = "Print JSON.")

@@ -38,6 +38,8 @@ record NewVolume(Environment environment, StateDirectory state) {
             if (!Files.exists(state.dataImage()))
                 throw new CommandFailure(state.metaImage() + " is there but not " + state.dataImage() + ": restore it, or move the other file away to make a new volume");
             environment.err().printf("cairn up: %s has lost its configuration; writing a new one%n", state.metaImage());
+        } else if (Files.exists(state.dataImage()) && !Files.exists(state.dir().resolve("meta.img.new"))) {
+            throw new CommandFailure(state.dataImage() + " is there but not " + state.metaImage() + ": restore it, or move the other file away to make a new volume");
         } else {
             format(metaSize, dataSize);
         }

@@ -8,7 +8,7 @@ public final class NodeCommands {
     public static final List<Class<? extends Cairn.Subcommand>> ALL = List.of(
             UpCommand.class, DownCommand.class, StatusCommand.class, MkfsCommand.class, NodeCommand.class, MountCommand.class,
             UmountCommand.class, CheckCommand.class, ScrubCommand.class, RecountCommand.class, ResizeCommand.class, FenceCommand.class,
-            QuorumCommand.class, UpgradeCommand.class, SecretCommand.class);
+            QuorumCommand.class, UpgradeCommand.class, RecoverCommand.class, SecretCommand.class);
 
     private NodeCommands() {}
 }

@@ -3,6 +3,7 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.node.Advice;
 import dev.cairn.node.Condition;
 import dev.cairn.node.Format1Conversion;
+import dev.cairn.node.NodeConfig;
 import dev.cairn.node.NodeStatus;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.CommandFailure;
@@ -118,7 +119,7 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
     }
 
     private Advice advice() {
-        return environment.advice().withState(state.dir());
+        return environment.advice().of(NodeConfig.load(state.config()));
     }
 
     private String whyNotReady() {
@@ -134,7 +135,7 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
     private String whyItEnded(Process process) {
         var log = " (its log: " + state.log() + ")";
         var failure = state.failure();
-        if (failure.isPresent()) return failure.get() + log;
+        if (failure.isPresent()) return advice().complete(failure.get()) + log;
         return "the node ended" + (process == null ? "" : " with " + process.exitValue()) + " before it was usable" + log;
     }
 

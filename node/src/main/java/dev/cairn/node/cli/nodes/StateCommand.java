@@ -6,7 +6,9 @@ import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import picocli.CommandLine.Option;
 
@@ -30,6 +32,20 @@ abstract class StateCommand extends Cairn.Subcommand {
         var volume = Relocation.forWriting(state().config()).volume();
         if (volume instanceof NodeConfig.Devices devices) return devices;
         throw new CommandFailure("the devices are at " + volume.source() + ": run the command there");
+    }
+
+    /// Where this machine may have journals of the volume.
+    List<Path> journals(String fsid) {
+        var journals = new ArrayList<Path>(List.of(state().journal()));
+        var mounted = environment().volumeState(fsid);
+        if (stateOption != null || !Files.isDirectory(mounted)) return journals;
+        journals.add(new StateDirectory(mounted).journal());
+        try (var slots = Files.newDirectoryStream(mounted, "slot-*")) {
+            slots.forEach(slot -> journals.add(new StateDirectory(slot).journal()));
+        } catch (IOException e) {
+            throw new CommandFailure("cannot look for the volume's journal: " + e, e);
+        }
+        return journals;
     }
 
     @Override

@@ -139,6 +139,6 @@ final class UpCommand extends StateCommand {
         print("metrics    http://%s/metrics", running.http());
         print("status     %s", commandLine("status"));
         print("stop       %s", commandLine("down"));
-        print("files      %s (volume, log, journal; node pid %d)", state.dir(), running.pid());
+        print("files      %s (volume, log; node pid %d)", state.dir(), running.pid());
     }
 }

@@ -1,0 +1,68 @@
+package dev.cairn.block;
+
+import java.lang.foreign.Arena;
+import java.nio.ByteBuffer;
+import java.nio.charset.StandardCharsets;
+import java.util.Optional;
+import java.util.zip.CRC32C;
+
+/// A few bytes at a fixed place in the [LabelArea]. Programs that do not know a note ignore it. Big-endian:
+///
+///      0  u64  magic     the last character is the version
+///      8  u64  fsid      a note of an earlier volume on this device does not count
+///     16       content   defined by the note's owner, padded with zeros
+///    508  u32  checksum  CRC32C of bytes 0 to 507
+///
+/// A note fits in the smallest sector that disks have, so a power cut does not tear it. It is written as 4 KiB.
+public enum LabelNote {
+    /// Where the journal begins. Both devices have it.
+    JOURNAL_ANCHOR("CAIRNJA1", 68),
+    /// Which machine has the devices of a volume with one slot: see [DeviceClaim].
+    CLAIM("CAIRNCL1", 132),
+    /// How far the journal has come.
+    JOURNAL_MARK("CAIRNJM1", 252);
+
+    private static final int BYTES = 4096;
+    private static final int CONTENT_AT = 16;
+    private static final int CHECKSUM_AT = 508;
+
+    private final long magic;
+    private final long byteOffset;
+
+    LabelNote(String magic, long offsetKiB) {
+        this.magic = ByteBuffer.wrap(magic.getBytes(StandardCharsets.US_ASCII)).getLong();
+        byteOffset = offsetKiB * 1024;
+    }
+
+    /// A buffer for the content of a note.
+    public static ByteBuffer content() {
+        return ByteBuffer.allocate(CHECKSUM_AT - CONTENT_AT);
+    }
+
+    /// Reads past the page cache. The result is empty if the volume has no such note, or the note is damaged.
+    public Optional<ByteBuffer> read(BlockDevice device, long fsid) throws DeviceException {
+        var sector = Arena.ofAuto().allocate(BYTES, BYTES);
+        device.readUncached(byteOffset, sector);
+        var bytes = sector.asByteBuffer();
+        if (bytes.getLong() != magic || bytes.getLong() != fsid || bytes.getInt(CHECKSUM_AT) != checksum(bytes)) {
+            return Optional.empty();
+        }
+        return Optional.of(bytes.slice(CONTENT_AT, CHECKSUM_AT - CONTENT_AT));
+    }
+
+    /// Does not flush the device.
+    ///
+    /// @param content from [#content]
+    public void write(BlockDevice device, long fsid, ByteBuffer content) throws DeviceException {
+        var sector = Arena.ofAuto().allocate(BYTES, BYTES);
+        var bytes = sector.asByteBuffer().putLong(magic).putLong(fsid).put(content.duplicate().flip());
+        bytes.putInt(CHECKSUM_AT, checksum(bytes));
+        device.write(byteOffset, sector);
+    }
+
+    private static int checksum(ByteBuffer bytes) {
+        var crc = new CRC32C();
+        crc.update(bytes.slice(0, CHECKSUM_AT));
+        return (int) crc.getValue();
+    }
+}

@@ -1,0 +1,62 @@
+package dev.cairn.quorum.server;
+
+import dev.cairn.block.BlockDevice;
+import dev.cairn.block.DeviceLabel.Role;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Function;
+import java.util.function.IntSupplier;
+
+/// The devices as the server's terms on one node use them for the journal, and what those terms must know of each other.
+public final class JournalDevices {
+    /// What one term may use.
+    record OfTerm(BlockDevice metadata, BlockDevice data) {}
+
+    private final Function<Role, BlockDevice> devices;
+    private final IntSupplier slotCount;
+    private final AtomicLong terms = new AtomicLong();
+    private final ExecutorService thread = new ThreadPoolExecutor(0, 1, 1, TimeUnit.MINUTES, new LinkedBlockingQueue<>(),
+            Thread.ofPlatform().daemon().name("cairn-journal-io").factory());
+    private volatile boolean served;
+    private volatile boolean failing;
+
+    /// @param devices   may block until the node has opened them
+    /// @param slotCount of the volume, as the labels have it now
+    public JournalDevices(Function<Role, BlockDevice> devices, IntSupplier slotCount) {
+        this.devices = devices;
+        this.slotCount = slotCount;
+    }
+
+    OfTerm beginTerm(AnswerLease lease) {
+        long term = terms.incrementAndGet();
+        failing = false;
+        Function<Role, BlockDevice> guarded = lease == AnswerLease.ALWAYS ? devices
+                : devices.andThen(device -> new LeasedDevice(device, lease, () -> terms.get() == term, thread));
+        return new OfTerm(guarded.apply(Role.METADATA), guarded.apply(Role.DATA));
+    }
+
+    boolean hasSeveralSlots() {
+        return slotCount.getAsInt() > 1;
+    }
+
+    /// Whether a term has begun to serve in this process.
+    boolean hasServed() {
+        return served;
+    }
+
+    void noteServing() {
+        served = true;
+    }
+
+    void noteFailure() {
+        failing = true;
+    }
+
+    /// Whether the latest term has ended because this node cannot use the devices, and another slot could try.
+    public boolean wantAnotherSlot() {
+        return failing && hasSeveralSlots();
+    }
+}
