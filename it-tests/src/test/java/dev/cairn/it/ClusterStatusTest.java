@@ -108,7 +108,8 @@ class ClusterStatusTest {
             assertThat(cluster.getConditionsList()).extracting(ClusterCondition::getName).containsExactly("slot-down");
         });
         assertThat(cairn("status", "--state", state("guest")).out()).contains("health     warning", "has the server",
-                "2 at 127.0.0.3:%d, MISSING, node m2".formatted(port), "slot-down: ", "the newest is monday", "ago on m2: ");
+                "2 at 127.0.0.3:%d, MISSING, node m2".formatted(port), "slot-down: ", "the newest is monday", "ago on m2: ",
+                "On the machine of m2, ", " up --state %s %s' starts slot 2".formatted(state("m2"), dir("m2")));
         assertThat(get("guest", "/metrics"))
                 .contains(slotUp(2) + " 0.0", "cairn_condition{name=\"slot-down\",severity=\"warning\"} 1.0");
         assertThat(new Chromium(http("guest"), 1200, 900).document())

@@ -47,6 +47,7 @@ final class ClusterWatch implements AutoCloseable {
     private final LocalVolume volume;
     private final VolumeHealth health;
     private final Supplier<NodeStatus> status;
+    private final Supplier<Advice> advice;
     private final NodeSummaries summaries;
     private final LastScrub lastScrub;
     private final ScheduledExecutorService clock =
@@ -59,10 +60,11 @@ final class ClusterWatch implements AutoCloseable {
     private CompletableFuture<Void> readingTiers = CompletableFuture.completedFuture(null);
     private boolean closed;
 
-    ClusterWatch(LocalVolume volume, VolumeHealth health, Supplier<NodeStatus> status) {
+    ClusterWatch(LocalVolume volume, VolumeHealth health, Supplier<NodeStatus> status, Supplier<Advice> advice) {
         this.volume = volume;
         this.health = health;
         this.status = status;
+        this.advice = advice;
         summaries = volume.exchange().summaries();
         lastScrub = new LastScrub(volume.config.state().resolve("last-scrub-" + volume.devices().label().fsidText() + ".json"), disk);
     }
@@ -99,7 +101,7 @@ final class ClusterWatch implements AutoCloseable {
     }
 
     /// This node's report with all that the slots, the server and the other nodes say.
-    NodeReport.Builder look(Advice advice) {
+    NodeReport.Builder look() {
         long askedNanos = System.nanoTime();
         await(refresh(), ANSWER_WITHIN);
         var own = status.get().report();
@@ -108,7 +110,8 @@ final class ClusterWatch implements AutoCloseable {
                 new ServerAnswer(heard.seen, Duration.ofNanos(System.nanoTime() - heard.atNanos), heard.atNanos - askedNanos >= 0));
         var report = own.toBuilder().addAllSlots(health.slots());
         answer.filter(ServerAnswer::current).ifPresent(current -> health.describe(report, current.seen()));
-        var view = new ClusterView(summaries.nodeId(), advice.complete(report).build(), volume.slotTable().all(), summaries.all(), answer);
+        advice.get().complete(report);
+        var view = new ClusterView(summaries.nodeId(), report.build(), volume.slotTable().all(), summaries.all(), answer);
         return report.setCluster(view.report());
     }
 
@@ -122,7 +125,7 @@ final class ClusterWatch implements AutoCloseable {
         var summary = NodeSummary.newBuilder().setVersion(own.getVersion()).addAllMounts(own.getMountsList())
                 .addAllConditions(own.getConditionsList());
         if (volume.server().slots().isPresent()) {
-            summary.setSlot(own.getSlot()).addAllSlots(health.slots());
+            summary.setSlot(own.getSlot()).addAllSlots(health.slots()).setStartCommand(advice.get().command("up --state STATE DIR"));
         }
         long nowSeconds = Instant.now().getEpochSecond();
         volume.mounted().ifPresent(mount -> {

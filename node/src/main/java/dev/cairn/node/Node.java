@@ -61,7 +61,7 @@ final class Node implements AutoCloseable {
             var volume = LocalVolume.open(config, state, node.meters, node::ended);
             node.volume = volume;
             LOG.info("volume {} on {}, {}", volume.devices().label().fsidText(), config.volume().source(), volume.server().where());
-            node.cluster = new ClusterWatch(volume, new VolumeHealth(volume, node.meters), node::status);
+            node.cluster = new ClusterWatch(volume, new VolumeHealth(volume, node.meters), node::status, node::advice);
             node.cluster.start();
             new NodeMetrics(node).bind();
             node.history.start();
@@ -207,7 +207,7 @@ final class Node implements AutoCloseable {
     /// The [#status], and what slots, server and other nodes say of the whole volume.
     NodeReport report() {
         var watching = cluster;
-        return watching == null ? status().report() : watching.look(advice()).build();
+        return watching == null ? status().report() : watching.look().build();
     }
 
     /// Completes the commands in what this node says.

@@ -3,6 +3,7 @@ package dev.cairn.node.cluster;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.node.Condition.Name;
 import dev.cairn.node.text.Ages;
+import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ClusterMount;
 import dev.cairn.proto.ClusterNode;
 import dev.cairn.proto.ClusterReport;
@@ -41,7 +42,9 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
 
     public ClusterReport report() {
         var report = ClusterReport.newBuilder().setNode(self).setServerAnswers(serverAnswers())
-                .addAllSlots(slots()).addAllMounts(mounts()).addAllConditions(ClusterConditions.of(self, own, current().toList()));
+                .addAllSlots(slots()).addAllMounts(mounts());
+        ClusterConditions.of(self, own, current().toList())
+                .forEach(found -> report.addConditions(withStarts(found, report.getSlotsList())));
         report.addAllNodes(nodes(report));
         server.map(ServerAnswer::seen).filter(MountsSeen::hasSnapshots).map(MountsSeen::getSnapshots).ifPresent(report::setSnapshots);
         summary(self).filter(NodeSummary::hasLastScrub).map(NodeSummary::getLastScrub).ifPresent(report::setLastScrub);
@@ -86,6 +89,18 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
         return summaries.stream().filter(summary -> summary.hasSlot() && summary.getSlot() == nr
                         && summary.getSlotsList().stream().anyMatch(slot -> slot.getNr() == nr && slot.getAddress().equals(address)))
                 .min(Comparator.comparingLong(NodeSummary::getAgeMillis)).map(NodeSummary::getNode).orElse("");
+    }
+
+    /// Only a slot's own node knows its paths, so the command that starts it comes from its last summary.
+    private ClusterCondition withStarts(ClusterCondition found, List<ClusterSlot> slots) {
+        if (!found.getName().equals(Name.SLOT_DOWN.text()) && !found.getName().equals(Name.SLOTS_MISSING.text())) {
+            return found;
+        }
+        var starts = slots.stream().filter(slot -> slot.getState().equals("down")).flatMap(slot -> summary(slot.getNode()).stream())
+                .filter(node -> !NodeSummaries.isCurrent(node))
+                .map(node -> ". On the machine of %s, '%s' starts slot %d"
+                        .formatted(node.getNode(), node.getStartCommand(), node.getSlot()));
+        return found.toBuilder().setAction(starts.reduce(found.getAction(), String::concat)).build();
     }
 
     private List<ClusterMount> mounts() {
@@ -170,14 +185,13 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
         if (own.getSlotsCount() == 0) {
             unknown.add("no slot reports to this node, so the state of the slots is unknown");
         }
-        for (var node : report.getNodesList()) {
-            if (node.getState().equals("stale")) {
-                unknown.add("node %s last reported %s ago, so its waits and conditions are unknown"
-                        .formatted(node.getNode(), Ages.text(Duration.ofMillis(node.getReportAgeMillis()))));
-            } else if (node.getState().equals("unknown")) {
-                unknown.add("node %s has not reported its waits and conditions: it is starting, or it or its slot runs Cairn 0.2 or older"
-                        .formatted(node.getNode()));
-            }
+        report.getNodesList().stream().filter(node -> node.getState().equals("stale"))
+                .forEach(node -> unknown.add("node %s last reported %s ago, so its waits and conditions are unknown"
+                        .formatted(node.getNode(), Ages.text(Duration.ofMillis(node.getReportAgeMillis())))));
+        var unheard = report.getNodesList().stream().filter(node -> node.getState().equals("unknown")).map(ClusterNode::getNode).toList();
+        if (!unheard.isEmpty()) {
+            unknown.add("no report has come from %s, so the waits and conditions there are unknown; reports do not pass nodes of Cairn 0.2"
+                    .formatted(String.join(", ", unheard)));
         }
         return unknown;
     }

@@ -53,7 +53,7 @@ class ClusterViewTest {
         assertThat(report.getHealth()).isEqualTo("ok");
         assertThat(report.getMountsList()).extracting(ClusterMount::getNode, ClusterMount::getState).containsExactly(tuple("b", "serving"));
         assertThat(report.getSlotsList()).extracting(ClusterSlot::getState).containsExactly("unknown");
-        assertThat(report.getUnknownList()).hasSize(2).anyMatch(text -> text.startsWith("node b has not reported"));
+        assertThat(report.getUnknownList()).hasSize(2).anyMatch(text -> text.startsWith("no report has come from b,"));
         assertThat(metrics(report)).doesNotContain("cairn_slot_up", "cairn_snapshots");
     }
 
