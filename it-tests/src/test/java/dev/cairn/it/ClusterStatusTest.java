@@ -3,6 +3,7 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.tuple;
 
+import dev.cairn.node.Advice;
 import dev.cairn.node.text.Json;
 import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ClusterMount;
@@ -20,6 +21,8 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
@@ -55,6 +58,7 @@ class ClusterStatusTest {
             dropsAMountThatHasEnded();
             showsASlotThatIsDown();
             saysWhatIsUnknownWithoutAMajority();
+            printsTheCommandThatBringsTheSlotBack();
         }
     }
 
@@ -88,8 +92,8 @@ class ClusterStatusTest {
             });
         }
         var rid = report("m1").getMounts(0).getRid();
-        assertThat(get("guest", "/status")).contains("\"rid_hex\": \"" + rid + "\"");
-        var metrics = get("guest", "/metrics");
+        Awaitility.await().atMost(LIMIT).until(() -> get("guest", "/status").contains("\"rid_hex\": \"" + rid + "\""));
+        var metrics = awaitMetrics("guest");
         assertThat(metrics).contains(slotUp(2) + " 1.0", "cairn_mount_serving{node=\"m1\",rid=\"" + rid + "\"} 1.0", "cairn_snapshots 1.0");
         var ours = Files.write(scratch.dir.resolve("metrics"),
                 metrics.lines().filter(line -> line.matches("(# \\w+ )?cairn_(slot|mount|node|last)_.*")).toList());
@@ -99,7 +103,7 @@ class ClusterStatusTest {
     private void dropsAMountThatHasEnded() throws IOException {
         cairn("umount", dir("m2")).orFail();
         await("m0", cluster -> assertThat(cluster.getMountsList()).extracting(ClusterMount::getNode).containsExactly("guest", "m0", "m1"));
-        assertThat(get("m0", "/metrics")).contains("cairn_mount_locks{node=\"m1\"").doesNotContain("cairn_mount_locks{node=\"m2\"");
+        assertThat(awaitMetrics("m0")).contains("cairn_mount_locks{node=\"m1\"").doesNotContain("cairn_mount_locks{node=\"m2\"");
     }
 
     private void showsASlotThatIsDown() throws IOException {
@@ -108,8 +112,7 @@ class ClusterStatusTest {
             assertThat(cluster.getConditionsList()).extracting(ClusterCondition::getName).containsExactly("slot-down");
         });
         assertThat(cairn("status", "--state", state("guest")).out()).contains("health     warning", "has the server",
-                "2 at 127.0.0.3:%d, MISSING, node m2".formatted(port), "slot-down: ", "the newest is monday", "ago on m2: ",
-                "On the machine of m2, ", " up --state %s %s' starts slot 2".formatted(state("m2"), dir("m2")));
+                "2 at 127.0.0.3:%d, MISSING, node m2".formatted(port), "slot-down: ", "the newest is monday", "ago on m2: ");
         assertThat(get("guest", "/metrics"))
                 .contains(slotUp(2) + " 0.0", "cairn_condition{name=\"slot-down\",severity=\"warning\"} 1.0");
         assertThat(new Chromium(http("guest"), 1200, 900).document())
@@ -140,6 +143,19 @@ class ClusterStatusTest {
         } finally {
             signal("m1", "CONT");
         }
+    }
+
+    private void printsTheCommandThatBringsTheSlotBack() {
+        Callable<Optional<String>> look = () -> report("guest").getCluster().getConditionsList().stream().map(ClusterCondition::getAction)
+                .filter(action -> action.contains("On the machine of m2, ")).findFirst();
+        var remedy = Awaitility.await().atMost(LIMIT).until(look, Optional::isPresent).orElseThrow();
+        TestVolume.typed(Advice.commandsIn(remedy).getLast()).orFail();
+        await("guest", cluster -> assertThat(cluster.getSlotsList()).extracting(ClusterSlot::getState).containsExactly("up", "up", "up"));
+    }
+
+    /// A busy machine's server may miss one scrape.
+    private String awaitMetrics(String node) {
+        return Awaitility.await().atMost(LIMIT).until(() -> get(node, "/metrics"), text -> text.contains("cairn_server_answers 1.0"));
     }
 
     private String slotUp(int nr) {

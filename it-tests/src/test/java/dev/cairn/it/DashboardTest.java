@@ -77,7 +77,8 @@ class DashboardTest {
             assertThat(prometheus.firing("CairnEnospcAnswered", "kind=\"metadata\"")).isFalse();
             assertThat(volume.df("data", "free")).as("free as ENOSPC is answered").isZero();
             agree(prometheus);
-            evaluate(prometheus);
+            // A scrape during which the server was slow lacks the series that come from the server.
+            Awaitility.await().atMost(SOON).untilAsserted(() -> evaluate(prometheus));
             empty("data");
             clears(prometheus, "data");
             assertThat(volume.df("data", "free")).as("free after deleting").isEqualTo(freeBefore);

@@ -2,8 +2,8 @@ package dev.cairn.node;
 
 import dev.cairn.node.cluster.ClusterView;
 import dev.cairn.node.cluster.ClusterView.ServerAnswer;
+import dev.cairn.node.cluster.CommittedTiers;
 import dev.cairn.node.cluster.LastScrub;
-import dev.cairn.node.tier.CommittedTiers;
 import dev.cairn.proto.MountWait;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NodeReport;
@@ -48,6 +48,7 @@ final class ClusterWatch implements AutoCloseable {
     private final VolumeHealth health;
     private final Supplier<NodeStatus> status;
     private final Supplier<Advice> advice;
+    private final String howToStart;
     private final NodeSummaries summaries;
     private final LastScrub lastScrub;
     private final ScheduledExecutorService clock =
@@ -65,6 +66,8 @@ final class ClusterWatch implements AutoCloseable {
         this.health = health;
         this.status = status;
         this.advice = advice;
+        howToStart = new StateDirectory(volume.config.state()).howToStartService()
+                .orElse("'cairn up --state STATE DIR' starts slot " + volume.config.slot().orElse(0));
         summaries = volume.exchange().summaries();
         lastScrub = new LastScrub(volume.config.state().resolve("last-scrub-" + volume.devices().label().fsidText() + ".json"), disk);
     }
@@ -125,7 +128,7 @@ final class ClusterWatch implements AutoCloseable {
         var summary = NodeSummary.newBuilder().setVersion(own.getVersion()).addAllMounts(own.getMountsList())
                 .addAllConditions(own.getConditionsList());
         if (volume.server().slots().isPresent()) {
-            summary.setSlot(own.getSlot()).addAllSlots(health.slots()).setStartCommand(advice.get().command("up --state STATE DIR"));
+            summary.setSlot(own.getSlot()).addAllSlots(health.slots()).setHowToStart(advice.get().complete(howToStart));
         }
         long nowSeconds = Instant.now().getEpochSecond();
         volume.mounted().ifPresent(mount -> {

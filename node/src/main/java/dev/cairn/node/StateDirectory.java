@@ -20,10 +20,12 @@ import java.time.Duration;
 import java.util.HexFormat;
 import java.util.Optional;
 import java.util.concurrent.locks.LockSupport;
+import java.util.regex.Pattern;
 
 /// What one node keeps between its starts, and how other processes find it while it runs.
 /// docs/configuration.md lists the files.
 public record StateDirectory(Path dir) {
+    private static final Pattern SERVICE = Pattern.compile("/etc/cairn/([\\w.-]+)\\.conf");
     private static final SecureRandom RANDOM = new SecureRandom();
     private static final HexFormat HEX = HexFormat.of();
 
@@ -69,6 +71,16 @@ public record StateDirectory(Path dir) {
         } catch (IOException none) {
             return Optional.empty();
         }
+    }
+
+    /// How to start a node that `cairn node` runs. `up` would start it beside its service manager, and with old settings.
+    public Optional<String> howToStartService() {
+        return origin().map(config -> {
+            var service = SERVICE.matcher(config.toString());
+            var command = "'cairn node %s'".formatted(Advice.quote(config));
+            return service.matches() ? "start it with 'systemctl start cairn@%s', which runs %s".formatted(service.group(1), command)
+                    : "start its service, or run " + command;
+        });
     }
 
     /// @param file empty: `node.conf` is the configuration itself

@@ -98,8 +98,7 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
         }
         var starts = slots.stream().filter(slot -> slot.getState().equals("down")).flatMap(slot -> summary(slot.getNode()).stream())
                 .filter(node -> !NodeSummaries.isCurrent(node))
-                .map(node -> ". On the machine of %s, '%s' starts slot %d"
-                        .formatted(node.getNode(), node.getStartCommand(), node.getSlot()));
+                .map(node -> ". On the machine of %s, %s".formatted(node.getNode(), node.getHowToStart()));
         return found.toBuilder().setAction(starts.reduce(found.getAction(), String::concat)).build();
     }
 

@@ -29,7 +29,8 @@ public record TierDirectory(Path path) {
     static final int INDEX_MAX = 255;
     /// An empty file that tiers of older versions lack: see [PolicyValues]. Older agents would refuse a new setting in the policy.
     private static final String STRICT = "strict-policy";
-    static final Pattern IDENTITY = Pattern.compile("identity\\.([a-z0-9-]+)\\.([0-9]{1,3})");
+    /// The name of the file that has a tier's name and number.
+    public static final Pattern IDENTITY = Pattern.compile("identity\\.([a-z0-9-]+)\\.([0-9]{1,3})");
 
     /// @param dir any directory of a mounted volume
     public static TierDirectory of(Path dir, String name) throws IOException {

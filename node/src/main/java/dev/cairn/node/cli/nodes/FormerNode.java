@@ -1,7 +1,6 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.linux.MountTable;
-import dev.cairn.node.Advice;
 import dev.cairn.node.MountPoints;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
@@ -10,12 +9,9 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
-import java.util.regex.Pattern;
 
 /// Keeps `cairn up` from putting an empty volume in the place of one that programs expect at a directory.
 record FormerNode(MountPoints mountPoints, MountTable mounted) {
-    private static final Pattern SERVICE = Pattern.compile("/etc/cairn/([\\w.-]+)\\.conf");
-
     /// For `up` without `--state`: the node that had the directory, unless that is the default one or there is none.
     ///
     /// @throws CommandFailure when another volume belongs there and its node cannot be found
@@ -60,15 +56,5 @@ record FormerNode(MountPoints mountPoints, MountTable mounted) {
 
     private static boolean isFor(StateDirectory state, Path dir) {
         return state.exists() && NodeConfig.load(state.config()).mounts().stream().anyMatch(mount -> mount.dir().equals(dir));
-    }
-
-    /// How to start a node that `cairn node` runs. `up` would start it beside its service manager, and with old settings.
-    static Optional<String> howToStart(StateDirectory state) {
-        return state.origin().map(config -> {
-            var service = SERVICE.matcher(config.toString());
-            var command = "'cairn node %s'".formatted(Advice.quote(config));
-            return service.matches() ? "start it with 'systemctl start cairn@%s', which runs %s".formatted(service.group(1), command)
-                    : "start its service, or run " + command;
-        });
     }
 }

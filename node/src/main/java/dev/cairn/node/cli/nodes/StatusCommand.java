@@ -55,7 +55,7 @@ final class StatusCommand extends StateCommand.Printing {
 
     private static String howToStart(StateDirectory state) {
         if (!state.exists()) return "check the path, or make a volume with 'cairn up --state STATE DIR', where DIR is its mount point";
-        return state.nodeAlive() ? Condition.Name.STARTING.action : FormerNode.howToStart(state).orElse(Condition.Name.NOT_RUNNING.action);
+        return state.nodeAlive() ? Condition.Name.STARTING.action : state.howToStartService().orElse(Condition.Name.NOT_RUNNING.action);
     }
 
     private static String whyNotRunning(StateDirectory state) {

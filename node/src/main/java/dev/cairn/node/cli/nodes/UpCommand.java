@@ -76,7 +76,7 @@ final class UpCommand extends StateCommand {
         var config = Relocation.settle(state.config(), progress());
         StaleMounts.release(environment(), progress());
         if (!state.nodeAlive()) {
-            FormerNode.howToStart(state).ifPresent(how -> {
+            state.howToStartService().ifPresent(how -> {
                 throw new CommandFailure("the node in " + state.dir() + " has a configuration file of its own: " + how);
             });
             // What a killed node left mounted at another directory would stay for ever: nobody starts there again.

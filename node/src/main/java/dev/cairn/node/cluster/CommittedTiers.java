@@ -1,0 +1,44 @@
+package dev.cairn.node.cluster;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.feed.Listing;
+import dev.cairn.node.tier.TierDirectory;
+import dev.cairn.transaction.items.Items;
+import java.util.List;
+import java.util.Optional;
+import java.util.OptionalInt;
+
+/// Lists the volume's tiers from committed items. Unlike [TierDirectory] it takes no locks, so it neither waits for a silent mount nor
+/// makes the server give one up.
+public final class CommittedTiers {
+    /// More than there can be tiers, and more than a tier has files.
+    private static final int ENTRIES_MAX = 1024;
+
+    /// @param index its number; empty for a tier of format 2 that no newer agent has served yet
+    public record Listed(String name, OptionalInt index) {}
+
+    private CommittedTiers() {}
+
+    public static List<Listed> list(Items items) {
+        var tiers = find(items, Inode.ROOT_INO, ".cairn").flatMap(hidden -> find(items, hidden, "tiers"));
+        return tiers.stream().flatMap(dir -> Listing.first(items, dir, ENTRIES_MAX).stream())
+                .filter(tier -> find(items, tier.ino(), "policy.conf").isPresent())
+                .map(tier -> new Listed(text(tier), index(items, tier))).toList();
+    }
+
+    private static OptionalInt index(Items items, Listing.Name tier) {
+        return Listing.first(items, tier.ino(), ENTRIES_MAX).stream().map(file -> TierDirectory.IDENTITY.matcher(text(file)))
+                .filter(match -> match.matches() && match.group(1).equals(text(tier)))
+                .mapToInt(match -> Integer.parseInt(match.group(2))).findFirst();
+    }
+
+    private static Optional<Long> find(Items items, long dir, String name) {
+        return Listing.find(items, dir, name.getBytes(UTF_8));
+    }
+
+    private static String text(Listing.Name name) {
+        return new String(name.bytes(), UTF_8);
+    }
+}
