@@ -8,6 +8,7 @@ import java.nio.ByteBuffer;
 import java.nio.CharBuffer;
 import java.nio.file.Path;
 import java.util.HexFormat;
+import java.util.stream.Collectors;
 
 /// Converts file names between bytes, strings and paths without loss.
 ///
@@ -16,6 +17,7 @@ import java.util.HexFormat;
 public final class FileNames {
     private static final int ESCAPE = 0xdc00;
     private static final char REPLACEMENT = 0xfffd;
+    private static final String PLAIN_IN_SHELL = "/._-+:,@%";
     private static final Path ROOT = Path.of("/");
     /// `toUri` calls stat. Below this path that fails at once, and touches no mount.
     private static final Path NOWHERE = Path.of("/dev/null");
@@ -84,6 +86,22 @@ public final class FileNames {
 
     public static Path path(byte[] bytes) {
         return path(text(bytes));
+    }
+
+    /// Makes one word for the shell, with backslashes instead of quotes.
+    public static String shellWord(String text) {
+        return text.codePoints().mapToObj(FileNames::quoted).collect(Collectors.joining());
+    }
+
+    private static String quoted(int codePoint) {
+        var text = Character.toString(codePoint);
+        if (Character.isLetterOrDigit(codePoint) || PLAIN_IN_SHELL.contains(text)) {
+            return text;
+        }
+        if (codePoint >= ' ' && codePoint <= '~') {
+            return "\\" + text;
+        }
+        return "$'" + HexFormat.of().withPrefix("\\x").formatHex(bytes(text)) + "'";
     }
 
     private static boolean isEscape(int codePoint) {

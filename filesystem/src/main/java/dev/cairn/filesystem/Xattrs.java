@@ -231,6 +231,10 @@ public final class Xattrs {
         return Arrays.copyOfRange(all, NAME_AT + name.length, all.length);
     }
 
+    public static boolean hasCapability(Tx tx, Inode inode) {
+        return find(tx, inode, CAPABILITY) != null;
+    }
+
     /// New contents or a new owner take capabilities away, as they do set-user-id.
     public static void dropCapability(Tx tx, Inode inode) {
         var place = find(tx, inode, CAPABILITY);

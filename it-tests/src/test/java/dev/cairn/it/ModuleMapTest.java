@@ -128,17 +128,19 @@ class ModuleMapTest {
     @Test
     void packages_of_the_node_know_only_those_below_them() {
         Architectures.layeredArchitecture().consideringOnlyDependenciesInLayers()
+                .layer("trust").definedBy("dev.cairn.node.trust")
                 .layer("text").definedBy("dev.cairn.node.text")
                 .layer("client").definedBy("dev.cairn.node.client")
                 .layer("store").definedBy("dev.cairn.node.tier.store")
                 .layer("tier").definedBy("dev.cairn.node.tier")
                 .layer("scrub").definedBy("dev.cairn.node.scrub")
                 .layer("node").definedBy("dev.cairn.node", "dev.cairn.node.cli..")
-                .whereLayer("text").mayNotAccessAnyLayer()
+                .whereLayer("trust").mayNotAccessAnyLayer()
+                .whereLayer("text").mayOnlyAccessLayers("trust")
                 .whereLayer("client").mayNotAccessAnyLayer()
-                .whereLayer("store").mayOnlyAccessLayers("text", "client")
-                .whereLayer("tier").mayOnlyAccessLayers("text", "client", "store")
-                .whereLayer("scrub").mayOnlyAccessLayers("text", "client", "store", "tier")
+                .whereLayer("store").mayOnlyAccessLayers("trust", "text", "client")
+                .whereLayer("tier").mayOnlyAccessLayers("trust", "text", "client", "store")
+                .whereLayer("scrub").mayOnlyAccessLayers("trust", "text", "client", "store", "tier")
                 .check(classes);
     }
 }

@@ -46,12 +46,17 @@ class OrdinaryUserTest {
                     "$0" up --meta-size 256M --data-size 256M mnt
                     echo mine > mnt/file; "$0" sync mnt; stat -c "owner %u %g" mnt/file
                     "$0" status; "$0" stat mnt/file
+                    "$0" find mnt -name file; "$0" snapshot create s mnt; chmod 700 mnt/.snapshots
+                    if unshare --user --map-root-user true; then
+                        unshare --user --map-root-user "$0" find mnt && exit 1
+                    fi
                     "$0" down
                     test ! -e mnt/file
                     "$0" up mnt; echo "content $(cat mnt/file)"; "$0" down
                     """);
             assertThat(ran.code()).as("%s %s", ran.out(), ran.err()).isZero();
-            assertThat(ran.out()).contains("owner 65534 65534", "health     ok", "data_seq", "content mine", "stopped; everything is committed");
+            assertThat(ran.out()).contains("owner 65534 65534", "health     ok", "data_seq", "mnt/file", "content mine",
+                    "stopped; everything is committed");
         }
     }
 

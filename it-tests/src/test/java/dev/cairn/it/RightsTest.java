@@ -29,7 +29,27 @@ class RightsTest {
     }
 
     private static void play(String story) {
-        TestVolume.program(Duration.ofMinutes(2), "bash", "rights.sh", TestVolume.launcher(), volume.mount, volume.state, story).orFail();
+        play(story, "");
+    }
+
+    private static void play(String story, Object argument) {
+        TestVolume.program(Duration.ofMinutes(2), "bash", "rights.sh", TestVolume.launcher(), volume.mount, volume.state, story, argument)
+                .orFail();
+    }
+
+    @Test
+    void uid_0_without_capabilities_is_refused() {
+        play("container");
+    }
+
+    @Test
+    void a_node_refuses_a_secret_or_fence_command_that_others_could_have_written() throws IOException {
+        play("untrusted_files", Scratch.freePort());
+    }
+
+    @Test
+    void names_stay_text_in_arguments_logs_and_terminals() {
+        play("names");
     }
 
     @Test

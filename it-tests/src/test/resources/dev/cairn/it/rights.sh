@@ -1,4 +1,4 @@
-# rights.sh CAIRN MOUNT STATE STORY: what users, containers and clients without a token get from a mounted volume. Run it as root.
+# rights.sh CAIRN MOUNT STATE STORY [ARGUMENT]: what users, containers and clients without a token get from a mounted volume. Run it as root.
 set -eEuo pipefail
 launcher=$1 mount=$2 state=$3 work=${3%/*}
 trap 'echo "line $LINENO failed: $BASH_COMMAND" >&2; tail -n 12 "$work/out" "$state/node.log" | tr -cd "[:print:]\n" | tail -c 3000 >&2' ERR
@@ -27,6 +27,7 @@ print(answer.status, answer.read().decode())' "$state/running.json" "$@"; }
 
 # damage NAME: makes a file, flips one of its bits on the device, and lets a reader find that.
 damage() {
+    soon says 0 "^200 " get /health
     head -c 4096 /dev/urandom > "$work/contents"
     cp "$work/contents" "$mount/$1"
     sync "$mount/$1"
@@ -35,6 +36,49 @@ device = mmap.mmap(os.open(sys.argv[1], os.O_RDWR), 0)
 device[device.find(open(sys.argv[2], "rb").read())] ^= 8
 device.flush()' "$state/data.img" "$work/contents"
     says 1 'Input/output error' dd if="$mount/$1" iflag=direct bs=4096 status=none
+}
+
+container() {
+    mkdir "$mount/given"
+    echo text > "$mount/given/file"
+    local without_capabilities=(setpriv --bounding-set=-all --inh-caps=-all "$launcher")
+    says 1 'uid 0 counts only with CAP_SYS_ADMIN' "${without_capabilities[@]}" ino-path 1 "$mount/given"
+    says 1 'not permitted' "${without_capabilities[@]}" release -V 1 "$mount/given/file"
+    says 1 'not permitted' "${without_capabilities[@]}" walk-inodes meta_seq 0 -1 "$mount/given"
+    says 1 'not permitted' unshare --user --map-root-user "$launcher" find "$mount/given"
+    says 0 data_version "${without_capabilities[@]}" stat "$mount/given/file"
+    # Real root stays root in a pid namespace below the node's.
+    says 0 given/file unshare --pid --fork --mount-proc "$launcher" find "$mount/given"
+}
+
+untrusted_files() {
+    local slot=127.0.0.1:$1
+    mkdir -m 777 "$work/open"
+    mkdir "$work/second"
+    cp "$state/secret" "$work/open/secret"
+    says 1 'secret is not trusted' cairn mount -f -o "secret=$work/open/secret,state=$work/second-state" "$slot:/" "$work/second"
+    says 1 'fence is not trusted' \
+        cairn mount -f -o "secret=$state/secret,fence=$work/open/fence,state=$work/second-state" "$slot:/" "$work/second"
+}
+
+on_terminal() { python3 -c 'import os, pty, sys; sys.exit(os.waitstatus_to_exitcode(pty.spawn(sys.argv[1:])))' "$launcher" "$@"; }
+
+names() {
+    mkdir "$mount/names"
+    cd "$mount/names"
+    echo other > x
+    echo text > @x
+    says 0 ' @x$' cairn sum -- @x
+
+    local name=$'a\nforged\e[2J' escaped='a\\nforged\\u001b\[2J'
+    damage "names/$name"
+    soon says 0 "$escaped" cat "$state/node.log"
+    but_not '^forged'
+    says 0 "$escaped" on_terminal find .
+    says 1 'gone\\u001b\[2J' on_terminal stat $'gone\e[2J'
+    says 0 '^\}' on_terminal df --json
+    [ "$(cairn find . -name 'a*')" = "./$name" ]
+    rm "$name"
 }
 
 http_port() {
@@ -64,4 +108,4 @@ assert descriptors() < before + 280, descriptors()' "$state/running.json"
     soon says 0 '^200 ' get /status
 }
 
-"$4"
+"${@:4}"

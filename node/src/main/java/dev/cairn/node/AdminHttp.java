@@ -6,6 +6,7 @@ import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
 import dev.cairn.node.scrub.Scrubber;
 import dev.cairn.node.text.Json;
+import dev.cairn.node.text.Redaction;
 import dev.cairn.proto.OrderReply;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotChange;

@@ -4,13 +4,11 @@ import dev.cairn.linux.FileNames;
 import dev.cairn.proto.NodeReport;
 import java.nio.file.Path;
 import java.util.HashMap;
-import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.regex.MatchResult;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
-import java.util.stream.Collectors;
 
 /// Completes the commands in a message, so that the reader can run them as they are printed.
 ///
@@ -32,7 +30,6 @@ public record Advice(String program, Map<String, String> values) {
     private static final Pattern COMMAND = Pattern.compile("'cairn( (?:[^'\\\\$]++|\\\\.|\\$'[^']*+')*+)'");
     /// A quoted value has a backslash before each space and equals sign, so a part of it is never taken for a word.
     private static final Pattern WORD = Pattern.compile("(?<=[^\\\\][ =])(DIR|STATE|META|DATA)(?=[ ,]|$)");
-    private static final String PLAIN = "/._-+:,@%";
 
     public Advice {
         values = Map.copyOf(values);
@@ -95,17 +92,6 @@ public record Advice(String program, Map<String, String> values) {
 
     /// Makes one word for the shell. It uses backslashes, because the whole command stands in single quotes.
     public static String quote(String word) {
-        return word.codePoints().mapToObj(Advice::quoted).collect(Collectors.joining());
-    }
-
-    private static String quoted(int codePoint) {
-        var text = Character.toString(codePoint);
-        if (Character.isLetterOrDigit(codePoint) || PLAIN.contains(text)) {
-            return text;
-        }
-        if (codePoint >= ' ' && codePoint <= '~') {
-            return "\\" + text;
-        }
-        return "$'" + HexFormat.of().withPrefix("\\x").formatHex(FileNames.bytes(text)) + "'";
+        return FileNames.shellWord(word);
     }
 }

@@ -67,7 +67,7 @@ final class LocalMount {
                     new FuseSession.Locks(client.listener(), client.mount()::leaseEndNanos, volume.devices().label().exclusive()));
             var session = FuseSession.start(settings, client.mount(), meters,
                     _ -> made.thenAccept(self -> self.sessionEnded(onEnd)));
-            var scrubber = Scrubber.open(client.mount(), mount.readOnly(), volume.scrubState(), meters);
+            var scrubber = Scrubber.open(client.mount(), session::isReadOnly, volume.scrubState(), meters);
             session.onDamage(damage -> scrubber.suspect(damage.ino(), damage.offset()));
             var self = new LocalMount(mount, client, session, scrubber, meters, before);
             made.complete(self);

@@ -2,25 +2,44 @@ package dev.cairn.node;
 
 import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.LoggerContext;
-import ch.qos.logback.classic.encoder.PatternLayoutEncoder;
+import ch.qos.logback.classic.PatternLayout;
 import ch.qos.logback.classic.spi.Configurator;
 import ch.qos.logback.classic.spi.ILoggingEvent;
+import ch.qos.logback.classic.spi.ThrowableProxyUtil;
 import ch.qos.logback.core.ConsoleAppender;
+import ch.qos.logback.core.encoder.LayoutWrappingEncoder;
 import ch.qos.logback.core.spi.ContextAwareBase;
+import dev.cairn.node.text.Printable;
 import org.slf4j.LoggerFactory;
 
 /// One readable line for each event, on standard error. The libraries below us speak only when something is wrong; Cairn
 /// itself says the few things that an operator wants to find afterwards. Found by logback through META-INF/services: in
 /// code because an XML file costs a tenth of a second at every start.
 public final class LogSetup extends ContextAwareBase implements Configurator {
-    private static final String LINE = "%d{yyyy-MM-dd HH:mm:ss.SSS} %-5level %logger{0} %msg%n";
+    private static final String LINE = "%d{yyyy-MM-dd HH:mm:ss.SSS} %-5level %logger{0} %msg%nopex";
+
+    /// Messages have file names, which must not be able to forge a line. So only an event begins at the left margin.
+    private static final class PrintableLayout extends PatternLayout {
+        @Override
+        public String doLayout(ILoggingEvent event) {
+            var text = new StringBuilder(Printable.of(super.doLayout(event))).append('\n');
+            if (event.getThrowableProxy() != null)
+                ThrowableProxyUtil.asString(event.getThrowableProxy()).lines()
+                        .forEach(line -> text.append("    ").append(Printable.of(line.replace("\t", "    "))).append('\n'));
+            return text.toString();
+        }
+    }
 
     @Override
     public ExecutionStatus configure(LoggerContext context) {
         if (System.getProperty("logback.configurationFile") != null) return ExecutionStatus.INVOKE_NEXT_IF_ANY;
-        var encoder = new PatternLayoutEncoder();
+        var layout = new PrintableLayout();
+        layout.setContext(context);
+        layout.setPattern(LINE);
+        layout.start();
+        var encoder = new LayoutWrappingEncoder<ILoggingEvent>();
         encoder.setContext(context);
-        encoder.setPattern(LINE);
+        encoder.setLayout(layout);
         encoder.start();
         var console = new ConsoleAppender<ILoggingEvent>();
         console.setContext(context);

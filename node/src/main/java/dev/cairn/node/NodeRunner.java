@@ -2,6 +2,7 @@ package dev.cairn.node;
 
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.ServiceCalls;
+import dev.cairn.node.trust.TrustedPath;
 import java.io.IOException;
 import java.nio.channels.FileLock;
 import java.time.Duration;
@@ -49,6 +50,7 @@ public final class NodeRunner {
             state.withdraw();    // of a node that was killed
             state.clearFailure();
             try {
+                requireTrusted(config);
                 nodes.register(pid, config.state());
             } catch (IOException e) {
                 state.reportFailure(describe(e));
@@ -71,6 +73,11 @@ public final class NodeRunner {
         } catch (IOException e) {
             throw new NodeConfig.Invalid(Advice.NONE.of(config).complete(describe(e)), e);
         }
+    }
+
+    private static void requireTrusted(NodeConfig config) throws IOException {
+        if (config.volume() instanceof NodeConfig.Served served) TrustedPath.require(served.secret());
+        if (config.fence().isPresent()) TrustedPath.requireCommand(config.fence().get());
     }
 
     // Both times, because a busy machine makes the first one long and only the second one is ours.

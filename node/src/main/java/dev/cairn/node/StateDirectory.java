@@ -1,6 +1,7 @@
 package dev.cairn.node;
 
 import dev.cairn.node.text.Json;
+import dev.cairn.node.trust.TrustedPath;
 import dev.cairn.proto.RunningNode;
 import dev.cairn.quorum.journal.FileTree;
 import java.io.IOException;
@@ -18,6 +19,7 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.HexFormat;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.locks.LockSupport;
 import java.util.regex.Pattern;
@@ -52,11 +54,18 @@ public record StateDirectory(Path dir) {
         return dir.resolve("data.img");
     }
 
-    /// Makes it, for its owner alone, when it does not exist.
+    /// Makes it, for its owner alone, when it does not exist. Refuses one that somebody else could have written or replaced.
     public void create() throws IOException {
-        if (Files.isDirectory(dir)) return;
-        if (dir.getParent() != null) Files.createDirectories(dir.getParent());
-        Files.createDirectories(dir, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+        var ownerOnly = PosixFilePermissions.fromString("rwx------");
+        if (!Files.isDirectory(dir)) {
+            Files.createDirectories(dir.toAbsolutePath().getParent(), PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwxr-xr-x")));
+            Files.createDirectories(dir, PosixFilePermissions.asFileAttribute(ownerOnly));
+        }
+        TrustedPath.requireWithEntries(dir, List.of("node.conf", "node.log", "journal", "token", "secret"));
+        // A directory that mkdir(1) has made for the node would show the journal to every user.
+        try (var entries = Files.list(dir)) {
+            if (entries.findAny().isEmpty() && ThisUser.owns(dir)) Files.setPosixFilePermissions(dir, ownerOnly);
+        }
     }
 
     /// Replaces `node.conf`, whole or not at all.

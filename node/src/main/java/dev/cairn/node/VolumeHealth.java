@@ -4,6 +4,7 @@ import dev.cairn.block.Formats;
 import dev.cairn.node.Condition.Name;
 import dev.cairn.node.cluster.ClusterConditions;
 import dev.cairn.node.text.Bytes;
+import dev.cairn.node.text.Redaction;
 import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NodeReport;

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.node.text.Json;
+import dev.cairn.node.text.Redaction;
 import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.proto.Damage;

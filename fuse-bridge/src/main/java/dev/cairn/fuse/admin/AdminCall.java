@@ -4,9 +4,9 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.fuse.calls.Call;
 import dev.cairn.fuse.calls.Ioctls;
+import dev.cairn.fuse.calls.Privileges;
 import dev.cairn.fuse.calls.Request;
 import dev.cairn.fuse.wire.FuseProtocol;
-import dev.cairn.linux.Libc;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.transaction.Errno;
@@ -86,8 +86,17 @@ public final class AdminCall implements Call {
                 && !asked.hasGetReplyPart())
             throw new Refusal(Errno.EINVAL, "this directory only lists the snapshots; name one of them, or the mount");
         if (request.isInSnapshot() && row.ioctl() == Ioctls.ARCHIVE) throw new Refusal(Errno.EROFS, "a snapshot cannot be changed");
-        if (row.who() == AdminTable.Who.ROOT && request.buffer.uid() != 0) throw new Refusal(Errno.EPERM, "only root may do this");
+        if (row.who() == AdminTable.Who.ROOT && !Privileges.isRoot(request.buffer)) throw notPermitted("root");
         if (row.who() == AdminTable.Who.OPERATOR || asked.getIno() != 0) requireOperator();
+        if (AdminTable.changes(asked.getBodyCase()) && request.calls.readOnlyMounts.isUsedBy(request))
+            throw new Refusal(Errno.EROFS, "the mount is read-only; use a writable one");
+    }
+
+    Refusal notPermitted(String allowed) {
+        var why = "only " + allowed + " may do this";
+        if (request.buffer.pid() == 0) why += ", and the node cannot see this process: run both in one pid namespace";
+        else if (request.buffer.uid() == 0) why += ", and uid 0 counts only with CAP_SYS_ADMIN in the node's user namespace";
+        return new Refusal(Errno.EPERM, why);
     }
 
     private void commit() {
@@ -100,11 +109,11 @@ public final class AdminCall implements Call {
 
     /// Root, and the user who runs the node.
     boolean isOperator() {
-        return request.buffer.uid() == 0 || request.buffer.uid() == Libc.effectiveUid();
+        return Privileges.isOperator(request.buffer);
     }
 
     void requireOperator() {
-        if (!isOperator()) throw new Refusal(Errno.EPERM, "only root and the node's user may do this");
+        if (!isOperator()) throw notPermitted("root and the node's user");
     }
 
     /// The inode that is meant.

@@ -5,6 +5,7 @@ import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.MessageLite;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Digests;
+import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.Retention;
@@ -14,6 +15,7 @@ import dev.cairn.filesystem.data.SharedBlocks;
 import dev.cairn.filesystem.feed.Indexes;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Page;
+import dev.cairn.fuse.calls.Privileges;
 import dev.cairn.fuse.calls.Program;
 import dev.cairn.fuse.calls.Snapshots;
 import dev.cairn.proto.AdminReply;
@@ -58,6 +60,9 @@ final class AdminQueries {
     }
 
     static void walkInodes(AdminCall call, AdminReply.Builder reply) {
+        // The index has all inodes of the volume, so it is not for a container that was given one directory.
+        if (call.request.buffer.node() != Inode.ROOT_INO && !call.isOperator())
+            throw call.notPermitted("root, the node's user and those who name the volume's root directory");
         var walk = call.asked.getWalkInodes();
         if (walk.getIndex() != InodeIndex.META_SEQ && walk.getIndex() != InodeIndex.DATA_SEQ)
             throw new AdminCall.Refusal(Errno.EINVAL, "there is no such index");
@@ -170,7 +175,7 @@ final class AdminQueries {
     /// Root sees all counts, others their own and those of projects.
     static void totals(AdminCall call, AdminReply.Builder reply) {
         var caller = call.request.buffer;
-        var groups = caller.uid() == 0 ? null : Program.groups(caller.pid());
+        var groups = Privileges.isRoot(caller) ? null : Program.groups(caller.pid());
         var totals = call.run(OperationKind.STATFS, tx -> {
             // What was done before the question, on any machine, is counted then.
             tx.horizon();

@@ -71,7 +71,7 @@ final class AdminScans {
     static void sumTree(AdminCall call, AdminReply.Builder reply) {
         int uid = call.request.buffer.uid();
         if (!call.isOperator() && uid != call.run(OperationKind.GETATTR, tx -> Attributes.get(tx, call.ino())).uid)
-            throw new AdminCall.Refusal(Errno.EPERM, "only root and the directory's owner may do this");
+            throw call.notPermitted("root and the directory's owner");
         scan(call, OperationKind.SUM_TREE, true, view -> reply.setSumTree(TreeUsage.sum(view.items, call.ino())));
     }
 

@@ -17,12 +17,21 @@ import java.util.function.BiConsumer;
 /// Every admin request: the ioctl that carries it, who may make it, and what it does. The command line and the mount read the same row.
 final class AdminTable {
     /// OPERATOR is root and the node's user. Paths and searches are not for anyone, since they lead through directories that the caller
-    /// may not be able to search. FUSE does not tell capabilities, so uid 0 stands for them.
+    /// may not be able to search. [dev.cairn.fuse.calls.Privileges] says who counts as root.
     enum Who { ANYONE, OPERATOR, ROOT }
 
     record Row(int ioctl, Who who, BiConsumer<AdminCall, AdminReply.Builder> handler) {}
 
     private AdminTable() {}
+
+    /// Whether a read-only mount refuses the request. An agent's requests count: others would wait for work that it cannot do there.
+    static boolean changes(AdminRequest.BodyCase request) {
+        return switch (request) {
+            case SYNC_MOUNT, BRING_CONTENTS, READ_BLOCK, LIST_WAITS -> false;
+            case CHANGE_SNAPSHOTS -> true;
+            default -> row(request).ioctl == ORDER || row(request).ioctl == ARCHIVE;
+        };
+    }
 
     static Row row(AdminRequest.BodyCase request) {
         return switch (request) {

@@ -66,6 +66,8 @@ public final class Calls implements RequestHandler {
     final Submitter submitter;
     /// Reading moves access times, as with relatime.
     final AccessTimes accessTimes;
+    public final ReadOnlyMounts readOnlyMounts;
+    final StickyBit stickyBit = new StickyBit();
     public final Durability durability;
     public final KernelCache kernelCache;
     final FuseMetrics metrics;
@@ -113,6 +115,7 @@ public final class Calls implements RequestHandler {
         this.submitter = submitter;
         this.admin = admin;
         accessTimes = new AccessTimes(settings.mount(), settings.options(), mounted);
+        readOnlyMounts = new ReadOnlyMounts(settings);
         durability = Durability.of(settings.options());
         this.kernelCache = kernelCache;
         this.cpuLatency = cpuLatency;

@@ -56,7 +56,7 @@ public final class Ioctls {
                 var inode = Attributes.get(tx, r.node());
                 if (r.argU32(IOCTL_BYTES + FLAGS_AT) != (inode.isDirectory() ? INHERITS_X : 0)) throw Errno.EOPNOTSUPP.failure();
                 long project = Integer.toUnsignedLong(r.argU32(IOCTL_BYTES + PROJECT_AT));
-                if (project != inode.project && r.uid() != 0) throw Errno.EPERM.failure();
+                if (project != inode.project && !Privileges.isRoot(r)) throw Errno.EPERM.failure();
                 Attributes.setProject(tx, new long[] {r.node()}, project);
                 reply(r, 0, 0, 0);
             }

@@ -3,6 +3,7 @@ package dev.cairn.fuse.calls;
 import static dev.cairn.fuse.wire.FuseProtocol.CLOSE_BYTES;
 import static dev.cairn.fuse.wire.FuseProtocol.CLOSE_HANDLE;
 import static dev.cairn.fuse.wire.FuseProtocol.DIRECT_IO_ALLOW_MMAP;
+import static dev.cairn.fuse.wire.FuseProtocol.FMODE_EXEC;
 import static dev.cairn.fuse.wire.FuseProtocol.FOPEN_DIRECT_IO;
 import static dev.cairn.fuse.wire.FuseProtocol.FOPEN_KEEP_CACHE;
 import static dev.cairn.fuse.wire.FuseProtocol.FOPEN_NOFLUSH;
@@ -21,6 +22,7 @@ import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.Retention;
+import dev.cairn.filesystem.Xattrs;
 import dev.cairn.fuse.cache.FileHandles.OpenFile;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
@@ -66,6 +68,8 @@ final class OpenCall implements Call {
         Calls calls = request.calls;
         boolean writes = (flags & O_ACCMODE) != O_RDONLY;
         if (writes && request.isInSnapshot()) throw Errno.EROFS.failure();
+        // A program that was removed for a flaw must not go on giving privileges. Its bits stay visible, so backups and restores keep them.
+        if (request.isInSnapshot() && (flags & FMODE_EXEC) != 0 && givesPrivileges(tx, inode)) throw Errno.EACCES.failure();
         boolean retained = !request.isInSnapshot() && Retention.holds(tx, inode);
         if (writes && retained) throw Errno.EPERM.failure();
         int openedAs = directIo(calls, inode, flags);
@@ -76,6 +80,11 @@ final class OpenCall implements Call {
         if ((flags & O_ACCMODE) != O_RDWR && !calls.has(POSIX_LOCKS)) openedAs |= FOPEN_NOFLUSH;
         request.buffer.replyOpened(openedAs);
         return new OpenFile(node, flags, openedAs);
+    }
+
+    private static boolean givesPrivileges(Tx tx, Inode inode) {
+        int setgid = Inode.S_ISGID | Inode.S_IXGRP;
+        return (inode.mode & Inode.S_ISUID) != 0 || (inode.mode & setgid) == setgid || Xattrs.hasCapability(tx, inode);
     }
 
     private static int directIo(Calls calls, Inode inode, int flags) {

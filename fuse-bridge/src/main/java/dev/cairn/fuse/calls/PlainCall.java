@@ -21,7 +21,7 @@ import dev.cairn.transaction.mount.Operation.Hold;
 
 /// What one call of the file system answers: names and attributes. The table from opcode to that call is [#kindOf] and [#attempt].
 final class PlainCall implements Call {
-    private static final int O_EXCL = 0200, O_TRUNC = 01000, STICKY = 01000, MAY_READ = 4, MAY_WRITE = 2;
+    private static final int O_EXCL = 0200, O_TRUNC = 01000, MAY_READ = 4, MAY_WRITE = 2;
 
     private final Request request;
     private final Calls calls;
@@ -39,6 +39,8 @@ final class PlainCall implements Call {
     private boolean absent;
     private boolean created;
     private OpenFile opened;
+    /// Not null: the attempt removes what the sticky bit may protect.
+    private StickyBit.Removal doubtful;
     /// The inodes in the reply are counted as known to the kernel.
     private boolean counted;
 
@@ -57,9 +59,7 @@ final class PlainCall implements Call {
         boolean durable = calls.durability.wants(buffer.opcode(), kind.hold() != Hold.READ);
         if (durable) request.mayWait();
         if (kind == OperationKind.READLINK) calls.accessTimes.read(request, kind, this::attempt, _ -> done());
-        else
-            do request.run(kind, this::attempt, _ -> done());
-            while (outcome == Outcome.AGAIN);
+        else runToEnd();
         if (moved != 0) calls.kernelCache.listingChanged(moved);
         if (movedBack != 0) calls.kernelCache.listingChanged(movedBack);
         if (absent) replyAbsent();
@@ -67,6 +67,16 @@ final class PlainCall implements Call {
             if (durable) request.commit();
         } catch (Errno.Failure e) {
             takeBack();
+            throw e;
+        }
+    }
+
+    private void runToEnd() {
+        try {
+            do request.run(kind, this::attempt, _ -> done());
+            while (outcome == Outcome.AGAIN);
+        } catch (Errno.Failure e) {
+            if (doubtful != null && e.errno() == Errno.ESTALE) calls.stickyBit.sendBack(doubtful);
             throw e;
         }
     }
@@ -114,7 +124,9 @@ final class PlainCall implements Call {
         outcome = Outcome.DONE;
         linked = unlinked = truncated = moved = movedBack = 0;
         absent = created = false;
+        doubtful = null;
         buffer.clearReply();
+        RootNames.requireMayChange(buffer);
         long node = buffer.node();
         // Not when it was asked for: since then it may have waited long. Whoever reads what was there before, and later looks for
         // what has changed since, must find it.
@@ -159,8 +171,8 @@ final class PlainCall implements Call {
                 linked = inode.ino;
                 buffer.replyEntryOfOld(inode);
             }
-            case UNLINK -> lost(Namespace.unlink(tx, node, buffer.name(0), now));
-            case RMDIR -> lost(Namespace.rmdir(tx, node, buffer.name(0), now));
+            case UNLINK -> removed(tx, Namespace.unlink(tx, node, buffer.name(0), now));
+            case RMDIR -> removed(tx, Namespace.rmdir(tx, node, buffer.name(0), now));
             case RENAME -> rename(tx, RENAME_BYTES, 0, false);
             case RENAME2 -> {
                 buffer.need(RENAME2_BYTES);
@@ -221,7 +233,7 @@ final class PlainCall implements Call {
     private int plainlyAllowed(Tx tx, Inode inode) {
         if (inode.uid == buffer.uid()) return inode.mode >> 6;
         // The kernel judges ACLs and fs.protected_regular.
-        if (inode.xattrs > 0 || (Attributes.get(tx, buffer.node()).mode & STICKY) != 0) return 0;
+        if (inode.xattrs > 0 || StickyBit.isSet(tx, buffer.node())) return 0;
         return inode.gid == buffer.gid() ? inode.mode >> 3 : inode.mode >> 3 & inode.mode;
     }
 
@@ -267,6 +279,11 @@ final class PlainCall implements Call {
         long fromDir = buffer.node(), toDir = buffer.argU64(RENAME_NEW_DIR);
         var replaced = Namespace.rename(tx, fromDir, from, toDir, to, flags, new Creator(buffer.uid(), buffer.gid(), 0, acls), now);
         if (replaced != null) lost(replaced);
+        if (calls.settings.cache().shared() && (StickyBit.isSet(tx, fromDir) || toDir != fromDir && StickyBit.isSet(tx, toDir))) {
+            var target = (flags & Flags.RENAME_EXCHANGE) != 0 ? Namespace.lookup(tx, fromDir, from) : replaced;
+            requireJudged(StickyBit.ifProtected(buffer, tx, fromDir, Namespace.lookup(tx, toDir, to)),
+                    StickyBit.ifProtected(buffer, tx, toDir, target));
+        }
         if (toDir == fromDir) return;
         moved = directoryNumber(Namespace.lookup(tx, toDir, to));
         if ((flags & Flags.RENAME_EXCHANGE) != 0) movedBack = directoryNumber(Namespace.lookup(tx, fromDir, from));
@@ -276,6 +293,18 @@ final class PlainCall implements Call {
 
     private static long directoryNumber(Inode inode) {
         return inode.isDirectory() ? inode.ino : 0;
+    }
+
+    private void removed(Tx tx, Inode inode) {
+        lost(inode);
+        if (calls.settings.cache().shared()) requireJudged(StickyBit.ifProtected(buffer, tx, buffer.node(), inode), 0);
+    }
+
+    /// ESTALE undoes the attempt: see [StickyBit].
+    private void requireJudged(long source, long target) {
+        if (source == 0 && target == 0) return;
+        doubtful = new StickyBit.Removal(buffer.uid(), buffer.pid(), source, target);
+        if (!calls.stickyBit.wasSentBack(doubtful)) throw Errno.ESTALE.failure();
     }
 
     private void lost(Inode inode) {
@@ -311,6 +340,7 @@ final class PlainCall implements Call {
             }
             default -> {}
         }
+        if (doubtful != null) calls.stickyBit.done(doubtful);
         if (linked != 0) calls.known.linked(linked);
         if (unlinked != 0 && calls.known.unlinked(unlinked)) calls.reclaimer.delete(unlinked);
         if (truncated != 0) calls.reclaimer.truncate(truncated);

@@ -10,8 +10,8 @@ import static dev.cairn.fuse.wire.FuseProtocol.READ;
 import static dev.cairn.fuse.wire.FuseProtocol.WRITE;
 import static dev.cairn.fuse.wire.FuseProtocol.isOneWay;
 
-import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.values.KillPriv;
 import dev.cairn.filesystem.values.Offline;
 import dev.cairn.filesystem.values.Sizes;
@@ -20,6 +20,7 @@ import dev.cairn.fuse.transport.ReplyLine;
 import dev.cairn.fuse.transport.RequestHandler;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.RequestBuffer;
+import dev.cairn.linux.Capability;
 import dev.cairn.linux.Libc;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.DataPin;
@@ -391,20 +392,20 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         return beganAt;
     }
 
-    /// Null for root. The kernel does not say of every request whether the caller may keep suid and sgid.
+    /// Null if the caller may keep suid and sgid. The kernel does not say that of every request.
     KillPriv killPriv() {
-        return buffer.uid() == 0 ? null : this;
+        return Privileges.mayBeRootWith(buffer, Capability.FSETID) ? null : this;
     }
 
     /// The kernel does not say all groups of a caller. Its process knows; when it has gone nobody waits for the answer.
     @Override
     public boolean isMember(int group) {
-        return buffer.uid() == 0 || buffer.gid() == group || Program.groups(buffer.pid()).contains(Integer.toUnsignedLong(group));
+        return buffer.gid() == group || killPriv() == null || Program.groups(buffer.pid()).contains(Integer.toUnsignedLong(group));
     }
 
     @Override
     public boolean mayChangeMode(int owner) {
-        return buffer.uid() == 0 || buffer.uid() == owner;
+        return buffer.uid() == owner || Privileges.mayBeRootWith(buffer, Capability.FOWNER);
     }
 
     @Override

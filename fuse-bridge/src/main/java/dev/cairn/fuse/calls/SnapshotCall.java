@@ -40,8 +40,6 @@ import static dev.cairn.fuse.wire.FuseProtocol.RELEASEDIR;
 import static dev.cairn.fuse.wire.FuseProtocol.REMOVEXATTR;
 import static dev.cairn.fuse.wire.FuseProtocol.RENAME;
 import static dev.cairn.fuse.wire.FuseProtocol.RENAME2;
-import static dev.cairn.fuse.wire.FuseProtocol.RENAME2_BYTES;
-import static dev.cairn.fuse.wire.FuseProtocol.RENAME_BYTES;
 import static dev.cairn.fuse.wire.FuseProtocol.RENAME_NEW_DIR;
 import static dev.cairn.fuse.wire.FuseProtocol.RMDIR;
 import static dev.cairn.fuse.wire.FuseProtocol.SETATTR;
@@ -114,24 +112,12 @@ final class SnapshotCall implements Call {
     /// would let a rename take that name.
     static Call keepingDirectory(Request request) {
         var plain = new PlainCall(request);
-        return !removesDirectory(request.buffer) ? plain : () -> {
+        return !RootNames.changes(request.buffer, DIRECTORY) ? plain : () -> {
             request.mayWait();
             var snapshots = request.calls.snapshots;
             if (snapshots.list(GetSnapshots.newBuilder()).getSnapshotsCount() > 0 && !snapshots.isNameTaken()) throw Errno.EROFS.failure();
             plain.serve();
         };
-    }
-
-    private static boolean removesDirectory(RequestBuffer request) {
-        if (request.opcode() == RMDIR) return namesDirectory(request);
-        int namesAt = request.opcode() == RENAME ? RENAME_BYTES : RENAME2_BYTES;
-        if (!request.has(namesAt)) return false;
-        boolean fromRoot = request.node() == Inode.ROOT_INO;
-        boolean toRoot = request.argU64(RENAME_NEW_DIR) == Inode.ROOT_INO;
-        if (!fromRoot && !toRoot) return false;
-        byte[] from = request.name(namesAt);
-        return (fromRoot && Arrays.equals(from, DIRECTORY))
-                || (toRoot && Arrays.equals(request.name(namesAt + from.length + 1), DIRECTORY));
     }
 
     @Override
@@ -140,7 +126,10 @@ final class SnapshotCall implements Call {
             case OPEN, LOOKUP, GETATTR, STATX, READLINK, STATFS, GETXATTR, LISTXATTR, READDIR, READDIRPLUS, READ, LSEEK, IOCTL -> {}
             // After EXDEV the kernel copies by reading and writing.
             case LINK, COPY_FILE_RANGE, COPY_FILE_RANGE_64 -> throw Errno.EXDEV.failure();
-            case SETATTR, SYMLINK, MKNOD, MKDIR, UNLINK, RMDIR, RENAME, RENAME2, CREATE, TMPFILE, WRITE, FALLOCATE, SETXATTR,
+            case SETATTR -> {
+                if (!buffer.isAboutSnapshotsDirectory()) throw Errno.EROFS.failure();
+            }
+            case SYMLINK, MKNOD, MKDIR, UNLINK, RMDIR, RENAME, RENAME2, CREATE, TMPFILE, WRITE, FALLOCATE, SETXATTR,
                     REMOVEXATTR -> throw Errno.EROFS.failure();
             default -> throw Errno.ENOSYS.failure();
         }
@@ -160,8 +149,7 @@ final class SnapshotCall implements Call {
     private Inode directory(boolean onlyWithSnapshots) {
         var list = calls.snapshots.list(GetSnapshots.newBuilder());
         if (onlyWithSnapshots && list.getSnapshotsCount() == 0) throw Errno.ENOENT.failure();
-        var inode = calls.snapshots.operate(Hold.READ, tx -> Attributes.get(tx, Inode.ROOT_INO));
-        inode.mode = Inode.S_IFDIR | 0555;
+        var inode = calls.snapshots.operate(Hold.READ, SnapshotAccess::directory);
         inode.nlink = 1;
         inode.size = 0;
         // NFS clients and Samba keep a listing until the mtime changes.
@@ -174,6 +162,10 @@ final class SnapshotCall implements Call {
         switch (buffer.opcode()) {
             case GETATTR -> buffer.replyAttributes(directory(false), false);
             case STATX -> buffer.replyStatx(directory(false));
+            case SETATTR -> {
+                SnapshotAccess.change(request);
+                buffer.replyAttributes(directory(false), true);
+            }
             case STATFS -> buffer.replyStatfs(calls.snapshots.operate(Hold.READ, Tx::space));
             case LOOKUP -> lookUp(buffer.name(0));
             case READDIR, READDIRPLUS -> list();

@@ -6,6 +6,7 @@ import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.wire.RequestBuffer;
+import dev.cairn.linux.Capability;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import java.nio.charset.StandardCharsets;
@@ -39,14 +40,15 @@ final class XattrCalls {
     static void list(RequestBuffer buffer, Calls calls, Tx tx) {
         buffer.need(GETXATTR_BYTES);
         var names = Xattrs.list(tx, buffer.node(), false);
-        if (buffer.uid() != 0) names = without(TRUSTED_PREFIX, names);
+        var untrusted = without(TRUSTED_PREFIX, names);
+        if (untrusted.length < names.length && !Privileges.mayBeRootWith(buffer, Capability.SYS_ADMIN)) names = untrusted;
         sized(buffer, calls.has(POSIX_ACL) ? names : without(ACL_PREFIX, names));
     }
 
     /// Tags are root's: what they bring about is seen by all.
     static byte[] nameToChange(RequestBuffer buffer, Calls calls, int at) {
         var name = name(buffer, calls, at);
-        if (startsWith(name, 0, TAGGED_PREFIX) && buffer.uid() != 0) throw Errno.EPERM.failure();
+        if (startsWith(name, 0, TAGGED_PREFIX) && !Privileges.isRoot(buffer)) throw Errno.EPERM.failure();
         return name;
     }
 

@@ -209,6 +209,11 @@ public final class FuseSession {
         return calls.failedWriteBacks.recent(Instant.now());
     }
 
+    /// As it is mounted now, perhaps after a remount.
+    public boolean isReadOnly() {
+        return calls.readOnlyMounts.areAll();
+    }
+
     /// How requests travel: DEV_FUSE or IO_URING.
     public Transport transport() {
         return rings == null ? Transport.DEV_FUSE : Transport.IO_URING;

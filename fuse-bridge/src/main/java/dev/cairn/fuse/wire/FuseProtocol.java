@@ -143,6 +143,8 @@ public final class FuseProtocol {
     // struct fuse_release_in { u64 fh; u32 flags, release_flags; u64 lock_owner; }, and fuse_flush_in with padding instead of flags
     public static final int CLOSE_HANDLE = 0, CLOSE_LOCK_OWNER = 16, CLOSE_BYTES = 24;
     public static final int O_ACCMODE = 3, O_RDONLY = 0, O_WRONLY = 1, O_RDWR = 2;
+    /// Among the flags of an OPEN that execve(2) makes.
+    public static final int FMODE_EXEC = 0x20;
     // struct fuse_interrupt_in { u64 unique; }
     public static final int INTERRUPT_BYTES = 8;
     public static final int SETXATTR_SIZE = 0, SETXATTR_FLAGS = 4, SETXATTR_EXT_FLAGS = 8, SETXATTR_BYTES = 16,

@@ -79,6 +79,12 @@ final class ReplyEncoder {
         return sectors == 0 && inode.size > 0 && inode.isRegular() && mayHaveDirtyPages.test(inode.ino) ? 1 : sectors;
     }
 
+    /// The kernel opens a device without asking, so only the mode can keep users from a device node in a snapshot.
+    private int mode(Inode inode) {
+        int type = inode.mode & Inode.S_IFMT;
+        return nodePrefix != 0 && (type == Inode.S_IFCHR || type == Inode.S_IFBLK) ? type : inode.mode;
+    }
+
     private void attributes(MemorySegment out, long at, Inode inode) {
         out.set(U64, at + ATTR_INO, inoPrefix | inode.ino);
         out.set(U64, at + ATTR_SIZE, inode.size);
@@ -89,7 +95,7 @@ final class ReplyEncoder {
         out.set(U32, at + ATTR_ATIME_NSEC, inode.atimeNsec);
         out.set(U32, at + ATTR_MTIME_NSEC, inode.mtimeNsec);
         out.set(U32, at + ATTR_CTIME_NSEC, inode.ctimeNsec);
-        out.set(U32, at + ATTR_MODE, inode.mode);
+        out.set(U32, at + ATTR_MODE, mode(inode));
         out.set(U32, at + ATTR_NLINK, inode.nlink);
         out.set(U32, at + ATTR_UID, inode.uid);
         out.set(U32, at + ATTR_GID, inode.gid);
@@ -107,7 +113,7 @@ final class ReplyEncoder {
         out.set(U32, to + STX_NLINK, inode.nlink);
         out.set(U32, to + STX_UID, inode.uid);
         out.set(U32, to + STX_GID, inode.gid);
-        out.set(U16, to + STX_MODE, (short) inode.mode);
+        out.set(U16, to + STX_MODE, (short) mode(inode));
         out.set(U64, to + STX_INO, inoPrefix | inode.ino);
         out.set(U64, to + STX_SIZE, inode.size);
         out.set(U64, to + STX_BLOCKS, sectors(inode));

@@ -68,6 +68,18 @@ final class SnapshotSteps {
         }
     }
 
+    /// A mode that one machine gives to `.snapshots` is that of all machines, and root still gets in.
+    static void close(Run run) throws IOException {
+        var name = any(run);
+        int mode = run.anyOf(List.of(0700, 0750, 0555));
+        run.note("closes", Integer.toOctalString(mode));
+        int node = run.anyNode();
+        if (run.lacksSpace("chmod", SELF.chmod(run.snapshot(node, name).getParent().toString(), mode))) return;
+        var directory = run.snapshot(run.nodes.after(node), name).getParent();
+        assertThat(SELF.stat(directory.toString()).mode() & 0777).as("mode of %s", directory).isEqualTo(mode);
+        compare(run, name);
+    }
+
     /// A file handle, as an NFS server has it, works after the kernel has forgotten the directory.
     static void handle(Run run) throws IOException {
         int node = run.anyNode();

@@ -46,6 +46,7 @@ final class Steps {
             new Kind("compare-snapshot", 5, SnapshotSteps::compare),
             new Kind("delete-snapshot", 4, SnapshotSteps::delete),
             new Kind("change-snapshot", 3, SnapshotSteps::change),
+            new Kind("close-snapshots", 1, SnapshotSteps::close),
             new Kind("snapshot-handle", 2, SnapshotSteps::handle),
             new Kind("snapshot-mapping", 2, SnapshotSteps::withDirtyMapping),
             new Kind("snapshot-race", 2, SnapshotSteps::race),

@@ -66,7 +66,7 @@ public final class Cairn implements Callable<Integer> {
     public static int run(String... args) {
         // Buffered: a walk may print a billion lines.
         var out = new PrintStream(new BufferedOutputStream(new FileOutputStream(FileDescriptor.out), 1 << 16), false);
-        return run(new Environment(out, System.err, System.getenv(), RawArguments.workingDirectory(),
+        return run(new Environment(Terminal.ifAt(1, out), Terminal.ifAt(2, System.err), System.getenv(), RawArguments.workingDirectory(),
                 dev.cairn.fuse.admin.AdminIoctl::call), RawArguments.of(args));
     }
 
@@ -80,17 +80,19 @@ public final class Cairn implements Callable<Integer> {
                 .setOut(out)
                 .setErr(err)
                 .setUsageHelpAutoWidth(false)
+                // Otherwise a file named @x, which a wildcard has matched, would stand for the paths that are written in the file x.
+                .setExpandAtFiles(false)
                 .setCaseInsensitiveEnumValuesAllowed(true)
                 .setAbbreviatedOptionsAllowed(false)
                 .setOverwrittenOptionsAllowed(false)
                 .setParameterExceptionHandler((e, _) -> {
                     var command = e.getCommandLine().getCommandSpec().qualifiedName();
-                    err.println(command + ": " + completed(e.getCommandLine(), oneLine(e.getMessage())) + " (see " + command + " --help)");
+                    environment.err().println(command + ": " + completed(e.getCommandLine(), oneLine(e.getMessage())) + " (see " + command + " --help)");
                     if (environment.debug()) e.printStackTrace(err);
                     return USAGE;
                 })
                 .setExecutionExceptionHandler((e, line, _) -> {
-                    err.println(line.getCommandSpec().qualifiedName() + ": " + completed(line, oneLine(describe(e))));
+                    environment.err().println(line.getCommandSpec().qualifiedName() + ": " + completed(line, oneLine(describe(e))));
                     if (environment.debug()) e.printStackTrace(err);
                     return e instanceof CommandFailure failure ? failure.exitCode() : FAILED;
                 })
@@ -213,9 +215,19 @@ public final class Cairn implements Callable<Integer> {
             return ((Cairn) spec.root().userObject()).environment;
         }
 
+        /// Prints one line. On a terminal, control characters in the arguments are escaped: see [Terminal].
         public void print(String format, Object... args) {
-            var texts = Arrays.stream(args).map(arg -> arg instanceof Path path ? FileNames.text(path) : arg).toArray();
-            environment().out().writeBytes(FileNames.bytes(String.format(java.util.Locale.ROOT, format + "\n", texts)));
+            Terminal.print(environment().out(), format + "\n", args);
+        }
+
+        /// For a text whose line breaks are meant.
+        public void printLines(String text) {
+            text.lines().forEach(line -> print("%s", line));
+        }
+
+        /// For `-print0`.
+        public void printWithZero(String text) {
+            Terminal.print(environment().out(), "%s\0", text);
         }
 
         /// Completes the commands in what this command says. A command that knows its mount or its node adds their paths.
@@ -244,7 +256,7 @@ public final class Cairn implements Callable<Integer> {
         }
 
         public void json(MessageOrBuilder message) {
-            environment().out().println(Json.pretty(message));
+            printLines(Json.pretty(message));
         }
 
         /// One object in each line, for lists that may be very long or have no end.

@@ -135,7 +135,7 @@ public abstract class VolumeCommand extends Cairn.Subcommand {
 
     public String reason(Errno errno) {
         return switch (errno) {
-            case EPERM -> "not permitted, this needs root (CAP_DAC_READ_SEARCH)";
+            case EPERM -> "not permitted, this needs root (CAP_SYS_ADMIN)";
             case ENOENT -> "no such file or directory";
             case EIO -> "input/output error, the node's log says which device and block";
             case ENOTTY -> "not on a mounted Cairn volume; 'cairn status' shows what is mounted";

@@ -25,13 +25,14 @@ import java.lang.foreign.MemorySegment;
 import java.util.List;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
 
 /// A mount for a thread that waits for each operation. `cairn status` shows such a wait under the name "scrub".
 /// It shows the live volume, or one snapshot ([#in]).
 final class BlockingMount {
-    final boolean readOnly;
+    final BooleanSupplier readOnly;
     /// 0: the live volume.
     final int snapshotNr;
     final Snapshots snapshots;
@@ -40,7 +41,7 @@ final class BlockingMount {
     private final Tx snapshot;
     private final long openedByRid;
 
-    BlockingMount(MountClient mount, boolean readOnly) {
+    BlockingMount(MountClient mount, BooleanSupplier readOnly) {
         this.mount = mount;
         this.readOnly = readOnly;
         closed = new AtomicBoolean();
@@ -55,7 +56,7 @@ final class BlockingMount {
 
     private BlockingMount(BlockingMount live, int nr) {
         mount = live.mount;
-        readOnly = true;
+        readOnly = () -> true;
         closed = live.closed;
         snapshots = live.snapshots;
         snapshotNr = nr;
@@ -136,7 +137,7 @@ final class BlockingMount {
 
     /// As [#run]. False when the file has changed, or the volume is full or read-only.
     boolean tryChange(Consumer<Tx> body) {
-        if (readOnly) return false;
+        if (readOnly.getAsBoolean()) return false;
         try {
             run(Hold.ALLOCATE, body);
             return true;

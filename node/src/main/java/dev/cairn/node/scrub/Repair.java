@@ -13,16 +13,18 @@ import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.fuse.calls.RootNames;
 import dev.cairn.node.text.ConfigText;
 import dev.cairn.node.tier.CopyReader;
 import dev.cairn.node.tier.TierCopy;
+import dev.cairn.node.trust.TrustRules;
 import dev.cairn.proto.Damage;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.mount.Operation.Hold;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
+import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import org.slf4j.Logger;
@@ -144,7 +146,7 @@ final class Repair {
 
     /// Writes the block in its place if snapshots may share it. False when it is not sound afterwards.
     private boolean restore() {
-        if (mount.readOnly || !Scrubbing.proves(plan, block) || mount.snapshotNrs().isEmpty()) return false;
+        if (mount.readOnly.getAsBoolean() || !Scrubbing.proves(plan, block) || mount.snapshotNrs().isEmpty()) return false;
         var again = new DataPlan();
         mount.get(tx -> Scrubbing.planNext(tx, plan.ino(), plan.offset(), BLOCK, again));
         try (var arena = Arena.ofConfined()) {
@@ -163,15 +165,24 @@ final class Repair {
         var read = new DataPlan();
         try (var arena = Arena.ofConfined()) {
             var text = arena.allocate(POLICY_BYTES_MAX, BLOCK);
-            mount.run(Hold.READ, tx -> {
-                long ino = Inode.ROOT_INO;
-                for (var name : List.of(".cairn", "tiers", tier, "policy.conf")) {
-                    ino = Namespace.lookup(tx, ino, name.getBytes(UTF_8)).ino;
+            var file = Path.of(RootNames.TIERS_HOME, "tiers", tier, "policy.conf");
+            var way = mount.get(tx -> {
+                var inodes = new ArrayList<Inode>();
+                for (var name : file) {
+                    long dir = inodes.isEmpty() ? Inode.ROOT_INO : inodes.getLast().ino;
+                    inodes.add(Namespace.lookup(tx, dir, name.toString().getBytes(UTF_8)));
                 }
-                FileData.planRead(tx, ino, 0, POLICY_BYTES_MAX, read);
+                FileData.planRead(tx, inodes.getLast().ino, 0, POLICY_BYTES_MAX, read);
+                return inodes;
             });
             var damage = mount.read(read, text);
             if (damage != null) throw new IOException("cannot read its policy: " + damage);
+            var rules = new TrustRules(file);
+            for (int i = 0; i < way.size(); i++) {
+                var inode = way.get(i);
+                rules.step(file.subpath(0, i + 1), inode.uid, inode.gid, inode.mode, inode.xattrs > 0);
+            }
+            rules.requireEnd();
             return ConfigText.decode(text.asSlice(0, read.bytes()).toArray(ValueLayout.JAVA_BYTE));
         } catch (Errno.Failure e) {
             throw new IOException("cannot read its policy (" + e.errno() + ")", e);

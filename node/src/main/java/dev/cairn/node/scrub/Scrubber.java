@@ -2,8 +2,8 @@ package dev.cairn.node.scrub;
 
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.linux.FileNames;
-import dev.cairn.node.Redaction;
 import dev.cairn.node.text.Json;
+import dev.cairn.node.text.Redaction;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.ScrubProgress;
 import dev.cairn.proto.ScrubReport;
@@ -31,6 +31,7 @@ import java.util.SequencedSet;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
@@ -90,7 +91,7 @@ public final class Scrubber implements AutoCloseable {
     private long stepDueNanos;
     private long countedNanos;
 
-    private Scrubber(MountClient client, boolean readOnly, Path stateFile, MeterRegistry meters) {
+    private Scrubber(MountClient client, BooleanSupplier readOnly, Path stateFile, MeterRegistry meters) {
         mount = new BlockingMount(client, readOnly);
         repair = new Repair(mount);
         this.stateFile = stateFile;
@@ -102,7 +103,7 @@ public final class Scrubber implements AutoCloseable {
     }
 
     /// Resumes the scrub that `stateFile` describes, if it was running.
-    public static Scrubber open(MountClient client, boolean readOnly, Path stateFile, MeterRegistry meters) {
+    public static Scrubber open(MountClient client, BooleanSupplier readOnly, Path stateFile, MeterRegistry meters) {
         var scrubber = new Scrubber(client, readOnly, stateFile, meters);
         Gauge.builder("cairn.damage", scrubber, self -> (double) unrepaired(self.status()))
                 .description("Damaged blocks and files that this node has found and not repaired").register(meters);

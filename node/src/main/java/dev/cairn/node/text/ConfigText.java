@@ -44,14 +44,15 @@ public final class ConfigText {
 
     /// Throws ConfigException. Substitutions are not resolved yet.
     public static Config parse(String text) {
-        return checked(ConfigFactory.parseString(text));
+        return checked(ConfigFactory.parseString(text, TrustedIncludes.OPTIONS));
     }
 
     /// As [#parse]. A file in UTF-8 may include others by relative names.
     public static Config load(Path file) throws IOException {
         byte[] bytes = Files.readAllBytes(file);
         var text = decode(bytes);
-        return text.equals(new String(bytes, UTF_8)) ? checked(ConfigFactory.parseFile(file.toFile())) : parse(text);
+        boolean isUtf8 = text.equals(new String(bytes, UTF_8));
+        return isUtf8 ? checked(ConfigFactory.parseFile(file.toFile(), TrustedIncludes.OPTIONS)) : parse(text);
     }
 
     private static Config checked(Config config) {

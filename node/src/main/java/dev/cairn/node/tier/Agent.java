@@ -231,11 +231,12 @@ public final class Agent {
     private synchronized Policy policy() throws IOException {
         var changed = Files.getLastModifiedTime(dir.policyFile());
         if (changed.equals(policyRead)) return policy;
-        policyRead = changed;
         try {
             var read = dir.policy();
             dir.requireIndex(read, tier);
             policy = read;
+            // Only now: a chmod that makes a refused policy safe leaves its time as it is.
+            policyRead = changed;
             status.works(Task.POLICY);
         } catch (IOException e) {
             status.fails(Task.POLICY, Reason.of(e) + "; the previous policy stays in force");

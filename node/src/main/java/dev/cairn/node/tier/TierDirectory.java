@@ -1,9 +1,11 @@
 package dev.cairn.node.tier;
 
+import dev.cairn.fuse.calls.RootNames;
 import dev.cairn.node.text.ConfigText;
 import dev.cairn.node.text.Reason;
 import dev.cairn.node.tier.store.Bucket;
 import dev.cairn.node.tier.store.ObjectStore;
+import dev.cairn.node.trust.TrustedPath;
 import dev.cairn.proto.BatchLine;
 import dev.cairn.proto.Note;
 import dev.cairn.proto.StatMoreReply;
@@ -38,7 +40,7 @@ public record TierDirectory(Path path) {
     }
 
     private static Path tiers(Path dir) throws IOException {
-        return MountedVolume.rootOf(dir).resolve(".cairn").resolve("tiers");
+        return MountedVolume.rootOf(dir).resolve(RootNames.TIERS_HOME).resolve("tiers");
     }
 
     public static List<TierDirectory> all(Path dir) throws IOException {
@@ -61,12 +63,17 @@ public record TierDirectory(Path path) {
         return Files.exists(policyFile());
     }
 
+    /// Refuses a policy that somebody else could have written: it says where files go, and which credentials file may run a command.
     public Policy policy() throws IOException {
         try {
-            return Policy.parse(ConfigText.read(policyFile()), Files.exists(path.resolve(STRICT)));
+            return Policy.parse(TrustedPath.requireBelow(home(), policyFile(), ConfigText::read), Files.exists(path.resolve(STRICT)));
         } catch (Policy.Invalid e) {
             throw new IOException(policyFile() + ": " + e.getMessage(), e);
         }
+    }
+
+    private Path home() {
+        return path.getParent().getParent();
     }
 
     /// Refuses a policy that contradicts the tier's identity.
@@ -235,7 +242,8 @@ public record TierDirectory(Path path) {
 
     /// Makes a tier with a policy that explains itself.
     public void make(Bucket bucket) throws IOException {
-        for (var dir : List.of(path.getParent().getParent(), path.getParent(), path)) if (!Files.isDirectory(dir, LinkOption.NOFOLLOW_LINKS)) Files.createDirectory(dir, FOR_ROOT);
+        if (Files.notExists(home(), LinkOption.NOFOLLOW_LINKS)) Files.createDirectory(home(), FOR_ROOT);
+        TrustedPath.requireBelow(home(), policyFile(), held -> Files.createDirectories(held.getParent(), FOR_ROOT));
         var used = indexesOfOthers();
         try (var volume = MountedVolume.of(path)) {
             used.addAll(volume.indexesWithCopies());
@@ -249,6 +257,7 @@ public record TierDirectory(Path path) {
         var fresh = path.resolve("policy.conf.new");
         try {
             Files.writeString(fresh, Policy.text(index, bucket));
+            Files.setPosixFilePermissions(fresh, PosixFilePermissions.fromString("rw-------"));
         } catch (IOException e) {
             throw new IOException("cannot write " + policyFile() + " (" + Reason.of(e) + "): on a full volume, free one MiB and try again", e);
         }

@@ -282,7 +282,7 @@ class VolumeCommandsTest {
     @Test
     void what_the_volume_refuses_is_said_in_one_line() {
         assertThat(run((_, _) -> AdminReply.newBuilder().setErrno(1).build(), "ino-path", "7").err())
-                .isEqualTo("cairn ino-path: " + dir + ": not permitted, this needs root (CAP_DAC_READ_SEARCH)\n");
+                .isEqualTo("cairn ino-path: " + dir + ": not permitted, this needs root (CAP_SYS_ADMIN)\n");
         assertThat(run((_, _) -> { throw new IOException("no way"); }, "df").err()).contains("not on a mounted Cairn volume (no way)");
         assertThat(run((_, _) -> STAT, "stat", dir.resolve("none").toString()).err()).isEqualTo("cairn stat: " + dir.resolve("none") + ": no such file or directory\n");
     }

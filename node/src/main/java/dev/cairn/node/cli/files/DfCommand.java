@@ -24,7 +24,7 @@ final class DfCommand extends VolumeCommand.AtDir {
         var metadata = volume.getSpace().getMetadata();
         var data = volume.getSpace().getData();
         if (json) {
-            print("%s", Json.pretty(volume.getSpace(), all -> {
+            printLines(Json.pretty(volume.getSpace(), all -> {
                 all.addProperty("fsid", "%016x".formatted(volume.getFsid()));
                 all.addProperty("rid", "%016x".formatted(volume.getRid()));
                 all.addProperty("committed_seq", Long.toUnsignedString(volume.getCommittedSeq()));

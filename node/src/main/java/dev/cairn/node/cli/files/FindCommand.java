@@ -62,7 +62,8 @@ final class FindCommand extends VolumeCommand.Printing {
             jsonLine(file);
             return;
         }
-        environment().out().writeBytes(row.getPath().toByteArray());
-        environment().out().write(endsWithZero ? 0 : '\n');
+        var path = FileNames.text(row.getPath().toByteArray());
+        if (endsWithZero) printWithZero(path);
+        else print("%s", path);
     }
 }

@@ -2,6 +2,7 @@ package dev.cairn.node.cli.files;
 
 import com.google.gson.JsonObject;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.linux.FileNames;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.InoPath;
 import dev.cairn.proto.InoPathReply;
@@ -38,9 +39,6 @@ final class ReferringEntriesCommand extends VolumeCommand.AtDir {
             print("%s", row);
             return;
         }
-        var out = environment().out();
-        out.print("dir " + entry.getDir() + " pos " + entry.getPos() + " type " + type + " name ");
-        out.writeBytes(entry.getPath().toByteArray());
-        out.println();
+        print("dir %d pos %d type %d name %s", entry.getDir(), entry.getPos(), type, FileNames.text(entry.getPath().toByteArray()));
     }
 }

@@ -18,7 +18,7 @@ final class SingleField {
             values.keySet().retainAll(Set.of(name));
         }
         if (json) {
-            command.print("%s", Json.pretty(values));
+            command.printLines(Json.pretty(values));
         } else if (name != null) {
             command.print("%s", values.get(name).getAsString());
         } else {

@@ -19,7 +19,8 @@ import picocli.CommandLine.Parameters;
 @Command(name = "snapshot", subcommands = {SnapshotCommand.Create.class, SnapshotCommand.Listing.class, SnapshotCommand.Delete.class,
         SnapshotCommand.Schedule.class},
         description = {"Makes, lists and deletes read-only snapshots of a whole volume.", "",
-            "A snapshot's files are below .snapshots/NAME in the volume's root. See docs/snapshots.md."})
+            "A snapshot's files are below .snapshots/NAME in the volume's root. 'chmod 700 .snapshots' closes all snapshots to users.",
+            "See docs/snapshots.md."})
 final class SnapshotCommand extends Cairn.Subcommand {
     @Override
     public void run() {

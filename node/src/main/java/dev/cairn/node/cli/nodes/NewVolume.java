@@ -18,6 +18,7 @@ import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
+import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.random.RandomGenerator;
@@ -79,6 +80,7 @@ record NewVolume(Environment environment, StateDirectory state) {
 
     private static void sparse(Path file, long bytes) throws IOException {
         Files.deleteIfExists(file);
+        Files.createFile(file, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
         try (var made = new RandomAccessFile(file.toFile(), "rw")) {
             made.setLength(bytes);
         } catch (IOException e) {

@@ -3,6 +3,7 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.node.NodeRunner;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.trust.TrustedPath;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Optional;
@@ -18,6 +19,7 @@ final class NodeCommand extends Cairn.Subcommand {
 
     @Override
     public void run() throws IOException {
+        TrustedPath.require(environment().absolute(config));
         var settings = Relocation.settle(environment().absolute(config), progress());
         var state = new StateDirectory(settings.state());
         StaleMounts.release(environment(), state, settings.mounts(), progress());

@@ -1,8 +1,12 @@
 package dev.cairn.node.tier.store;
 
+import dev.cairn.node.text.Reason;
+import dev.cairn.node.trust.TrustedPath;
+import java.io.IOException;
 import java.net.URI;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.stream.Stream;
@@ -26,6 +30,7 @@ import software.amazon.awssdk.identity.spi.AwsCredentialsIdentity;
 import software.amazon.awssdk.identity.spi.IdentityProvider;
 import software.amazon.awssdk.identity.spi.IdentityProviders;
 import software.amazon.awssdk.profiles.ProfileFile;
+import software.amazon.awssdk.profiles.ProfileFileLocation;
 import software.amazon.awssdk.profiles.ProfileFileSupplier;
 import software.amazon.awssdk.regions.Region;
 import software.amazon.awssdk.services.s3.LegacyMd5Plugin;
@@ -92,7 +97,7 @@ final class S3Clients {
     static final class NoCredentials extends RuntimeException {
         private static final long serialVersionUID = 1;
 
-        NoCredentials(String advice, RuntimeException cause) {
+        NoCredentials(String advice, Exception cause) {
             super(advice, cause);
         }
     }
@@ -111,6 +116,8 @@ final class S3Clients {
                         source = source(file, environment);
                     }
                     return source.resolveCredentials();
+                } catch (IOException e) {
+                    throw new NoCredentials(Reason.of(e), e);
                 } catch (RuntimeException e) {
                     var advice = source instanceof DefaultCredentialsProvider
                             ? "set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY, or write them into ~/.aws/credentials"
@@ -125,9 +132,17 @@ final class S3Clients {
 
     /// The library's chain passes over a source that is configured but fails, and ends at the machine's role, which may belong to
     /// another account. Here the first configured source decides.
-    private static AwsCredentialsProvider source(String file, Map<String, String> environment) {
+    private static AwsCredentialsProvider source(String file, Map<String, String> environment) throws IOException {
+        // The library reads these for every client, and they can name an endpoint or a command.
+        for (var found : List.of(ProfileFileLocation.configurationFileLocation(), ProfileFileLocation.credentialsFileLocation())) {
+            if (found.isPresent()) {
+                TrustedPath.require(found.get());
+            }
+        }
+        var name = environment.getOrDefault("AWS_PROFILE", "");
         if (!file.isEmpty()) {
-            return profile(ProfileFileSupplier.reloadWhenModified(Path.of(file), ProfileFile.Type.CREDENTIALS));
+            TrustedPath.require(Path.of(file));
+            return profile(ProfileFileSupplier.reloadWhenModified(Path.of(file), ProfileFile.Type.CREDENTIALS), name);
         }
         if (!environment.getOrDefault("AWS_ACCESS_KEY_ID", "").isEmpty()) {
             return EnvironmentVariableCredentialsProvider.create();
@@ -136,15 +151,18 @@ final class S3Clients {
             return WebIdentityTokenFileCredentialsProvider.create();
         }
         var files = ProfileFileSupplier.defaultSupplier();
-        var name = environment.getOrDefault("AWS_PROFILE", "");
         boolean configured = files.get().profile(name.isEmpty() ? "default" : name)
                 .map(found -> Stream.of("aws_access_key_id", "role_arn", "sso_role_name", "credential_process", "login_session")
                         .anyMatch(found.properties()::containsKey))
                 .orElse(!name.isEmpty());
-        return configured ? profile(files) : DefaultCredentialsProvider.builder().build();
+        return configured ? profile(files, name) : DefaultCredentialsProvider.builder().build();
     }
 
-    private static AwsCredentialsProvider profile(ProfileFileSupplier files) {
+    private static AwsCredentialsProvider profile(ProfileFileSupplier files, String name) throws IOException {
+        var command = files.get().profile(name.isEmpty() ? "default" : name).flatMap(found -> found.property("credential_process"));
+        if (command.isPresent()) {
+            TrustedPath.requireCommand(command.get());
+        }
         return ProfileCredentialsProvider.builder().profileFile(files).build();
     }
 }

@@ -207,6 +207,21 @@ class AnyStoreTest {
     }
 
     @Test
+    void credentials_that_others_could_have_written_run_no_command() throws IOException {
+        var ran = dir.resolve("ran");
+        var helper = Files.writeString(dir.resolve("helper"), "touch " + ran);
+        for (var loose : new Path[] {dir.resolve("credentials"), helper}) {
+            open("", "credential_process = sh " + helper + "\n");
+            Files.setAttribute(loose, "unix:mode", 0666);
+            assertThatThrownBy(() -> store.size("a")).hasMessageContaining(loose + " is not trusted");
+            assertThat(ran).doesNotExist();
+            Files.setAttribute(loose, "unix:mode", 0600);
+        }
+        assertThatThrownBy(() -> store.size("a")).hasMessageContaining("without credentials");
+        assertThat(ran).exists();
+    }
+
+    @Test
     void a_profile_may_assume_a_role() throws IOException {
         open("", "role_arn = arn:aws:iam::123456789012:role/r\nregion = us-east-1\nsource_profile = base\n[base]\n" + KEYS);
         refuse("POST", 403, "AccessDenied");

@@ -1,4 +1,4 @@
-package dev.cairn.node;
+package dev.cairn.node.text;
 
 import com.google.protobuf.Descriptors.FieldDescriptor;
 import com.google.protobuf.Message;
@@ -25,7 +25,7 @@ public final class Redaction {
         return details.isEmpty() ? text : text + DETAILS + details;
     }
 
-    static Message of(Message report) {
+    public static Message of(Message report) {
         var redacted = report.toBuilder();
         report.getAllFields().forEach((field, value) -> {
             if (PATH_FIELDS.contains(field.getName())) {
