@@ -71,7 +71,7 @@ final class FenceCommand extends Cairn.Subcommand {
         for (var node : showing.isEmpty() ? nodes : showing) {
             try {
                 node.client.order("/fence?rid=" + hex, WITHIN, OrderReply.newBuilder());
-                print("released the locks and space of mount %s", hex);
+                print("confirmed that the machine of %s is off; its locks and space are released", hex);
                 return;
             } catch (CommandFailure | IOException refused) {
                 if (!showing.isEmpty()) {

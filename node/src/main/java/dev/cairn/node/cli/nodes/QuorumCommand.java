@@ -1,6 +1,9 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.node.Advice;
+import dev.cairn.node.NodeConfig;
+import dev.cairn.node.StateDirectory;
 import dev.cairn.node.StoppedVolume;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.proto.SlotsChanged;
@@ -80,11 +83,15 @@ final class QuorumCommand extends StateCommand.Printing {
         print("quorum slots: %s", String.join("  ", changed.getSlotsList()));
         if (changed.getFenced()) print("The former machine of slot %d counts as off now: nobody waits for it any more.", change.nr());
         if (!changed.getNotFenced().isEmpty()) progress().warn("the former machine of the slot does not count as off: " + changed.getNotFenced());
-        var node = NodeClient.serving(environment(), dir).map(this::adviceFor).orElseGet(super::advice).withDir(dir);
-        if (changed.getStartAgain())
-            print("%s", node.complete("This node has the devices open exclusively. Restart it to share them: 'cairn down --state STATE', then 'cairn up --state STATE DIR'."));
-        // The paths are this machine's. They are right there too if the machines are set up alike.
-        if (started != null) print("%s", node.complete("On the machine with %s, with its own paths if they differ: 'cairn mount -o quorum_slot_nr=%d,metadev_path=META DATA DIR'"
-                .formatted(started.address(), started.nr())));
+        var state = NodeClient.serving(environment(), dir).filter(StateDirectory::exists);
+        var advice = state.map(this::adviceFor).orElseGet(environment()::advice).withDir(dir);
+        if (changed.getStartAgain()) print("%s", advice.complete("This node has the devices open exclusively. "
+                + "Restart it to share them: 'cairn down --state STATE', then 'cairn up --state STATE DIR'."));
+        // An only slot that has moved needs nothing but that restart.
+        if (started == null || changed.getSlotsCount() == 1) return;
+        // The paths and the fence command are this machine's. They are right there too if the machines are set up alike.
+        var fence = state.flatMap(own -> NodeConfig.load(own.config()).fence()).map(command -> ",fence=" + Advice.quote(command)).orElse("");
+        print("%s", advice.complete("On the machine with %s, with its own paths if they differ: 'cairn mount -o quorum_slot_nr=%d,metadev_path=META%s DATA DIR'"
+                .formatted(started.address(), started.nr(), fence)));
     }
 }
