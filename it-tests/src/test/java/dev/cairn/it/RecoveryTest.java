@@ -65,7 +65,7 @@ class RecoveryTest {
     }
 
     private void kill(String name) {
-        ProcessHandle.allProcesses().filter(node -> node.info().commandLine().orElse("").contains(state(name) + "/node.conf"))
+        Scratch.processesNaming(state(name).resolve("node.conf"))
                 .forEach(ProcessHandle::destroyForcibly);
         TestVolume.shell("umount -l '%1$s' || fusermount3 -uz '%1$s' || true".formatted(dir(name)));
     }

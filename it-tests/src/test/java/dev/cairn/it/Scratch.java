@@ -3,6 +3,7 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.TestPorts;
+import dev.cairn.linux.FileNames;
 import dev.cairn.linux.MountTable;
 import java.io.IOException;
 import java.io.RandomAccessFile;
@@ -13,6 +14,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
+import java.util.stream.Stream;
 import java.util.zip.CRC32C;
 import org.awaitility.Awaitility;
 
@@ -60,6 +62,17 @@ public final class Scratch implements AutoCloseable {
         return TestPorts.reserve();
     }
 
+    /// The processes that have this path in their command line. `ProcessHandle.info` has only the first 4 KiB of that line.
+    static Stream<ProcessHandle> processesNaming(Path path) {
+        return ProcessHandle.allProcesses().filter(process -> {
+            try {
+                return FileNames.text(Files.readAllBytes(Path.of("/proc/" + process.pid() + "/cmdline"))).contains(FileNames.text(path));
+            } catch (IOException ended) {
+                return false;
+            }
+        });
+    }
+
     static long checksum(Path file) throws IOException {
         var sum = new CRC32C();
         var buffer = new byte[1 << 20];
@@ -85,8 +98,7 @@ public final class Scratch implements AutoCloseable {
 
     @Override
     public void close() throws IOException {
-        var nodes = new ArrayList<ProcessHandle>();
-        ProcessHandle.allProcesses().filter(process -> process.info().commandLine().orElse("").contains(dir.toString())).forEach(nodes::add);
+        var nodes = processesNaming(dir).toList();
         nodes.forEach(ProcessHandle::destroyForcibly);
         var mounts = new ArrayList<>(MountTable.read().entries().stream().map(MountTable.Entry::dir).filter(mount -> mount.startsWith(dir)).toList());
         for (var mount : mounts.reversed())

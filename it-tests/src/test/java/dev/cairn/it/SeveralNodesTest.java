@@ -57,7 +57,7 @@ class SeveralNodesTest {
     }
 
     private Stream<ProcessHandle> node(String name) {
-        return ProcessHandle.allProcesses().filter(node -> node.info().commandLine().orElse("").contains(state(name) + "/node.conf"));
+        return Scratch.processesNaming(state(name).resolve("node.conf"));
     }
 
     private void kill(String name) {

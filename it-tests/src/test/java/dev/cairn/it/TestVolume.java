@@ -201,9 +201,7 @@ public final class TestVolume implements AutoCloseable {
 
     // A node that does not stop when told to is found by the state directory in its command line.
     private void killLeftovers() {
-        ProcessHandle.allProcesses()
-                .filter(process -> process.info().commandLine().orElse("").contains(state.toString()))
-                .forEach(ProcessHandle::destroyForcibly);
+        Scratch.processesNaming(state).forEach(ProcessHandle::destroyForcibly);
     }
 
     static void deleteTree(Path top) {

@@ -112,10 +112,10 @@ final class FaultSteps {
         smallWrite(run, target, writers.getFirst());
         if (run.oneIn(3)) run.commit();
 
-        var rid = run.nodes.rid(paused);
+        var rid = run.nodes.orders(paused).rid();
         run.nodes.signal(paused, SIGSTOP);
         // An operator may declare it off before anybody waits.
-        if (run.oneIn(2)) run.nodes.cairn(0, "fence", rid).orFail();
+        if (run.oneIn(2)) run.nodes.orders(0).fence(rid);
         try (var successor = Descriptor.open(run.side(0).resolve(lockName), O_RDWR)) {
             ok("flock", SELF.flock(successor.fd(), LOCK_EX));
             var found = Descriptor.readAll(run.tree(0).resolve(target.name()), O_DIRECT);

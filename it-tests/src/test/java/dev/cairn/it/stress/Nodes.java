@@ -13,7 +13,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
@@ -61,10 +60,6 @@ final class Nodes implements AutoCloseable {
     String status(int node) {
         var ran = cairn(node, "status", "--state", state(node).dir());
         return ran.out() + ran.err();
-    }
-
-    String rid(int node) {
-        return Pattern.compile("\\(rid (\\w{16})\\)").matcher(status(node)).results().findFirst().orElseThrow().group(1);
     }
 
     void makeVolume() throws IOException {
