@@ -56,7 +56,7 @@ final class DeviceClaim implements AutoCloseable {
     private final Duration interval;
     private final long holder = new SecureRandom().nextLong() | 1;
     private final CountDownLatch closing = new CountDownLatch(1);
-    private volatile long validUntilNanos;
+    private volatile long validUntilNanos = System.nanoTime();
     private long renewals;
     private String lost;
 
@@ -81,7 +81,7 @@ final class DeviceClaim implements AutoCloseable {
     }
 
     private void awaitSilence() throws DeviceException {
-        var found = read();
+        var found = readOrNothing();
         if (found.isEmpty() || found.get().holder == 0 || found.get().place.hash == place.hash) {
             return;
         }
@@ -142,7 +142,9 @@ final class DeviceClaim implements AutoCloseable {
         }
         long beganNanos = System.nanoTime();
         if (lost == null) {
-            lost = read().filter(found -> found.holder != holder).map(this::inUseBy).orElse(null);
+            // Nobody can have taken over while the claim is valid.
+            var note = beganNanos - validUntilNanos < 0 ? readOrNothing() : read();
+            lost = note.filter(found -> found.holder != holder).map(this::inUseBy).orElse(null);
         }
         if (lost != null) {
             validUntilNanos = beganNanos;
@@ -154,6 +156,16 @@ final class DeviceClaim implements AutoCloseable {
 
     private Optional<Note> read() throws DeviceException {
         return LabelNote.CLAIM.read(device, fsid).map(DeviceClaim::decode);
+    }
+
+    // Writing a bad sector usually mends it.
+    private Optional<Note> readOrNothing() {
+        try {
+            return read();
+        } catch (DeviceException e) {
+            LOG.warn("the claim of the devices cannot be read, and is written anew: {}", e.getMessage());
+            return Optional.empty();
+        }
     }
 
     private static Note decode(ByteBuffer content) {

@@ -26,7 +26,7 @@ final class FaultSteps {
 
     private FaultSteps() {}
 
-    /// A program writes two files, and a node is killed: its own or another one.
+    /// A program writes two files, and a node is killed: its own or another one. An only slot also loses a block of its journal.
     /// The files must then be as they were after one of the writes, not before the last fsync.
     static void kill(Run run) throws IOException {
         int writer = run.anyNode(), victim = run.anyNode();
@@ -52,6 +52,9 @@ final class FaultSteps {
 
         run.nodes.kill(victim);
         if (victim == writer) descriptors.forEach(descriptor -> descriptor.closeAfter(ENOTCONN));
+        if (victim == 0 && run.nodes.slots == 1) {
+            run.note("zeroed journal block", run.nodes.zeroJournalBlock(run.random.nextInt(Integer.MAX_VALUE)));
+        }
         run.nodes.start(victim);
         if (victim == 0) run.startAgent();
 

@@ -2,13 +2,17 @@ package dev.cairn.it.stress;
 
 import static dev.cairn.it.posix.Posix.SELF;
 
+import dev.cairn.block.MetadataBlock;
+import dev.cairn.block.VolumeDevices;
 import dev.cairn.it.OnTwoMounts;
 import dev.cairn.it.Scratch;
 import dev.cairn.it.TestVolume;
 import dev.cairn.linux.MountCalls;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.nodes.NodeOrders;
+import dev.cairn.quorum.journal.LogScan;
 import java.io.IOException;
+import java.lang.foreign.Arena;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -117,6 +121,16 @@ final class Nodes implements AutoCloseable {
         processes[node].destroyForcibly();
         MountCalls.umount2(mount(node).toString(), MountCalls.MNT_FORCE | MountCalls.MNT_DETACH);
         Run.await("the end of node " + node, () -> !processes[node].isAlive());
+    }
+
+    /// Zeroes one of the first blocks of the journal on the metadata device, and returns its number. No slot may run.
+    long zeroJournalBlock(int choice) throws IOException {
+        try (var devices = VolumeDevices.open(metaDevice, dataDevice); var arena = Arena.ofConfined()) {
+            var pairs = LogScan.of(devices.metadata(), devices.data(), devices.label().fsid()).newest().orElseThrow().blocks();
+            long block = pairs.get(choice / 2 % 2).copies().get(choice % 2);
+            devices.metadata().write(block * MetadataBlock.BYTES, arena.allocate(MetadataBlock.BYTES));
+            return block;
+        }
     }
 
     /// Saves each node's status and log for the person who reads a failure.

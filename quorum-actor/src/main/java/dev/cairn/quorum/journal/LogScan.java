@@ -123,7 +123,8 @@ public final class LogScan {
 
     private boolean tryRead(long byteOffset, MemorySegment into) {
         try {
-            device.read(byteOffset, into);
+            // After a failed flush the page cache may have a generation that the device lacks.
+            device.readUncached(byteOffset, into);
             return true;
         } catch (DeviceException e) {
             if (into.byteSize() == MetadataBlock.BYTES) {

@@ -6,6 +6,9 @@
 /// [JournalExtension][dev.cairn.quorum.journal.JournalExtension]. `JournalState` is the core of both: what each entry of the
 /// log does. `SnapshotFile` is the state's image on disk. Damage to any file is an error with the file's name (`FileLog`, `RaftFiles`).
 ///
+/// From format 4 on the metadata device has a journal too, and the only slot has no other: `DeviceLog` writes it, `LogScan` reads it,
+/// and `JournalNotes` has what the label area says of it. The server decides what goes there (`TermJournal`).
+///
 /// Who may write: a server that starts claims its stream, which raises the epoch; entries with an older epoch, or with a
 /// gap before them, change nothing. So a server that has been replaced cannot write, whatever it believes.
 ///

@@ -108,7 +108,9 @@ final class TermJournal {
         // The slots go on without a journal on the device while it has no room for one, and each batch looks again.
         if (journal != null && !(shared && state.journalBlocks().isEmpty())) {
             journal.add(batch);
-            if (tick || !node.hasSeveralSlots() || !batch.stream().allMatch(TermJournal::mayWait)) {
+            // The labels of an only slot name the added ones before it has been restarted to share its journal with them.
+            boolean replicated = shared && node.hasSeveralSlots();
+            if (tick || !replicated || !batch.stream().allMatch(TermJournal::mayWait)) {
                 attempt(() -> {
                     journal.sync(state);
                     return null;
@@ -123,7 +125,7 @@ final class TermJournal {
 
     /// Whether an event may reach the device with the next tick, when several slots have it. One that frees blocks may not: they would
     /// be discarded or written while the state on the device refers to them. Nor may one that gives out names, such as inode numbers.
-    static boolean mayWait(ServerEvent event) {
+    private static boolean mayWait(ServerEvent event) {
         return event.hasLogRecorded() ? event.getLogRecorded().getDataFreedCount() == 0 : event.hasAnswered() || event.hasSpaceGranted();
     }
 

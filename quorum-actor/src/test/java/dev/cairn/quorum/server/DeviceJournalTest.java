@@ -34,20 +34,21 @@ class DeviceJournalTest {
 
     private enum Damage { FLIPPED, ZEROED, FORMER, UNREADABLE }
 
-    @ParameterizedTest(name = "{0} slots")
-    @ValueSource(ints = {1, 3})
-    void a_power_cut_at_any_flush_keeps_what_was_promised(int slots) throws DeviceException {
+    /// The labels name several slots in both cases: an only slot goes on alone until its next start.
+    @ParameterizedTest(name = "shared: {0}")
+    @ValueSource(booleans = {false, true})
+    void a_power_cut_at_any_flush_keeps_what_was_promised(boolean shared) throws DeviceException {
         var sizes = new HashSet<Long>();
         int cuts = 0;
         for (long seed = SEED; seed < SEED + (LONG ? 12 : 1); seed++) {
-            var history = new JournalledHistory(seed, 384, slots, Formats.V4);
+            var history = new JournalledHistory(seed, 384, 3, shared, Formats.V4);
             long born = history.metadata.recording().now();
             for (int step = 0; step < 70; step++) {
                 history.step();
                 sizes.add(history.state.journalBlocks().blocks());
             }
             // Several slots have the latest commits in their own files.
-            var promised = slots == 1 ? history.answered : history.settled;
+            var promised = shared ? history.settled : history.answered;
             for (long boundary : history.metadata.recording().flushBoundaries().tailSet(born + 1)) {
                 for (long instant : List.of(boundary - 1, boundary)) {
                     var tearing = Tearing.values()[history.random.nextInt(Tearing.values().length)];
@@ -62,8 +63,8 @@ class DeviceJournalTest {
                 }
             }
         }
-        assertThat(sizes).as("the journal has grown and shrunk").hasSizeGreaterThan(2);
-        System.out.printf("%d power cuts with %d slots%n", cuts, slots);
+        assertThat(sizes).as("the journal has changed its size").hasSizeGreaterThan(shared ? 1 : 2);
+        System.out.printf("%d power cuts, shared: %s%n", cuts, shared);
     }
 
     private static long at(NavigableMap<Long, Long> eventNrs, long instant) {
@@ -268,7 +269,7 @@ class DeviceJournalTest {
     @Test
     void a_full_and_fragmented_device_gains_the_journal_or_is_refused_unchanged() throws DeviceException {
         for (var test : Map.of(3, false, 4, true, 60, true).entrySet()) {
-            var history = new JournalledHistory(SEED, 256, 1, Formats.V3);
+            var history = new JournalledHistory(SEED, 256, 1, false, Formats.V3);
             for (long block = 4; block < 256; block++) {
                 if (block % 4 != 0 || block > 4L * test.getKey()) {
                     history.commitRun(block);
@@ -299,7 +300,7 @@ class DeviceJournalTest {
 
     @Test
     void files_of_format_3_that_are_older_than_the_devices_are_refused() throws DeviceException {
-        var history = new JournalledHistory(SEED, 256, 1, Formats.V3);
+        var history = new JournalledHistory(SEED, 256, 1, false, Formats.V3);
         var backup = ServerState.restore(history.state.snapshot());
         history.commitInline(100);
         history.endBatch(true);

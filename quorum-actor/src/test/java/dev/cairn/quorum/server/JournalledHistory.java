@@ -51,18 +51,20 @@ final class JournalledHistory {
     final TreeMap<Long, Long> settled = new TreeMap<>();
 
     private final JournalDevices node;
+    private final AnswerLease lease;
     private final List<ServerEvent> batch = new ArrayList<>();
     private final List<Extent> usedData = new ArrayList<>();
     private TermJournal journal;
     private long nextRunId = 1;
 
-    JournalledHistory(long seed, long metadataBlocks, int slots, int format) {
+    JournalledHistory(long seed, long metadataBlocks, int slots, boolean shared, int format) {
+        lease = shared ? new TestLease() : AnswerLease.ALWAYS;
         random = new SplittableRandom(seed);
         var recording = new Recording();
         metadata = SimulatedDevice.create("meta", DeviceLabel.METADATA_BLOCK_BYTES, metadataBlocks, recording);
         data = SimulatedDevice.create("data", DeviceLabel.DATA_BLOCK_BYTES, 1 << 24, recording);
         node = new JournalDevices(role -> role == Role.METADATA ? metadata : data, () -> slots);
-        journal = new TermJournal(node, FSID, AnswerLease.ALWAYS);
+        journal = new TermJournal(node, FSID, lease);
         emit(ServerEvent.newBuilder().setVolumeInitialized(ServerEvent.VolumeInitialized.newBuilder().setGeometry(VolumeGeometry
                 .newBuilder().setFsid(FSID).setFormat(format).setMetadataBlocks(metadataBlocks).setMetadataFirst(4)
                 .setDataBlocks(data.blocks()).setDataFirst(64))));
@@ -71,7 +73,7 @@ final class JournalledHistory {
     }
 
     JournalledHistory(long seed, long metadataBlocks) {
-        this(seed, metadataBlocks, 1, Formats.V4);
+        this(seed, metadataBlocks, 1, false, Formats.V4);
     }
 
     void step() throws DeviceException {
@@ -100,7 +102,7 @@ final class JournalledHistory {
     }
 
     void newTerm() {
-        journal = new TermJournal(node, FSID, AnswerLease.ALWAYS);
+        journal = new TermJournal(node, FSID, lease);
         emit(ServerEvent.newBuilder().setTermStarted(ServerEvent.TermStarted.newBuilder().setTerm(state.term() + 1)));
     }
 

@@ -7,43 +7,14 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.quorum.journal.JournalException;
 import java.lang.foreign.Arena;
-import java.time.Duration;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 @Tag("slow")
 class LeasedDeviceTest {
-    /// The slots answer a renewal at once.
-    private static final class Lease implements AnswerLease {
-        volatile boolean held = true;
-        volatile boolean deposed;
-        private volatile boolean lost;
-
-        @Override
-        public boolean held() {
-            return held;
-        }
-
-        @Override
-        public void renew() {
-            held = !deposed;
-            lost = deposed;
-        }
-
-        @Override
-        public boolean takeLost() {
-            return lost;
-        }
-
-        @Override
-        public Duration sinceFormerAnswers() {
-            return Duration.ZERO;
-        }
-    }
-
     private final SimulatedDevice device = SimulatedDevice.create("meta", 65536, 16);
     private final JournalDevices node = new JournalDevices(_ -> device, () -> 3);
-    private final Lease lease = new Lease();
+    private final TestLease lease = new TestLease();
 
     @Test
     void a_server_that_was_paused_writes_on_only_if_it_is_still_the_latest() throws DeviceException {
