@@ -45,12 +45,15 @@ public final class DeviceService implements LinkService {
     private final long incarnation;
     private final Optional<DeviceSession> shared;
     private final LinkBudget budget;
+    private final long labelBytes;
     private final Map<Long, Session> sessions = new ConcurrentHashMap<>();      // by opener
 
     /// @param shared names this node, if all slots have these devices. They bypass their page caches, so no write is lost with a node
+    /// @param labelBytes at the start of each device are not served: they have the secret, which may be newer than the link's
     /// @param io     threads that may block on the devices: they bound how much goes on at once
     public DeviceService(DeviceGate metadata, DeviceGate data, Optional<DeviceSession> shared, Admission admission, Executor io,
-            LinkBudget budget) {
+            LinkBudget budget, long labelBytes) {
+        this.labelBytes = labelBytes;
         incarnation = shared.isPresent() ? UnflushedWrites.SHARED : new SecureRandom().nextLong();
         this.shared = shared;
         this.budget = budget;
@@ -185,6 +188,7 @@ public final class DeviceService implements LinkService {
         try {
             if ((asked.hasWrite() || asked.hasDiscard()) && !session.current())
                 return request.frame(failed(DeviceFailure.Kind.NOT_OPEN, "the link is lost, or may be"), 0);
+            if (firstByte(asked, device) < labelBytes) throw new DeviceException(device.name() + ": the label area is not served");
             switch (asked.getBodyCase()) {
                 case READ -> {
                     return read(device, asked, request);
@@ -208,6 +212,16 @@ public final class DeviceService implements LinkService {
         } catch (DeviceException | RuntimeException e) {
             return request.frame(failed(DeviceFailure.Kind.DEVICE, e instanceof DeviceException ? e.getMessage() : device.name() + ": " + e), 0);
         }
+    }
+
+    private static long firstByte(DeviceRequest asked, BlockDevice device) {
+        return switch (asked.getBodyCase()) {
+            case READ -> asked.getRead().getByteOffset();
+            case WRITE -> asked.getWrite().getByteOffset();
+            case DISCARD -> Math.multiplyExact(asked.getDiscard().getStart(), device.blockBytes());
+            case VERIFY -> asked.getVerify().getRangesList().stream().mapToLong(range -> range.getByteOffset()).min().orElse(Long.MAX_VALUE);
+            case FLUSH, START_WRITE_BACK, OPEN, BODY_NOT_SET -> Long.MAX_VALUE;
+        };
     }
 
     /// The device writes into the frame that is sent.

@@ -7,6 +7,7 @@ import dev.cairn.proto.LinkChallenge;
 import dev.cairn.proto.LinkHello;
 import dev.cairn.proto.LinkProof;
 import java.security.MessageDigest;
+import java.util.List;
 import java.util.Optional;
 
 /// Decides what one side says at the beginning of a link, and whether it lets the other one in. No clock, no I/O.
@@ -28,19 +29,21 @@ final class Greeting {
     private final Side side;
     private final int protocol;
     private final long fsid;
-    private final Secret secret;
+    private final List<Secret> secrets;
     private final byte[] certificate;
     private final byte[] nonce;
     private byte[] otherNonce;
+    private Secret proved;
 
+    /// @param secrets     the current one; a client may also have the next one
     /// @param certificate of the server, as this side sees it in the TLS session
     /// @param nonce       32 random bytes
-    Greeting(Side side, int protocol, long fsid, Secret secret, byte[] certificate, byte[] nonce) {
+    Greeting(Side side, int protocol, long fsid, List<Secret> secrets, byte[] certificate, byte[] nonce) {
         if (nonce.length != NONCE_BYTES) throw new IllegalArgumentException("nonce of " + nonce.length + " bytes");
         this.side = side;
         this.protocol = protocol;
         this.fsid = fsid;
-        this.secret = secret;
+        this.secrets = secrets;
         this.certificate = certificate;
         this.nonce = nonce;
     }
@@ -69,8 +72,8 @@ final class Greeting {
             case HELLO -> heard.getHello().getFsid() != fsid
                     ? refuse("the client wants volume %016x, the server has volume %016x".formatted(heard.getHello().getFsid(), fsid))
                     : send(say().setChallenge(LinkChallenge.newBuilder().setNonce(ByteString.copyFrom(nonce))), false);
-            case CHALLENGE -> send(say().setProof(proof(Side.CLIENT)), false);
-            case PROOF -> isRight(heard.getProof(), Side.CLIENT) ? send(say().setWelcome(proof(Side.SERVER)), true)
+            case CHALLENGE -> send(say().setProof(clientProof()), false);
+            case PROOF -> isRight(heard.getProof(), Side.CLIENT) ? send(say().setWelcome(LinkProof.newBuilder().setHmac(hmac(proved, Side.SERVER))), true)
                     : refuse("the client does not know the secret of volume %016x".formatted(fsid));
             case WELCOME -> isRight(heard.getWelcome(), Side.SERVER) ? new Step(Optional.empty(), true, Optional.empty())
                     : refuse("the server does not know the secret of volume %016x".formatted(fsid));
@@ -83,14 +86,31 @@ final class Greeting {
         return otherNonce.length == NONCE_BYTES;
     }
 
-    private LinkProof proof(Side of) {
+    /// The secret that the other side has shown, once it is met.
+    Secret proved() {
+        return proved;
+    }
+
+    private LinkProof clientProof() {
+        var proof = LinkProof.newBuilder().setHmac(hmac(secrets.getFirst(), Side.CLIENT));
+        if (secrets.size() > 1) proof.setNextHmac(hmac(secrets.getLast(), Side.CLIENT));
+        return proof.build();
+    }
+
+    private ByteString hmac(Secret secret, Side of) {
         boolean client = side == Side.CLIENT;
-        return LinkProof.newBuilder().setHmac(ByteString.copyFrom(
-                secret.proof(of, fsid, client ? nonce : otherNonce, client ? otherNonce : nonce, certificate))).build();
+        return ByteString.copyFrom(secret.proof(of, fsid, client ? nonce : otherNonce, client ? otherNonce : nonce, certificate));
     }
 
     private boolean isRight(LinkProof theirs, Side of) {
-        return MessageDigest.isEqual(theirs.getHmac().toByteArray(), proof(of).getHmac().toByteArray());
+        for (var secret : side == Side.CLIENT ? secrets : secrets.subList(0, 1)) {
+            var right = hmac(secret, of).toByteArray();
+            if (MessageDigest.isEqual(theirs.getHmac().toByteArray(), right) || MessageDigest.isEqual(theirs.getNextHmac().toByteArray(), right)) {
+                proved = secret;
+                return true;
+            }
+        }
+        return false;
     }
 
     private Step refuse(String why) {

@@ -12,6 +12,8 @@ import io.netty.channel.SimpleChannelInboundHandler;
 import io.netty.channel.socket.nio.NioChannelOption;
 import io.netty.handler.timeout.IdleState;
 import io.netty.handler.timeout.IdleStateEvent;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
 import java.security.SecureRandom;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -52,6 +54,7 @@ public final class Link {
     private final Channel channel;
     private final LinkSettings settings;
     private final String peer;
+    private final InetAddress address;
     private final long id = new SecureRandom().nextLong();
     private final AtomicLong requests = new AtomicLong();
     private final Map<Long, CompletableFuture<Frame>> asked = new ConcurrentHashMap<>();
@@ -67,6 +70,7 @@ public final class Link {
         this.channel = channel;
         this.settings = settings;
         this.peer = Wire.text(channel.remoteAddress());
+        this.address = ((InetSocketAddress) channel.remoteAddress()).getAddress();
     }
 
     /// Random; the other side has another one.
@@ -77,6 +81,15 @@ public final class Link {
     /// Address and port of the other side.
     public String peer() {
         return peer;
+    }
+
+    /// Of the other side.
+    public InetAddress address() {
+        return address;
+    }
+
+    public boolean hasEnded() {
+        return ended.isDone();
     }
 
     /// Once it has ended.
@@ -187,7 +200,7 @@ public final class Link {
         return new LinkException("the link to " + peer + " has ended: " + ended.join());
     }
 
-    private void end(String why) {
+    void end(String why) {
         if (!ended.complete(why)) return;
         // A node that has connected never closes of its own accord, but when it says so: a connection that its machine closes tells the
         // other side that the process has ended. What is left over is closed by the other side, or with the process.

@@ -12,7 +12,9 @@ import io.netty.handler.ssl.util.InsecureTrustManagerFactory;
 import java.net.InetSocketAddress;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
@@ -35,9 +37,10 @@ public final class LinkClient implements AutoCloseable {
     private final EventLoopGroup threads = Wire.threads(1, "cairn-link");
     private volatile CompletableFuture<Link> current = new CompletableFuture<>();
     private volatile String trouble = "it is being connected to";
-    private volatile boolean closed;
+    private volatile boolean closed, wasRefused;
     // On the one thread only.
     private final List<Consumer<Link>> wanting = new ArrayList<>();
+    private final Map<InetSocketAddress, String> logged = new HashMap<>();
     private int next;
     private long waitMillis = WAIT_MIN.toMillis();
     private LinkRefusedException refused;
@@ -90,6 +93,11 @@ public final class LinkClient implements AutoCloseable {
         return Optional.ofNullable(trouble);
     }
 
+    /// Whether an address has refused this node in the latest round, and none has let it in.
+    public boolean isRefused() {
+        return wasRefused;
+    }
+
     /// For messages.
     String addresses() {
         return addresses.stream().map(Wire::text).collect(Collectors.joining(", "));
@@ -125,8 +133,10 @@ public final class LinkClient implements AutoCloseable {
             return;
         }
         LOG.info("link to {}", Wire.text(address));
+        logged.clear();
         trouble = null;
         refused = null;
+        wasRefused = false;
         waitMillis = WAIT_MIN.toMillis();
         var made = current;
         link.ended().thenAccept(why -> ended(address, why));
@@ -147,7 +157,7 @@ public final class LinkClient implements AutoCloseable {
     private void failed(InetSocketAddress address, Throwable error) {
         var why = "no link to %s: %s".formatted(Wire.text(address), error.getMessage());
         // The same trouble again is no news.
-        if (!why.equals(trouble)) LOG.warn(why);
+        if (!why.equals(logged.put(address, why))) LOG.warn(why);
         trouble = why;
         if (error instanceof LinkRefusedException) refused = new LinkRefusedException(why);
         if (next != 0) {
@@ -155,7 +165,9 @@ public final class LinkClient implements AutoCloseable {
             return;
         }
         // All have been tried.
+        wasRefused = refused != null;
         if (refused != null) {
+            trouble = refused.getMessage();
             var waiting = current;
             current = new CompletableFuture<>();
             waiting.completeExceptionally(refused);

@@ -11,6 +11,8 @@ import io.netty.handler.ssl.SslContext;
 import io.netty.handler.ssl.SslContextBuilder;
 import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.time.Duration;
+import java.util.HashSet;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
@@ -24,6 +26,7 @@ public final class LinkServer implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(LinkServer.class);
     /// They encrypt and copy; what blocks runs elsewhere.
     private static final int THREADS = 2;
+    private static final Duration LOG_AGAIN = Duration.ofMinutes(10);
 
     private final LinkSettings settings;
     /// What it shows of itself: made for the first guest, since most nodes have none while they start.
@@ -31,6 +34,8 @@ public final class LinkServer implements AutoCloseable {
     private final EventLoopGroup threads = Wire.threads(THREADS, "cairn-link-server");
     private final Set<Link> links = ConcurrentHashMap.newKeySet();
     private final Channel listening;
+    private final Set<String> logged = new HashSet<>();
+    private long loggedSinceNanos = System.nanoTime();
 
     private LinkServer(LinkSettings settings, InetSocketAddress address) throws IOException {
         this.settings = settings;
@@ -75,7 +80,7 @@ public final class LinkServer implements AutoCloseable {
         var from = Wire.text(channel.remoteAddress());
         met.whenComplete((link, error) -> {
             if (error != null) {
-                LOG.warn("no link for {}: {}", from, error.getMessage());
+                if (isNews(channel.remoteAddress(), error)) LOG.warn("no link for {}: {}", from, error.getMessage());
                 return;
             }
             LOG.info("link from {}", from);
@@ -85,6 +90,15 @@ public final class LinkServer implements AutoCloseable {
                 LOG.info("the link from {} has ended: {}", from, why);
             });
         });
+    }
+
+    /// A node that is refused tries again every few seconds, perhaps for months.
+    private synchronized boolean isNews(InetSocketAddress from, Throwable why) {
+        if (System.nanoTime() - loggedSinceNanos > LOG_AGAIN.toNanos()) {
+            logged.clear();
+            loggedSinceNanos = System.nanoTime();
+        }
+        return logged.add((from == null ? "" : from.getHostString()) + " " + why.getMessage());
     }
 
     /// Ends all links, too.

@@ -6,15 +6,15 @@ import java.util.Map;
 /// What both ends of a link are given.
 ///
 /// @param fsid     the volume that the link is about
-/// @param secret   the volume's; whoever knows it is let in
+/// @param keyring  has the volume's secret; whoever knows that is let in
 /// @param silence  a link ends when nothing has come for so long. Each side sends something four times as often.
 /// @param services by number, those that answer the other side
-public record LinkSettings(long fsid, Secret secret, Duration silence, Map<Integer, LinkService> services) {
+public record LinkSettings(long fsid, Keyring keyring, Duration silence, Map<Integer, LinkService> services) {
     /// Short enough for a mount to reach another slot before its lease ends, long enough for a busy machine.
     private static final Duration SILENCE = Duration.ofSeconds(3);
 
-    public LinkSettings(long fsid, Secret secret, Map<Integer, LinkService> services) {
-        this(fsid, secret, SILENCE, services);
+    public LinkSettings(long fsid, Keyring keyring, Map<Integer, LinkService> services) {
+        this(fsid, keyring, SILENCE, services);
     }
 
     public LinkSettings {

@@ -211,8 +211,16 @@ public final class RemoteDevice implements BlockDevice {
     }
 
     private Link link(long waitNanos) throws DeviceException {
+        long deadline = System.nanoTime() + waitNanos;
         try {
-            return client.link().toCompletableFuture().get(Math.max(0, waitNanos), TimeUnit.NANOSECONDS);
+            while (true) {
+                try {
+                    return client.link().toCompletableFuture().get(Math.max(0, deadline - System.nanoTime()), TimeUnit.NANOSECONDS);
+                } catch (ExecutionException e) {
+                    // A refusal may pass: the secret is being changed, or the operator is about to hand over the new one.
+                    if (!(e.getCause() instanceof LinkRefusedException)) throw e;
+                }
+            }
         } catch (TimeoutException e) {
             throw new UnreachableException("%s: cannot be reached for %d s: %s".formatted(name(), patience.toSeconds(), client.trouble().orElse("the link comes and goes")), e);
         } catch (ExecutionException e) {

@@ -5,10 +5,11 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.security.GeneralSecurityException;
 import java.security.PublicKey;
+import java.util.HexFormat;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
 
-/// What the nodes of a volume know and nobody else. It is never sent.
+/// What the nodes of a volume know and nobody else. A handshake never sends it.
 ///
 /// A proof is an HMAC over who speaks, the volume, both nonces, and the certificate of the TLS session. Somebody in the middle who
 /// does not know the secret has to show a certificate of his own: the proofs of both sides then are about another certificate than
@@ -49,6 +50,21 @@ public final class Secret {
         } catch (GeneralSecurityException e) {
             throw new IllegalStateException("every JDK has HmacSHA256", e);
         }
+    }
+
+    /// As labels and files have it.
+    public String toHex() {
+        return HexFormat.of().formatHex(key.getEncoded());
+    }
+
+    @Override
+    public boolean equals(Object other) {
+        return other instanceof Secret secret && key.equals(secret.key);
+    }
+
+    @Override
+    public int hashCode() {
+        return key.hashCode();
     }
 
     @Override

@@ -104,7 +104,7 @@ final class Wire {
             if (event instanceof SslHandshakeCompletionEvent done && done.isSuccess()) {
                 var nonce = new byte[32];
                 new SecureRandom().nextBytes(nonce);
-                greeting = new Greeting(side, Greeting.PROTOCOL, settings.fsid(), settings.secret(), certificate(), nonce);
+                greeting = new Greeting(side, Greeting.PROTOCOL, settings.fsid(), settings.keyring().all(), certificate(), nonce);
                 if (side == Side.CLIENT) say(context, greeting.hello());
             } else if (event instanceof IdleStateEvent idle && idle.state() == IdleState.READER_IDLE) {
                 fail(context, new LinkException("it does not answer"));
@@ -130,6 +130,7 @@ final class Wire {
             frames.admit();
             var link = new Link(context.channel(), settings, side);
             context.pipeline().replace(this, "link", link.new Handler());
+            settings.keyring().admit(link, greeting.proved());
             met.complete(link);
         }
 

@@ -19,11 +19,11 @@ class GreetingTest {
     }
 
     private static Greeting client(int protocol, long fsid, Secret secret, byte[] certificate) {
-        return new Greeting(Side.CLIENT, protocol, fsid, secret, certificate, new byte[32]);
+        return new Greeting(Side.CLIENT, protocol, fsid, List.of(secret), certificate, new byte[32]);
     }
 
     private static Greeting server(int protocol, long fsid, Secret secret) {
-        return new Greeting(Side.SERVER, protocol, fsid, secret, CERTIFICATE, new byte[32]);
+        return new Greeting(Side.SERVER, protocol, fsid, List.of(secret), CERTIFICATE, new byte[32]);
     }
 
     /// What became of it, on both sides: client first.
@@ -46,6 +46,17 @@ class GreetingTest {
     @Test
     void nodes_of_one_volume_meet() {
         assertThat(play(client(1, 7, SECRET, CERTIFICATE), server(1, 7, SECRET))).containsExactly("met", "met");
+    }
+
+    @Test
+    void a_client_that_expects_a_change_meets_servers_of_either_secret_and_learns_which() {
+        for (var servers : List.of(SECRET, OTHER)) {
+            var client = new Greeting(Side.CLIENT, 1, 7, List.of(SECRET, OTHER), CERTIFICATE, new byte[32]);
+            assertThat(play(client, server(1, 7, servers))).containsExactly("met", "met");
+            assertThat(client.proved()).isEqualTo(servers);
+        }
+        assertThat(play(new Greeting(Side.CLIENT, 1, 7, List.of(SECRET, OTHER), CERTIFICATE, new byte[32]), server(1, 7, secret(99))))
+                .doesNotContain("met");
     }
 
     @Test

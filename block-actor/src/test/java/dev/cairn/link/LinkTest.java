@@ -39,7 +39,7 @@ class LinkTest {
     private static LinkSettings settings(long fsid, int secret, Duration silence, Map<Integer, LinkService> services) {
         var bytes = new byte[32];
         bytes[0] = (byte) secret;
-        return new LinkSettings(fsid, new Secret(bytes), silence, services);
+        return new LinkSettings(fsid, new Keyring(new Secret(bytes)), silence, services);
     }
 
     private static InetSocketAddress local(int port) {

@@ -70,13 +70,14 @@ class RemoteDeviceTest {
     private final Arena arena = Arena.ofShared();
     private volatile boolean known = true;         // whether the server knows the mount
     private int starts;
+    private long labelBytes;
     private volatile boolean settling;
     private LinkServer server;
     private CuttingProxy proxy;
     private LinkClient client;
 
     private static LinkSettings settings(Map<Integer, LinkService> services) {
-        return new LinkSettings(1, new Secret(new byte[32]), Duration.ofSeconds(5), services);
+        return new LinkSettings(1, new Keyring(new Secret(new byte[32])), Duration.ofSeconds(5), services);
     }
 
     private static void awaitIt(CountDownLatch latch) {
@@ -94,7 +95,7 @@ class RemoteDeviceTest {
 
     private void serve(DeviceGate gate, boolean shared, Executor io) throws IOException {
         var node = DeviceSession.newBuilder().setNodeIncarnation(++starts).build();
-        var service = new DeviceService(gate, gate, Optional.of(node).filter(_ -> shared), this::admits, io, new LinkBudget(BUDGET_MIB << 20));
+        var service = new DeviceService(gate, gate, Optional.of(node).filter(_ -> shared), this::admits, io, new LinkBudget(BUDGET_MIB << 20), labelBytes);
         server = LinkServer.start(settings(Map.of(DeviceService.NUMBER, service)), new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
         if (proxy == null) proxy = new CuttingProxy(server.port());
         else proxy.aim(server.port());
@@ -137,6 +138,18 @@ class RemoteDeviceTest {
 
     private MemorySegment filled(int blocks, int value) {
         return arena.allocate((long) blocks * BLOCK).fill((byte) value);
+    }
+
+    @Test
+    void the_label_area_is_neither_read_nor_changed() throws Exception {
+        server.close();
+        labelBytes = 64 * BLOCK;
+        serve();
+        var device = open();
+        assertThatThrownBy(() -> device.read(63 * BLOCK, filled(2, 0))).hasMessageContaining("label area is not served");
+        assertThatThrownBy(() -> device.write(16 * BLOCK, filled(1, 1))).hasMessageContaining("label area is not served");
+        assertThatThrownBy(() -> device.discard(new Extent(0, 100))).hasMessageContaining("label area is not served");
+        device.read(64 * BLOCK, filled(1, 0));
     }
 
     @Test

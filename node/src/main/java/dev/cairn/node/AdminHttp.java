@@ -7,6 +7,7 @@ import com.sun.net.httpserver.HttpServer;
 import dev.cairn.node.scrub.Scrubber;
 import dev.cairn.node.text.Json;
 import dev.cairn.node.text.Redaction;
+import dev.cairn.proto.ChangeSecret;
 import dev.cairn.proto.OrderReply;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotChange;
@@ -24,6 +25,7 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.Executors;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -37,7 +39,8 @@ import org.slf4j.LoggerFactory;
 ///     GET  /history   [?since=MILLIS] the samples that the page draws, as JSON
 ///     POST /mount?dir=DIR, /unmount?dir=DIR[&lazy=true], /sync, /check[?recount=true], /stop[?lazy=true], /resize[?meta=BYTES][&data=BYTES],
 ///     /scrub?do=start|status|stop[&rate=BYTES][&restart=true],
-///     /fence?rid=RID, /fence?slot=NR, /slots?do=add|replace|remove&slot=SLOT, /upgrade
+///     /fence?rid=RID, /fence?slot=NR, /slots?do=add|replace|remove&slot=SLOT, /upgrade,
+///     /secret[?without=NODE,...][&dry_run=true]
 ///                     only with `Authorization: Bearer` and the token of the state directory, which only its owner can
 ///                     read; the answer comes when it is done
 ///
@@ -175,6 +178,8 @@ final class AdminHttp implements AutoCloseable {
                 else orders().fenceMount(rid(query));
                 return done(Optional.empty());
             };
+            case "/secret" -> query -> orders().changeSecret(ChangeSecret.newBuilder().setDryRun(flag(query, "dry_run"))
+                    .addAllWithout(Stream.of(query.getOrDefault("without", "").split(",")).filter(id -> !id.isEmpty()).toList()).build());
             case "/upgrade" -> _ -> orders().upgrade();
             case "/slots" -> query -> orders().change(SlotChange.parse(query.getOrDefault("do", ""), query.getOrDefault("slot", "")));
             case "/scrub" -> query -> switch (query.getOrDefault("do", "")) {

@@ -25,6 +25,7 @@ public record Condition(Name name, String what, String action) {
         SERVER_TROUBLE(Severity.CRITICAL, "do what the message says; the log has details"),
         SERVER_UNREACHABLE(Severity.CRITICAL, "no server answers: look at the log of the quorum slot's node"),
         SLOTS_MISSING(Severity.CRITICAL, "start the missing nodes, or repair the network to them; the volume then continues by itself"),
+        SECRET_REFUSED(Severity.CRITICAL, "give this node the volume's present secret; it then continues by itself"),
         SLOT_REMOVED(Severity.WARNING, "the mount keeps working; mount without quorum_slot_nr next time"),
         COMMIT_FAILED(Severity.CRITICAL, "changes are not becoming durable: look at the log for the device or server error"),
         DATA_DAMAGED(Severity.CRITICAL, "'cairn scrub status DIR' lists the files: restore or delete them, check the disk, and run 'cairn scrub start DIR'"),

@@ -9,7 +9,7 @@ import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
 import dev.cairn.block.SlotTable;
 import dev.cairn.block.VolumeDevices;
-import dev.cairn.link.Secret;
+import dev.cairn.link.Keyring;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.FencingCommand;
@@ -36,6 +36,7 @@ final class LocalDevices extends NodeDevices implements DeviceSizes, SlotLabels 
 
     private final VolumeDevices files;
     private final Optional<FencingCommand> fence;
+    private Keyring keyring;
     private volatile String shutOut;    // why, in words; null: this node may write
 
     private LocalDevices(VolumeDevices files, Optional<FencingCommand> fence) {
@@ -157,8 +158,25 @@ final class LocalDevices extends NodeDevices implements DeviceSizes, SlotLabels 
     }
 
     @Override
-    public Secret secret() {
-        return VolumeSecret.of(label()).key();
+    public synchronized Keyring keyring() {
+        // Not at the opening: a volume of format 1 gets its secret by the conversion.
+        if (keyring == null) keyring = new Keyring(VolumeSecret.of(label()).key());
+        return keyring;
+    }
+
+    /// With what other nodes have written.
+    DeviceLabel reread() throws DeviceException {
+        return files.reread();
+    }
+
+    /// Either label alone counts, and the metadata device's is written first.
+    void flushLabels() throws DeviceException {
+        files.metadata().flush();
+    }
+
+    /// See [VolumeDevices#changeSecret].
+    void changeSecret(String before, String next, List<String> leftOut) throws DeviceException {
+        files.changeSecret(before, next, leftOut);
     }
 
     @Override

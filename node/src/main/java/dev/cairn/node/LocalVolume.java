@@ -4,6 +4,9 @@ import com.typesafe.config.ConfigFactory;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
+import dev.cairn.link.Keyring;
+import dev.cairn.link.LinkRefusedException;
+import dev.cairn.link.LinkSettings;
 import dev.cairn.proto.Introduce;
 import dev.cairn.quorum.access.FencingCommand;
 import dev.cairn.quorum.access.Neighbours;
@@ -29,8 +32,10 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import org.apache.pekko.actor.typed.ActorSystem;
@@ -53,13 +58,14 @@ final class LocalVolume {
     private final Presence presence;
     private final SummaryExchange exchange;
     private volatile SlotTable slotTable;
+    private final SecretKeeper secrets;
     private final MeterRegistry meters;
     private final Consumer<Path> unmounted;
     private volatile boolean mountingCancelled;
     private final AtomicReference<LocalMount> mount = new AtomicReference<>();    // null: not mounted
 
     private LocalVolume(NodeConfig config, NodeDevices devices, NodeIdentity identity, ServerAccess server, Optional<SlotDoor> door,
-                        Presence presence, SummaryExchange exchange, MeterRegistry meters, Consumer<Path> unmounted) {
+                        Presence presence, SummaryExchange exchange, SecretKeeper secrets, MeterRegistry meters, Consumer<Path> unmounted) {
         this.config = config;
         this.devices = devices;
         this.identity = identity;
@@ -69,6 +75,7 @@ final class LocalVolume {
         this.door = door;
         this.presence = presence;
         this.exchange = exchange;
+        this.secrets = secrets;
         this.meters = meters;
         this.unmounted = unmounted;
     }
@@ -84,12 +91,14 @@ final class LocalVolume {
             var neighbours = new Neighbours();
             NodeDevices devices;
             ServerAccess server;
+            SecretKeeper secrets;
             if (config.volume() instanceof NodeConfig.Devices files) {
                 var fence = config.fence().map(FencingCommand::new);
                 var local = LocalDevices.open(files, state.journal(), fence);
                 opened.push(local);
                 local.convert(state.journal());
                 devices = local;
+                secrets = SecretKeeper.of(local, state, identity.nodeId());
                 if (config.slot().isPresent()) {
                     int slot = config.slot().getAsInt();
                     // It fences for a server of its own, so the node is there by then.
@@ -99,29 +108,34 @@ final class LocalVolume {
                     node.join().believe(neighbours);
                     node.join().watchSlots(identity, neighbours);
                     server = node.join();
-                } else server = guest(local.label(), List.of(), mounts.join());
+                } else server = guest(local.label(), secrets.keyring, List.of(), mounts.join());
                 opened.push(server::stop);
             } else {
                 var served = (NodeConfig.Served) config.volume();
-                var label = label(served);
-                var remote = guest(label, served.links(), mounts.join());
+                secrets = SecretKeeper.of(served.secret(), state);
+                var label = label(served, secrets);
+                var remote = guest(label, secrets.keyring, served.links(), mounts.join());
                 opened.push(remote::stop);
                 server = remote;
                 devices = new ServedDevices(label, remote.client());
             }
             devices.start(server.system(), meters);
             var label = devices.label();
-            state.keepSecret(VolumeSecret.of(label));
+            opened.push(secrets);
+            secrets.start(() -> isRefused(server));
             var summaries = new NodeSummaries(identity.nodeId(), identity.incarnation(), System::nanoTime);
             var service = new NodeService(() -> new NodeService.Description(devices.label(), server), neighbours, devices::fence,
                     summaries);
             var door = Optional.<SlotDoor>empty();
             if (config.slot().isPresent()) {
-                door = Optional.of(SlotDoor.open(label, config.slot().getAsInt(), server, devices.metadata(), devices.data(), service, neighbours, identity));
+                int slot = config.slot().getAsInt();
+                var change = new SecretChange(secrets, (LocalDevices) devices, (QuorumNode) server, neighbours, slot, identity.nodeId());
+                var links = new LinkSettings(label.fsid(), secrets.keyring, Map.of(NodeService.NUMBER, service, SecretKeeper.SERVICE, change));
+                door = Optional.of(SlotDoor.open(label, slot, server, devices.metadata(), devices.data(), links, neighbours, identity));
                 opened.push(door.get());
             }
-            var volume = new LocalVolume(config, devices, identity, server, door, presence(config, identity, label, service),
-                    new SummaryExchange(label.fsid(), VolumeSecret.of(label).key(), summaries), meters, unmounted);
+            var volume = new LocalVolume(config, devices, identity, server, door, presence(config, identity, label, service, secrets),
+                    new SummaryExchange(label.fsid(), secrets.keyring, summaries), secrets, meters, unmounted);
             volume.followSlots();
             if (server instanceof QuorumNode node) node.removed().thenRun(volume::goOnWithoutSlot);
             return volume;
@@ -133,11 +147,11 @@ final class LocalVolume {
         }
     }
 
-    private static Presence presence(NodeConfig config, NodeIdentity identity, DeviceLabel label, NodeService service) throws IOException {
-        var self = Introduce.newBuilder().setNodeId(identity.nodeId()).setNodeIncarnation(identity.incarnation())
+    private static Presence presence(NodeConfig config, NodeIdentity identity, DeviceLabel label, NodeService service, SecretKeeper secrets) throws IOException {
+        var self = Introduce.newBuilder().setNodeId(identity.nodeId()).setNodeIncarnation(identity.incarnation()).setServed(config.volume() instanceof NodeConfig.Served)
                 .setHost(Files.readString(Path.of("/proc/sys/kernel/hostname")).strip());
         config.slot().ifPresent(slot -> self.setSlot(slot).setSlotSince(label.slots().slot(slot).orElseThrow().since()));
-        return new Presence(label.fsid(), VolumeSecret.of(label).key(), self.build(), service);
+        return new Presence(new LinkSettings(label.fsid(), secrets.keyring, Map.of(NodeService.NUMBER, service, SecretKeeper.SERVICE, secrets)), self.build());
     }
 
     private void followSlots() {
@@ -155,7 +169,7 @@ final class LocalVolume {
     /// What is mounted here reaches the server through the others' slots from now on.
     private void goOnWithoutSlot() {
         var label = devices.label();
-        server = RemoteQuorum.start(label.fsid(), VolumeSecret.of(label).key(), List.of(), label.slots(), server.system());
+        server = RemoteQuorum.start(label.fsid(), secrets.keyring, List.of(), label.slots(), server.system());
         followSlots();
         // Who is fenced is kept from writing at the slots' nodes, and this is none.
         door.ifPresent(SlotDoor::close);
@@ -170,18 +184,43 @@ final class LocalVolume {
     }
 
     /// @param hosts see [RemoteQuorum#start]
-    private static RemoteQuorum guest(DeviceLabel label, List<InetSocketAddress> hosts, ActorSystem<?> mounts) throws IOException {
+    private static RemoteQuorum guest(DeviceLabel label, Keyring keyring, List<InetSocketAddress> hosts, ActorSystem<?> mounts) throws IOException {
         var slots = label.slots();
         if (hosts.isEmpty() && !slots.isShared())
             throw new IOException(("volume %s has one quorum slot, whose node opens the devices exclusively. Take that slot (quorum_slot_nr=%d), or mount "
                     + "over the network: 'cairn mount -o secret=FILE %s:/ DIR', where FILE has the volume's secret").formatted(label.fsidText(), slots.all().getFirst().nr(),
                     Advice.quote(slots.all().getFirst().hostAndPort())));
-        return RemoteQuorum.start(label.fsid(), VolumeSecret.of(label).key(), hosts, slots, mounts);
+        return RemoteQuorum.start(label.fsid(), keyring, hosts, slots, mounts);
     }
 
-    private static DeviceLabel label(NodeConfig.Served served) throws IOException {
-        var secret = VolumeSecret.read(served.secret());
-        return RemoteQuorum.describe(secret.fsid(), secret.key(), served.links(), MET_WITHIN).label();
+    private static DeviceLabel label(NodeConfig.Served served, SecretKeeper secrets) throws IOException {
+        try {
+            return RemoteQuorum.describe(secrets.fsid, secrets.keyring, served.links(), MET_WITHIN).label();
+        } catch (LinkRefusedException e) {
+            throw new IOException(e.getMessage() + "; " + SecretKeeper.remedy(served.secret()), e);
+        }
+    }
+
+    private static boolean isRefused(ServerAccess server) {
+        return server instanceof RemoteQuorum remote && remote.client().isRefused();
+    }
+
+    /// What to do, if the slots refuse the secret of this node without devices.
+    Optional<String> refusedSecret() {
+        return config.volume() instanceof NodeConfig.Served served && isRefused(server) ? Optional.of(SecretKeeper.remedy(served.secret())) : Optional.empty();
+    }
+
+    Keyring keyring() {
+        return secrets.keyring;
+    }
+
+    SecretOrder secretOrder() {
+        return new SecretOrder(secrets, slotTable.all(), question, identity.nodeId());
+    }
+
+    /// Done when a change of the secret leaves out this node, which has the devices.
+    CompletionStage<Void> leftOut() {
+        return secrets.leftOut();
     }
 
     private static QuorumNode.Settings quorumSettings(int slot, StateDirectory state, LocalDevices devices, Fencing fencing) {
@@ -270,6 +309,7 @@ final class LocalVolume {
     void close() throws IOException {
         try {
             exchange.close();
+            secrets.close();
             door.ifPresent(SlotDoor::close);
             server.stop();
         } finally {

@@ -66,6 +66,7 @@ final class Node implements AutoCloseable {
             new NodeMetrics(node).bind();
             node.history.start();
             stoppable.accept(node);
+            volume.leftOut().thenRunAsync(node::leave, task -> Thread.ofPlatform().name("cairn-stop").start(task));
             try {
                 for (var mount : config.mounts()) node.mount(mount.dir());
             } catch (CancellationException stopped) {
@@ -135,6 +136,18 @@ final class Node implements AutoCloseable {
         var uncommitted = dir == null ? Optional.<String>empty() : takeAway(dir, lazy);
         endWith(uncommitted.isEmpty() ? 0 : 1);
         return uncommitted;
+    }
+
+    private void leave() {
+        var why = "this node is left out by a change of the volume's secret";
+        LOG.warn("{}: unmounting and committing", why);
+        try {
+            state.reportFailure(why);
+            stop(true);
+        } catch (IOException | RuntimeException e) {
+            LOG.error("could not unmount and commit cleanly: {}", e.getMessage());
+            end.complete(1);
+        }
     }
 
     private Optional<String> takeAway(Path dir, boolean lazy) throws IOException {

@@ -3,6 +3,7 @@ package dev.cairn.node;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkException;
 import dev.cairn.proto.FormatRaised;
 import dev.cairn.quorum.QuorumException;
@@ -21,9 +22,9 @@ final class RunningUpgrade {
 
     private RunningUpgrade() {}
 
-    static FormatRaised run(DeviceLabel label, ServerQuestion server) throws IOException {
+    static FormatRaised run(DeviceLabel label, Keyring keyring, ServerQuestion server) throws IOException {
         if (label.format() < Formats.NEWEST && label.slots().isShared()) {
-            for (var slot : label.slots().all()) requireNew(label, slot);
+            for (var slot : label.slots().all()) requireNew(label, keyring, slot);
         }
         try {
             return server.raiseFormat(Formats.NEWEST, SERVER_WITHIN);
@@ -32,10 +33,10 @@ final class RunningUpgrade {
         }
     }
 
-    private static void requireNew(DeviceLabel label, QuorumSlot slot) throws IOException {
+    private static void requireNew(DeviceLabel label, Keyring keyring, QuorumSlot slot) throws IOException {
         NodeService.Description node;
         try {
-            node = RemoteQuorum.describe(label.fsid(), VolumeSecret.of(label).key(), List.of(slot.link()), SLOT_WITHIN);
+            node = RemoteQuorum.describe(label.fsid(), keyring, List.of(slot.link()), SLOT_WITHIN);
         } catch (LinkException e) {
             throw new IOException("slot %d at %s does not say its version (%s); start or remove it, then run 'cairn upgrade DIR' again"
                     .formatted(slot.nr(), slot.address(), e.getMessage()), e);

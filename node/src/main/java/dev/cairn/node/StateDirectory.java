@@ -145,12 +145,8 @@ public record StateDirectory(Path dir) {
     }
 
     /// What `cairn secret` prints for a mount of this node.
-    void keepSecret(VolumeSecret secret) throws IOException {
-        replace("secret", secret + "\n");
-    }
-
     public VolumeSecret secret() throws IOException {
-        return VolumeSecret.read(dir.resolve("secret"));
+        return new SecretFiles(dir).current();
     }
 
     public Optional<Integer> rememberedPort() throws IOException {

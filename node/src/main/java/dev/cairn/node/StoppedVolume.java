@@ -102,6 +102,18 @@ public final class StoppedVolume {
         }
     }
 
+    /// Nodes with the devices find the new secret when they start.
+    public static void changeSecret(NodeConfig.Devices volume) throws IOException {
+        try (var devices = open(volume)) {
+            var label = devices.label();
+            if (label.format() == Formats.V1) {
+                throw new IOException("a volume of format 1 has no secret; 'cairn upgrade META DATA' gives it one");
+            }
+            if (label.slots().isShared()) requireSilent(label.slots());
+            devices.changeSecret(label.secret(), DeviceLabel.newSecret(), List.of());
+        }
+    }
+
     /// Fails while a node of this machine has the devices.
     private static VolumeDevices open(NodeConfig.Devices volume) throws IOException {
         return VolumeDevices.open(volume.meta(), volume.data(), LocalDevice.Mode.READ_WRITE);

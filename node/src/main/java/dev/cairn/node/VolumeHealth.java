@@ -98,7 +98,8 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
 
     private void addOfSlots(List<Condition> found) {
         var slots = volume.server().slots();
-        volume.server().waitsFor().map(why -> new Condition(Name.SLOTS_MISSING, why))
+        volume.server().waitsFor().map(why -> volume.refusedSecret().map(remedy -> new Condition(Name.SECRET_REFUSED, why, remedy))
+                        .orElseGet(() -> new Condition(Name.SLOTS_MISSING, why)))
                 .or(() -> slots.flatMap(this::slotDown)).ifPresent(found::add);
         slots.flatMap(QuorumStatus::cuts).ifPresent(why -> found.add(new Condition(Name.SLOTS_CUT, why)));
         slots.ifPresent(quorum -> quorum.troubles().forEach(trouble -> found.add(Condition.of(trouble))));

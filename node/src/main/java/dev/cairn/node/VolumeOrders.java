@@ -3,11 +3,13 @@ package dev.cairn.node;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.DeviceUser;
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.proto.ChangeSecret;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.proto.FenceMount;
 import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.Resize;
 import dev.cairn.proto.Resized;
+import dev.cairn.proto.SecretChanged;
 import dev.cairn.proto.SlotsChanged;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotChange;
@@ -67,9 +69,13 @@ record VolumeOrders(LocalVolume volume) {
     }
 
     FormatRaised upgrade() throws IOException {
-        var raised = RunningUpgrade.run(volume.devices().label(), volume.question());
+        var raised = RunningUpgrade.run(volume.devices().label(), volume.keyring(), volume.question());
         LOG.info("the volume had format {} and has format {} now", raised.getFormatBefore(), raised.getFormat());
         return raised;
+    }
+
+    SecretChanged changeSecret(ChangeSecret asked) throws IOException {
+        return volume.secretOrder().run(asked);
     }
 
     /// Replacing or removing a slot that is down also confirms that its machine is off.

@@ -6,6 +6,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.HexFormat;
+import java.util.Optional;
 import java.util.regex.Pattern;
 
 /// What joining a volume over the network takes beside an address: which volume, and its secret. One line, FSID-SECRET in
@@ -17,11 +18,20 @@ public record VolumeSecret(long fsid, String secret) {
         return new VolumeSecret(label.fsid(), label.secret());
     }
 
+    static VolumeSecret of(long fsid, Secret secret) {
+        return new VolumeSecret(fsid, secret.toHex());
+    }
+
     /// @throws IOException naming the file, when it cannot be read or holds something else
     public static VolumeSecret read(Path file) throws IOException {
-        var parts = TEXT.matcher(Files.readString(file).strip());
-        if (!parts.matches()) throw new IOException(file + " is not a volume's secret: it must contain what 'cairn secret MOUNT' prints on a machine that has the volume");
-        return new VolumeSecret(Long.parseUnsignedLong(parts.group("fsid"), 16), parts.group("secret"));
+        return parse(Files.readString(file))
+                .orElseThrow(() -> new IOException(file + " is not a volume's secret: it must contain what 'cairn secret MOUNT' prints on a machine that has the volume"));
+    }
+
+    static Optional<VolumeSecret> parse(String text) {
+        var parts = TEXT.matcher(text.strip());
+        if (!parts.matches()) return Optional.empty();
+        return Optional.of(new VolumeSecret(Long.parseUnsignedLong(parts.group("fsid"), 16), parts.group("secret")));
     }
 
     public String fsidText() {

@@ -97,6 +97,21 @@ final class FaultSteps {
         }
     }
 
+    /// The secret changes while a program has unsynced writes, and nothing is lost. Several slots pause for seconds, so only the long
+    /// form plays it there.
+    static void newSecret(Run run) throws IOException {
+        if (run.nodes.slots > 1 && System.getProperty("cairn.long") == null) return;
+        var target = run.target(run.anyNode(), run.anyChangeableFile().name());
+        ReadSteps.compare(run, target);
+        try (var file = Descriptor.open(target.path(), O_WRONLY)) {
+            smallWrite(run, target, file);
+            int node = run.anyNode();
+            run.nodes.cairn(node, "secret", "--new", "--state", run.nodes.state(node).dir()).orFail();
+            ok("fsync", file.fsync());
+        }
+        for (int node = 0; node < run.nodes.count; node++) ReadSteps.compareTree(run, node);
+    }
+
     /// A served node stands still until another mount has taken its locks. Its programs then hear what they have lost.
     static void pause(Run run) throws IOException {
         if (run.nodes.count == run.nodes.slots) return;

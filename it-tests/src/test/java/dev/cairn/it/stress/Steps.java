@@ -65,6 +65,7 @@ final class Steps {
             new Kind("preallocate", 1, SpaceSteps::preallocate),
             new Kind("large-file", 1, SpaceSteps::largeFile),
             new Kind("status", 3, StatusSteps::cluster),
+            new Kind("new-secret", 1, FaultSteps::newSecret),
             new Kind("kill", 2, FaultSteps::kill),
             new Kind("pause", 1, FaultSteps::pause));
 

@@ -12,6 +12,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 
 /// The nodes that a slot knows. Each keeps a link to each slot ([Presence]), which its kernel closes when its process ends, and
 /// nobody else closes. A link that falls silent or is reset says nothing: its node may be paused, or behind a firewall.
@@ -20,7 +21,7 @@ public final class Neighbours {
     private static final int ENDED_MAX = 1_000;
 
     /// @param link may have ended in silence
-    record Neighbour(Introduce who, Link link) {}
+    public record Neighbour(Introduce who, Link link) {}
 
     private final Map<Long, Neighbour> met = new LinkedHashMap<>();               // by incarnation, like the next one
     private final LinkedHashMap<Long, Introduce> ended = new LinkedHashMap<>();   // the latest last
@@ -73,6 +74,16 @@ public final class Neighbours {
     synchronized List<Long> running(String nodeId) {
         return met.values().stream().filter(one -> one.who.getNodeId().equals(nodeId) && !one.link.ended().toCompletableFuture().isDone())
                 .map(one -> one.who.getNodeIncarnation()).toList();
+    }
+
+    /// The nodes that have a link now.
+    public synchronized List<Neighbour> linked() {
+        return met.values().stream().filter(one -> !one.link.hasEnded()).toList();
+    }
+
+    /// Of all nodes that have been met since this node started.
+    public synchronized List<String> ids() {
+        return Stream.concat(met.values().stream().map(Neighbour::who), ended.values().stream()).map(Introduce::getNodeId).toList();
     }
 
     synchronized Optional<Link> link(long incarnation) {

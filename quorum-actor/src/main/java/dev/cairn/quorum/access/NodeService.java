@@ -69,7 +69,7 @@ public final class NodeService implements LinkService {
         switch (asked.getBodyCase()) {
             case DESCRIBE_VOLUME -> {
                 var said = description.get();
-                var reply = VolumeDescribed.newBuilder().setLabel(ByteString.copyFrom(said.label.toBytes())).setWaitsFor(said.waitsFor.orElse(""))
+                var reply = VolumeDescribed.newBuilder().setLabel(ByteString.copyFrom(said.label.forOtherNodes().toBytes())).setWaitsFor(said.waitsFor.orElse(""))
                         .setVersion(said.version).setFormatMax(said.formatMax);
                 said.reaches.ifPresent(slots -> reply.getReachesBuilder().addAllSlots(slots));
                 request.reply(reply.build());

@@ -2,7 +2,6 @@ package dev.cairn.quorum.access;
 
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkSettings;
-import dev.cairn.link.Secret;
 import dev.cairn.proto.Introduce;
 import dev.cairn.proto.Introduced;
 import dev.cairn.proto.NodeRequest;
@@ -18,9 +17,9 @@ public final class Presence implements AutoCloseable {
     private final NodeRequest hello;
     private final Map<InetSocketAddress, LinkClient> links = new HashMap<>();
 
-    /// @param node answers the slots
-    public Presence(long fsid, Secret secret, Introduce self, NodeService node) {
-        settings = new LinkSettings(fsid, secret, Map.of(NodeService.NUMBER, node));
+    /// @param settings with the services that answer the slots
+    public Presence(LinkSettings settings, Introduce self) {
+        this.settings = settings;
         hello = NodeRequest.newBuilder().setIntroduce(self.toBuilder().setQuiet(true)).build();
     }
 

@@ -2,10 +2,11 @@ package dev.cairn.quorum.access;
 
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
+import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkException;
+import dev.cairn.link.LinkRefusedException;
 import dev.cairn.link.LinkSettings;
-import dev.cairn.link.Secret;
 import dev.cairn.proto.SlotsChanged;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.QuorumStatus;
@@ -40,12 +41,12 @@ public final class RemoteQuorum implements ServerAccess {
     private volatile Optional<String> waitsFor = Optional.empty();
     private SlotTable slots;
 
-    private RemoteQuorum(long fsid, Secret secret, List<InetSocketAddress> hosts, SlotTable slots, ActorSystem<?> system) {
+    private RemoteQuorum(long fsid, Keyring keyring, List<InetSocketAddress> hosts, SlotTable slots, ActorSystem<?> system) {
         this.system = system;
         this.hosts = hosts;
         this.slots = slots;
         var server = new RemoteServer(system, fsid, !hosts.isEmpty());
-        client = LinkClient.start(new LinkSettings(fsid, secret, Map.of(ServerService.NUMBER, server)), links());
+        client = LinkClient.start(new LinkSettings(fsid, keyring, Map.of(ServerService.NUMBER, server)), links());
         server.connect(client);
         looking = system.scheduler().scheduleWithFixedDelay(Duration.ZERO, LOOK_AGAIN, this::see, system.executionContext());
     }
@@ -56,8 +57,8 @@ public final class RemoteQuorum implements ServerAccess {
     ///               may be addresses of another network
     /// @param slots  as the label has them
     /// @param mounts see [QuorumNode#startMounts]; ends with this
-    public static RemoteQuorum start(long fsid, Secret secret, List<InetSocketAddress> hosts, SlotTable slots, ActorSystem<?> mounts) {
-        return new RemoteQuorum(fsid, secret, hosts, slots, mounts);
+    public static RemoteQuorum start(long fsid, Keyring keyring, List<InetSocketAddress> hosts, SlotTable slots, ActorSystem<?> mounts) {
+        return new RemoteQuorum(fsid, keyring, hosts, slots, mounts);
     }
 
     private List<InetSocketAddress> links() {
@@ -67,12 +68,13 @@ public final class RemoteQuorum implements ServerAccess {
     /// Asks the first slot that lets this node in for the volume's label.
     ///
     /// @throws LinkException when all refuse, or none answers in time
-    public static NodeService.Description describe(long fsid, Secret secret, List<InetSocketAddress> slots, Duration within) throws LinkException {
-        try (var client = LinkClient.start(new LinkSettings(fsid, secret, Map.of()), slots)) {
+    public static NodeService.Description describe(long fsid, Keyring keyring, List<InetSocketAddress> slots, Duration within) throws LinkException {
+        try (var client = LinkClient.start(new LinkSettings(fsid, keyring, Map.of()), slots)) {
             try {
                 return client.link().thenCompose(NodeService::describe).toCompletableFuture().get(within.toMillis(), TimeUnit.MILLISECONDS);
             } catch (ExecutionException e) {
-                throw new LinkException(e.getCause().getMessage());
+                var why = e.getCause().getMessage();
+                throw e.getCause() instanceof LinkRefusedException ? new LinkRefusedException(why) : new LinkException(why);
             } catch (TimeoutException e) {
                 throw new LinkException(client.trouble().orElse("the slot does not say which volume it has"));
             } catch (InterruptedException e) {

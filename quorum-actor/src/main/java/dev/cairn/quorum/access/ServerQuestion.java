@@ -7,6 +7,7 @@ import dev.cairn.proto.FindMount;
 import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.GetMounts;
 import dev.cairn.proto.GetTotals;
+import dev.cairn.proto.GiveUpNodes;
 import dev.cairn.proto.MendTotals;
 import dev.cairn.proto.MountFound;
 import dev.cairn.proto.MountsSeen;
@@ -122,6 +123,11 @@ public final class ServerQuestion {
         var asked = GetTotals.newBuilder().setFirst(total.message()).setLast(total.message()).setMost(1);
         return ask(ServerRequest.newBuilder().setGetTotals(asked), within)
                 .thenApply(reply -> reply.getTotalsRead().getTotalsList().stream().findFirst());
+    }
+
+    /// Gives up the mounts of these nodes, and returns all mounts that are still there.
+    public MountsSeen giveUp(List<String> nodeIds, Duration within) {
+        return answer(ServerRequest.newBuilder().setGiveUpNodes(GiveUpNodes.newBuilder().addAllNodeIds(nodeIds)), within).getMountsSeen();
     }
 
     /// All that the server knows, journalled.

@@ -6,15 +6,13 @@ import dev.cairn.link.DeviceService;
 import dev.cairn.link.LinkBudget;
 import dev.cairn.link.LinkServer;
 import dev.cairn.link.LinkSettings;
-import dev.cairn.link.Secret;
 import dev.cairn.proto.DeviceSession;
 import dev.cairn.proto.FindMount;
 import dev.cairn.quorum.QuorumException;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.time.Duration;
-import java.util.HexFormat;
-import java.util.Map;
+import java.util.HashMap;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
@@ -39,18 +37,22 @@ public final class SlotDoor implements AutoCloseable {
     }
 
     /// @param metadata the devices that this node serves
+    /// @param node     the volume's keyring, and the services of the node itself
     /// @throws IOException when the port cannot be listened at
     public static SlotDoor open(DeviceLabel label, int slot, ServerAccess access, DeviceGate metadata, DeviceGate data,
-            NodeService node, Neighbours neighbours, NodeIdentity identity) throws IOException {
+            LinkSettings node, Neighbours neighbours, NodeIdentity identity) throws IOException {
         var own = label.slots().slot(slot).orElseThrow();
         var io = Executors.newFixedThreadPool(IO_THREADS, Thread.ofPlatform().name("cairn-served-", 0).daemon(true).factory());
         try {
             var self = DeviceSession.newBuilder().setNodeId(identity.nodeId()).setNodeIncarnation(identity.incarnation()).build();
             var asker = identity.taking(own);
             var devices = new DeviceService(metadata, data, Optional.of(self).filter(_ -> label.slots().isShared()),
-                    mount -> admits(access, label.fsid(), mount.toBuilder().setAsker(asker).build(), QUESTIONS_MAX), io, LinkBudget.ofDirectMemory());
-            var settings = new LinkSettings(label.fsid(), new Secret(HexFormat.of().parseHex(label.secret())),
-                    Map.of(DeviceService.NUMBER, devices, ServerService.NUMBER, new ServerService(access.system(), label.fsid(), neighbours), NodeService.NUMBER, node));
+                    mount -> admits(access, label.fsid(), mount.toBuilder().setAsker(asker).build(), QUESTIONS_MAX), io, LinkBudget.ofDirectMemory(),
+                    DeviceLabel.Role.DATA.firstUsableBlock() * DeviceLabel.DATA_BLOCK_BYTES);
+            var services = new HashMap<>(node.services());
+            services.put(DeviceService.NUMBER, devices);
+            services.put(ServerService.NUMBER, new ServerService(access.system(), label.fsid(), neighbours));
+            var settings = new LinkSettings(label.fsid(), node.keyring(), services);
             return new SlotDoor(LinkServer.start(settings, new InetSocketAddress(own.address(), own.linkPort())), io);
         } catch (IOException | RuntimeException e) {
             io.shutdown();

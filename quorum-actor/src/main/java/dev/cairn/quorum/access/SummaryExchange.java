@@ -1,8 +1,8 @@
 package dev.cairn.quorum.access;
 
+import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkSettings;
-import dev.cairn.link.Secret;
 import dev.cairn.proto.NodeRequest;
 import dev.cairn.proto.SummariesExchanged;
 import java.net.InetSocketAddress;
@@ -20,8 +20,8 @@ public final class SummaryExchange implements AutoCloseable {
     private final NodeSummaries summaries;
     private final Map<InetSocketAddress, LinkClient> links = new ConcurrentHashMap<>();
 
-    public SummaryExchange(long fsid, Secret secret, NodeSummaries summaries) {
-        settings = new LinkSettings(fsid, secret, Map.of());
+    public SummaryExchange(long fsid, Keyring keyring, NodeSummaries summaries) {
+        settings = new LinkSettings(fsid, keyring, Map.of());
         this.summaries = summaries;
     }
 

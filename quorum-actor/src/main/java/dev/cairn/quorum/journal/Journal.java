@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
+import dev.cairn.link.Secret;
 import dev.cairn.proto.JournalClaim;
 import dev.cairn.proto.JournalDeleteSnapshots;
 import dev.cairn.proto.JournalEntry;
@@ -140,6 +141,11 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
     /// The slots that do not take full part, as far as this one knows. A slot that has stopped may still be listed.
     public List<SlotTrouble> slotTroubles() {
         return List.of();
+    }
+
+    /// Whether the journal's port, if it has one, has no session of another secret.
+    public boolean admitsOnly(Secret secret) {
+        return true;
     }
 
     /// What a writer begins with: nobody else may write to the stream from then on.

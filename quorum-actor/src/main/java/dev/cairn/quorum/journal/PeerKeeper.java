@@ -19,7 +19,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// Keeps this slot's Raft peer running, on a thread of its own. It starts a new peer when the disk works again, when lost files have
-/// been recovered, and when the volume begins to want TLS. It also runs the [Survey] and writes the slot's [SlotMark].
+/// been recovered, and when TLS begins or has a new secret. It also runs the [Survey] and writes the slot's [SlotMark].
 final class PeerKeeper {
     private static final Logger LOG = LoggerFactory.getLogger(PeerKeeper.class);
     private static final Duration TICK = Duration.ofMillis(500);
@@ -138,6 +138,9 @@ final class PeerKeeper {
 
     private void keepPeer() {
         try {
+            if (!peer.secret.equals(labels.secret())) {
+                peer.close(CLOSED_WITHIN);
+            }
             if (peer.isOpen()) {
                 peer.checkFiles();
                 if (peer.core.phase() == Phase.SURVEYING) {

@@ -4,6 +4,7 @@ import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.UnsafeByteOperations;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
+import dev.cairn.link.Secret;
 import dev.cairn.proto.JournalEntry;
 import dev.cairn.proto.JournalImage;
 import dev.cairn.proto.JournalReply;
@@ -78,7 +79,7 @@ final class RatisJournal extends Journal {
     private final Map<CompletableFuture<RaftClientReply>, Message> underWay = new ConcurrentHashMap<>();
     /// For its connections to the other peers; null until it is needed.
     private RaftClient client;
-    private boolean clientHasTls;
+    private Optional<Secret> clientSecret = Optional.empty();
     private final ClientId clientId = ClientId.randomId();
     /// Which voter to try while this slot is out and hears of no leader.
     private final AtomicInteger leaderGuess = new AtomicInteger();
@@ -105,10 +106,12 @@ final class RatisJournal extends Journal {
 
     private synchronized RaftClientRpc connections() throws IOException {
         if (closed) throw new IOException("the journal is closed");
-        var tls = keeper.peer().tls;
-        if (client == null || clientHasTls != tls.isPresent()) {
+        var peer = keeper.peer();
+        var tls = peer.tls;
+        var secret = tls.map(_ -> peer.secret);
+        if (client == null || !clientSecret.equals(secret)) {
             closeClient();
-            clientHasTls = tls.isPresent();
+            clientSecret = secret;
             client = RaftClient.newBuilder().setClientId(clientId).setRaftGroup(RaftGroup.valueOf(group.getGroupId(), peers(slots())))
                     .setProperties(JournalTuning.client()).setParameters(JournalTuning.parameters(tls))
                     .setRetryPolicy(RetryPolicies.noRetry()).build();
@@ -329,6 +332,12 @@ final class RatisJournal extends Journal {
     @Override
     public Optional<String> trouble() {
         return Optional.ofNullable(keeper.peer().imageTrouble());
+    }
+
+    @Override
+    public boolean admitsOnly(Secret secret) {
+        var peer = keeper.peer();
+        return peer.secret.equals(secret) || peer.hasFailed();
     }
 
     @Override

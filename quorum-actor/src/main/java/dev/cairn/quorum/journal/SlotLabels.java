@@ -4,6 +4,7 @@ import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
 import dev.cairn.block.SlotTable;
+import dev.cairn.link.Keyring;
 import dev.cairn.link.Secret;
 import java.io.IOException;
 import java.util.Optional;
@@ -25,7 +26,13 @@ public interface SlotLabels {
     /// Whether a server has ever written to the journal.
     boolean journalBorn();
 
-    Secret secret();
+    /// Follows the secret in the labels; this does not block.
+    Keyring keyring();
+
+    /// The slot restarts its ports when it changes.
+    default Secret secret() {
+        return keyring().current();
+    }
 
     /// A volume of format 2 may have slots whose program speaks no TLS on the ports of cluster and journal.
     default boolean wantTls() {

@@ -1,6 +1,7 @@
 package dev.cairn.quorum.journal;
 
 import dev.cairn.block.SlotTable;
+import dev.cairn.link.Secret;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
@@ -59,6 +60,7 @@ final class SlotPeer {
     private volatile String imageTrouble;
     final SlotCore core;
     final RaftFiles files;
+    final Secret secret;
     final Optional<GrpcTlsConfig> tls;
     private final PeerGate gate;
     private final JournalStateMachine machine;
@@ -85,7 +87,8 @@ final class SlotPeer {
         groupId = group.getGroupId();
         files = RaftFiles.of(settings);
         RaftAddresses.follow(RaftFiles.of(settings), RatisJournal.peers(settings.slots()));
-        tls = settings.labels().wantTls() ? Optional.of(JournalTuning.tls(settings.labels().secret())) : Optional.empty();
+        secret = settings.labels().secret();
+        tls = settings.labels().wantTls() ? Optional.of(JournalTuning.tls(secret)) : Optional.empty();
         gate = new PeerGate(this, core);
         machine = new JournalStateMachine(state, this);
         var parameters = JournalTuning.parameters(tls);

@@ -135,7 +135,7 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
         var seen = MountsSeen.newBuilder();
         for (var mount : state.mounts().values()) {
             var waits = archive.waits(rid -> rid == mount.rid, nowNanos);
-            seen.addMountsBuilder().setRid(mount.rid).setNode(mount.nodeId)
+            seen.addMountsBuilder().setRid(mount.rid).setNode(mount.nodeId).setServed(mount.served)
                     .setLocks(held.getOrDefault(mount.rid, 0)).setWaits(waited.getOrDefault(mount.rid, 0))
                     .setSilentMillis(leases.silentNanos(mount.rid, nowNanos) / 1_000_000).setGivenUp(!leases.lives(mount.rid))
                     .setInTheWay(handovers.trouble(mount.rid).orElse(leases.inTheWay(mount.rid)))
@@ -154,6 +154,13 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
         for (var mount : List.copyOf(state.mounts().values())) for (var node : nodes)
             if (mount.nodeIncarnation == node.getIncarnation() && mount.nodeId.equals(node.getId()))
                 leases.giveUp(draft, mount.rid, Cause.PROCESS_ENDED);
+    }
+
+    /// Their kernels answer from their caches until their leases end, so they are fenced only then.
+    void giveUpNodes(DecisionDraft draft, ServerRequest request, long nowNanos) {
+        var nodes = request.getGiveUpNodes().getNodeIdsList();
+        state.mounts().values().stream().filter(mount -> nodes.contains(mount.nodeId)).forEach(mount -> leases.shutOut(mount.rid));
+        draft.reply(request, ServerReply.newBuilder().setMountsSeen(seen(nowNanos)));
     }
 
     void gone(DecisionDraft draft, long rid, Cause cause) {

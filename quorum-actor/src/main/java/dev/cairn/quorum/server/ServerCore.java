@@ -157,6 +157,7 @@ public final class ServerCore {
             case MEND_TOTALS -> totals.mend(draft, request, request.getMendTotals());
             case RAISE_FORMAT -> formats.raise(draft, request);
             case FENCE_MOUNT -> confirmations.confirm(draft, request);
+            case GIVE_UP_NODES -> mounts.giveUpNodes(draft, request, nowNanos);
             case SLOTS_HEARD -> slots.heard(draft, request.getSlotsHeard());
             case PROCESS_ENDED -> mounts.processEnded(draft, request.getProcessEnded().getNodesList());
             case REGISTER_MOUNT -> admit(request, request.getRegisterMount(), nowNanos);

@@ -2,6 +2,7 @@ package dev.cairn.quorum.slots;
 
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigFactory;
+import dev.cairn.link.Secret;
 import dev.cairn.quorum.Termination;
 import dev.cairn.quorum.journal.Journal;
 import dev.cairn.quorum.journal.JournalExtension;
@@ -45,6 +46,8 @@ final class ClusterMember {
     /// Done when that system has begun to terminate.
     private volatile CompletableFuture<Void> ending;
     private volatile boolean speaksTls;
+    /// That the actor system was started with.
+    private volatile Secret secret;
     private boolean stopping;
 
     /// @param blocksServer whether this slot has to leave, so that sharding moves the server elsewhere
@@ -70,12 +73,14 @@ final class ClusterMember {
     /// @param tls is looked up before the lock is taken: that may wait for a device
     private synchronized void join(boolean tls) {
         if (stopping) return;
+        var labelled = settings.labels().secret();
         var setup = ActorSystemSetup.create(BootstrapSetup.create(config(tls)),
-                SSLEngineProviderSetup.create(_ -> new ArteryTls(settings.labels().secret())));
+                SSLEngineProviderSetup.create(_ -> new ArteryTls(labelled)));
         var stopped = new CompletableFuture<Void>();
         // The volume's id in the name: nodes of two volumes never join each other, whatever their addresses say.
         var joining = ActorSystem.create(guardian, "cairn-%016x".formatted(settings.fsid()), setup);
         speaksTls = tls;
+        secret = labelled;
         ending = stopped;
         system = joining;
         journal.thenAccept(JournalExtension.of(Adapter.toClassic(joining))::provide);
@@ -94,6 +99,8 @@ final class ClusterMember {
                     if (trouble == null) LOG.warn("slot {} was declared dead or left its cluster; it joins again", settings.self());
                 } else if (!speaksTls && settings.labels().wantTls()) {
                     LOG.info("slot {} restarts its ports with TLS", settings.self());
+                } else if (!admitsOnly(settings.labels().secret())) {
+                    LOG.info("slot {} restarts its ports with the new secret", settings.self());
                 } else if (blocksServer.getAsBoolean()) {
                     LOG.warn("slot {} cannot start the server without its journal; it leaves that to another slot", settings.self());
                     leaveCluster();
@@ -124,6 +131,11 @@ final class ClusterMember {
         if (ending.isDone()) return;
         CoordinatedShutdown.get(system).runAll(CoordinatedShutdown.clusterLeavingReason());
         Termination.await(ending, LEFT_WITHIN);
+    }
+
+    /// Whether the cluster's port, if it is open, has no session of another secret.
+    boolean admitsOnly(Secret wanted) {
+        return secret == null || secret.equals(wanted);
     }
 
     void processEnded(int slot) {

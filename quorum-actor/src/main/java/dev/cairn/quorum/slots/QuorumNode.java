@@ -6,6 +6,7 @@ import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.link.LinkSettings;
+import dev.cairn.link.Secret;
 import dev.cairn.proto.SlotsChanged;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.QuorumStatus;
@@ -188,7 +189,7 @@ public final class QuorumNode implements ServerAccess {
     public void watchSlots(NodeIdentity identity, Neighbours neighbours) {
         if (settings.single()) return;
         watch = new SlotWatch(identity.taking(settings.slot()), () -> journal.join().slots().all(),
-                () -> new LinkSettings(settings.fsid(), settings.labels.secret(), Map.of()), neighbours, new ServerQuestion(mounts, settings.fsid()));
+                () -> new LinkSettings(settings.fsid(), settings.labels.keyring(), Map.of()), neighbours, new ServerQuestion(mounts, settings.fsid()));
         watch.start();
     }
 
@@ -233,6 +234,11 @@ public final class QuorumNode implements ServerAccess {
     @Override
     public void eachTable(Consumer<SlotTable> then) {
         followers.add(then);
+    }
+
+    /// Whether the ports of cluster and journal have ended all sessions of another secret.
+    public boolean admitsOnly(Secret secret) {
+        return cluster.admitsOnly(secret) && journal.join().admitsOnly(secret);
     }
 
     /// Those whose votes count.

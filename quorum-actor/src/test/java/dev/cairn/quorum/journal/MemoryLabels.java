@@ -4,6 +4,7 @@ import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
 import dev.cairn.block.SlotTable;
+import dev.cairn.link.Keyring;
 import dev.cairn.link.Secret;
 import java.util.Map;
 import java.util.Optional;
@@ -12,6 +13,7 @@ import java.util.concurrent.ConcurrentHashMap;
 /// The label area of devices that all slots of a test share.
 public final class MemoryLabels implements SlotLabels {
     public volatile int format = Formats.NEWEST;
+    private final Keyring keyring = new Keyring(new Secret(new byte[Secret.BYTES_MIN]));
     volatile boolean journalBorn;
 
     private record Sector(long since, SlotMark mark) {}
@@ -44,8 +46,8 @@ public final class MemoryLabels implements SlotLabels {
     }
 
     @Override
-    public Secret secret() {
-        return new Secret(new byte[Secret.BYTES_MIN]);
+    public Keyring keyring() {
+        return keyring;
     }
 
     @Override

@@ -2,6 +2,7 @@ package dev.cairn.quorum.slots;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchThrowable;
 import static org.awaitility.Awaitility.await;
 
 import dev.cairn.block.Formats;
@@ -101,6 +102,26 @@ class SlotTlsTest {
                 var _ = new Socket("127.0.0.1", slots.getFirst().port())) {
             stop(0, false);
         }
+    }
+
+    @Test
+    void a_new_secret_ends_the_sessions_of_the_old_one() throws Exception {
+        start(0);
+        var slot = slots.getFirst();
+        var old = SlotTls.of(labels.secret());
+        try (var cluster = connect(old, slot.port()); var journal = connect(old, slot.journalPort())) {
+            labels.keyring().change(new Secret("the next secret of this volume".getBytes(StandardCharsets.US_ASCII)));
+            await().atMost(LIMIT).until(() -> nodes[0].node.admitsOnly(labels.secret()));
+            for (var session : List.of(cluster, journal)) {
+                // A session that stayed open would end in a timeout.
+                assertThat(catchThrowable(() -> session.getInputStream().readAllBytes()))
+                        .matches(end -> end == null || end instanceof SocketException || end instanceof SSLException);
+            }
+        }
+        for (int port : new int[] {slot.port(), slot.journalPort()}) {
+            assertThat(firstByte(new SlotTls(old.keys(), SlotTls.of(labels.secret()).trust()), port)).isNegative();
+        }
+        assertGuarded(slot);
     }
 
     private void awaitServed(long term) {

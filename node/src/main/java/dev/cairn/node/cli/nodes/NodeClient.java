@@ -12,6 +12,7 @@ import dev.cairn.proto.CheckReport;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.OrderReply;
 import dev.cairn.proto.ScrubReport;
+import dev.cairn.proto.SecretChanged;
 import java.io.IOException;
 import java.net.ConnectException;
 import java.net.HttpURLConnection;
@@ -105,6 +106,11 @@ record NodeClient(StateDirectory.Running node) {
     /// @param action start, status or stop, with further parameters
     ScrubReport scrub(String action) throws IOException {
         return order("/scrub?do=" + action, Duration.ofMinutes(1), ScrubReport.newBuilder()).build();
+    }
+
+    SecretChanged changeSecret(List<String> without, boolean dryRun, Duration within) throws IOException {
+        return order("/secret?dry_run=%s&without=%s".formatted(dryRun, URLEncoder.encode(String.join(",", without), StandardCharsets.UTF_8)),
+                within, SecretChanged.newBuilder()).build();
     }
 
     /// What a check of the volume has found.

@@ -1,0 +1,198 @@
+package dev.cairn.node;
+
+import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.link.Keyring;
+import dev.cairn.link.LinkRequest;
+import dev.cairn.link.LinkService;
+import dev.cairn.link.Secret;
+import dev.cairn.proto.NextSecretStored;
+import dev.cairn.proto.SecretRequest;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// Keeps this node's [Keyring] and its [SecretFiles] at the volume's secret. A node with the devices reads the labels. A node without
+/// them gets the next secret from a slot, or from the operator's file if it has missed a change.
+abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
+    /// The number of the service on a link; secret.proto has its messages.
+    static final int SERVICE = 4;
+    private static final Logger LOG = LoggerFactory.getLogger(SecretKeeper.class);
+    private static final Duration FOLLOW_AGAIN = Duration.ofMillis(500);
+
+    final long fsid;
+    final Keyring keyring;
+    final SecretFiles files;
+    final CompletableFuture<Void> leftOut = new CompletableFuture<>();
+    private Secret stored;
+    private volatile boolean closed;
+
+    private SecretKeeper(long fsid, Keyring keyring, SecretFiles files) {
+        this.fsid = fsid;
+        this.keyring = keyring;
+        this.files = files;
+    }
+
+    /// @throws IOException if a change of the secret has left this node out
+    static SecretKeeper of(LocalDevices devices, StateDirectory state, String nodeId) throws IOException {
+        if (devices.label().leftOut().contains(nodeId)) {
+            throw new IOException("node %s was left out when the volume's secret was changed; to let this machine in again, delete %s"
+                    .formatted(nodeId, state.dir().resolve("node_id")));
+        }
+        return new FromLabels(devices, new SecretFiles(state.dir()), nodeId);
+    }
+
+    /// @param given the operator's file
+    static SecretKeeper of(Path given, StateDirectory state) throws IOException {
+        var files = new SecretFiles(state.dir());
+        var keeper = new FromSlots(given, files.latest(VolumeSecret.read(given)), files);
+        files.next(keeper.fsid).ifPresent(next -> keeper.keyring.expect(next.key()));
+        return keeper;
+    }
+
+    /// What the operator of a node without devices has to do when the slots refuse its secret.
+    static String remedy(Path given) {
+        return "if the secret has been changed, write the new one to %s ('cairn secret MOUNT' prints it on a working node)"
+                .formatted(given);
+    }
+
+    /// Done when the labels say that this node is left out.
+    CompletionStage<Void> leftOut() {
+        return leftOut;
+    }
+
+    /// Stores the secret, and follows it on a thread of its own from now on.
+    ///
+    /// @param refused whether the slots refuse this node
+    void start(BooleanSupplier refused) throws IOException {
+        store();
+        if (changesElsewhere()) {
+            Thread.ofPlatform().daemon().name("cairn-secret").start(() -> keepFollowing(refused));
+        }
+    }
+
+    private void keepFollowing(BooleanSupplier refused) {
+        String trouble = null;
+        while (!closed) {
+            try {
+                follow(refused.getAsBoolean());
+                trouble = null;
+            } catch (IOException | RuntimeException e) {
+                if (!closed && !e.toString().equals(trouble)) {
+                    LOG.warn("cannot follow the volume's secret: {}", e.getMessage());
+                }
+                trouble = e.toString();
+            }
+            LockSupport.parkNanos(FOLLOW_AGAIN.toNanos());
+        }
+    }
+
+    /// May block on a device.
+    synchronized void follow(boolean refused) throws IOException {
+        look(refused);
+        store();
+    }
+
+    final synchronized void store() throws IOException {
+        var secret = keyring.current();
+        if (!secret.equals(stored)) {
+            files.storeCurrent(VolumeSecret.of(fsid, secret));
+            if (stored != null) {
+                LOG.info("the volume has a new secret");
+            }
+            stored = secret;
+        }
+    }
+
+    abstract boolean changesElsewhere();
+
+    abstract void look(boolean refused) throws IOException;
+
+    @Override
+    public void close() {
+        closed = true;
+    }
+
+    private static final class FromLabels extends SecretKeeper {
+        private final LocalDevices devices;
+        private final String nodeId;
+
+        FromLabels(LocalDevices devices, SecretFiles files, String nodeId) {
+            super(devices.label().fsid(), devices.keyring(), files);
+            this.devices = devices;
+            this.nodeId = nodeId;
+        }
+
+        @Override
+        boolean changesElsewhere() {
+            return devices.label().slots().isShared();
+        }
+
+        @Override
+        void look(boolean refused) throws IOException {
+            var label = devices.reread();
+            var secret = VolumeSecret.of(label).key();
+            if (label.leftOut().contains(nodeId)) {
+                leftOut.complete(null);
+            } else if (!secret.equals(keyring.current())) {
+                // Its writer may not have flushed yet. A power cut must not bring back a secret that other nodes have dropped.
+                devices.flushLabels();
+                keyring.change(secret);
+            }
+        }
+
+        @Override
+        public void serve(LinkRequest request) {
+            request.fail("this node takes the secret from the labels");
+        }
+    }
+
+    private static final class FromSlots extends SecretKeeper {
+        private final Path given;
+
+        FromSlots(Path given, VolumeSecret secret, SecretFiles files) {
+            super(secret.fsid(), new Keyring(secret.key()), files);
+            this.given = given;
+        }
+
+        @Override
+        boolean changesElsewhere() {
+            return true;
+        }
+
+        @Override
+        void look(boolean refused) throws IOException {
+            if (refused) {
+                var secret = VolumeSecret.read(given);
+                if (secret.fsid() == fsid && !files.isFormer(secret)) {
+                    keyring.expect(secret.key());
+                }
+            }
+        }
+
+        @Override
+        public void serve(LinkRequest request) throws InvalidProtocolBufferException {
+            var next = new Secret(request.message(SecretRequest.parser()).getNext().getSecret().toByteArray());
+            Thread.ofPlatform().daemon().name("cairn-next-secret").start(() -> {
+                try {
+                    expect(next);
+                    request.reply(NextSecretStored.getDefaultInstance());
+                } catch (IOException e) {
+                    request.fail("it cannot write to %s: %s".formatted(files.dir(), e.getMessage()));
+                }
+            });
+        }
+
+        private synchronized void expect(Secret next) throws IOException {
+            // The file of the next secret may be the only one that has the current secret yet.
+            store();
+            files.storeNext(VolumeSecret.of(fsid, next));
+            keyring.expect(next);
+        }
+    }
+}
