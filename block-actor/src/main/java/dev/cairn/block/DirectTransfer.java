@@ -2,6 +2,9 @@ package dev.cairn.block;
 
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
+import java.util.Queue;
+import java.util.concurrent.ConcurrentLinkedQueue;
+import java.util.concurrent.Semaphore;
 
 /// Direct I/O wants whole blocks of the disk, in memory that is aligned as well. What is not so goes through a buffer; a write of a
 /// part of a block reads the block first. Nobody else writes to that block meanwhile: whoever writes has it for himself.
@@ -9,7 +12,32 @@ final class DirectTransfer {
     /// Disks with larger logical blocks are refused: [LocalDevice#checkShareable].
     static final int ALIGNMENT = 4096;
     private static final int BUFFER_BYTES = 1 << 20;
-    private static final ThreadLocal<MemorySegment> BUFFER = ThreadLocal.withInitial(() -> Arena.ofAuto().allocate(BUFFER_BYTES, ALIGNMENT));
+    private static final int POOLED_MAX = 16;
+    private static final Queue<MemorySegment> POOL = new ConcurrentLinkedQueue<>();
+    private static final Semaphore POOLED = new Semaphore(POOLED_MAX);
+
+    /// A buffer for one transfer. The pool's buffers count against the JVM's limit of direct memory, so there are only a few. Further
+    /// callers allocate what they need and free it at once. They do not wait: the pool may be held up by another device.
+    private record Buffer(MemorySegment memory, Arena own) implements AutoCloseable {
+        static Buffer take(long offset, long bytes) {
+            if (POOLED.tryAcquire()) {
+                var pooled = POOL.poll();
+                return new Buffer(pooled != null ? pooled : Arena.ofAuto().allocate(BUFFER_BYTES, ALIGNMENT), null);
+            }
+            var own = Arena.ofConfined();
+            return new Buffer(own.allocate(Math.min(BUFFER_BYTES, whole(offset % ALIGNMENT + bytes)), ALIGNMENT), own);
+        }
+
+        @Override
+        public void close() {
+            if (own != null) {
+                own.close();
+            } else {
+                POOL.add(memory);
+                POOLED.release();
+            }
+        }
+    }
 
     interface Transfer {
         void carryOut(long offset, MemorySegment memory) throws DeviceException;
@@ -20,10 +48,16 @@ final class DirectTransfer {
     }
 
     static void read(long offset, MemorySegment into, Transfer in) throws DeviceException {
+        try (var buffer = Buffer.take(offset, into.byteSize())) {
+            read(offset, into, in, buffer.memory);
+        }
+    }
+
+    private static void read(long offset, MemorySegment into, Transfer in, MemorySegment memory) throws DeviceException {
         for (long done = 0; done < into.byteSize(); ) {
             long from = (offset + done) / ALIGNMENT * ALIGNMENT, skipped = offset + done - from;
             long part = Math.min(into.byteSize() - done, BUFFER_BYTES - skipped);
-            var buffer = BUFFER.get().asSlice(0, whole(skipped + part));
+            var buffer = memory.asSlice(0, whole(skipped + part));
             in.carryOut(from, buffer);
             MemorySegment.copy(buffer, skipped, into, done, part);
             done += part;
@@ -31,10 +65,16 @@ final class DirectTransfer {
     }
 
     static void write(long offset, MemorySegment from, Transfer in, Transfer out) throws DeviceException {
+        try (var buffer = Buffer.take(offset, from.byteSize())) {
+            write(offset, from, in, out, buffer.memory);
+        }
+    }
+
+    private static void write(long offset, MemorySegment from, Transfer in, Transfer out, MemorySegment memory) throws DeviceException {
         for (long done = 0; done < from.byteSize(); ) {
             long to = (offset + done) / ALIGNMENT * ALIGNMENT, skipped = offset + done - to;
             long part = Math.min(from.byteSize() - done, BUFFER_BYTES - skipped);
-            var buffer = BUFFER.get().asSlice(0, whole(skipped + part));
+            var buffer = memory.asSlice(0, whole(skipped + part));
             long last = buffer.byteSize() - ALIGNMENT;
             if (skipped > 0) in.carryOut(to, buffer.asSlice(0, ALIGNMENT));
             if ((skipped + part) % ALIGNMENT > 0 && (last > 0 || skipped == 0)) in.carryOut(to + last, buffer.asSlice(last));

@@ -16,7 +16,7 @@ public final class CpuCalls {
     private static final MethodHandle SCHED_SETAFFINITY = call("sched_setaffinity", JAVA_INT, JAVA_INT, JAVA_LONG, ADDRESS);
     private static final MethodHandle SCHED_GETAFFINITY = call("sched_getaffinity", JAVA_INT, JAVA_INT, JAVA_LONG, ADDRESS);
     // glibc exports gettid only since 2.30.
-    private static final long SYS_GETTID = System.getProperty("os.arch").equals("aarch64") ? 178 : 186;
+    private static final long SYS_GETTID = Architecture.choose(186, 178);
     private static final MethodHandle GETTID = Binding.variadic("syscall", 1, JAVA_LONG, JAVA_LONG);
 
     private CpuCalls() {}

@@ -20,9 +20,9 @@ import static java.lang.foreign.ValueLayout.JAVA_LONG;
 /// made again here, so no caller sees EINTR. Nothing is allocated per call on data: what it needs lives in memory of the calling
 /// thread.
 public final class Libc {
-    public static final int O_RDONLY = 0, O_RDWR = 2, O_EXCL = 0x80, O_CLOEXEC = 0x80000,
-            O_DIRECT = System.getProperty("os.arch").equals("aarch64") ? 0x10000 : 0x4000,
-            O_TMPFILE = System.getProperty("os.arch").equals("aarch64") ? 0x404000 : 0x410000;
+    public static final int O_RDONLY = 0, O_WRONLY = 1, O_RDWR = 2, O_EXCL = 0x80, O_CLOEXEC = 0x80000,
+            O_DIRECT = Architecture.choose(0x4000, 0x10000),
+            O_TMPFILE = Architecture.choose(0x410000, 0x404000);
     public static final int O_NOATIME = 0x40000;
     public static final int LOCK_SH = 1, LOCK_EX = 2, LOCK_NB = 4;
     public static final int FALLOC_FL_KEEP_SIZE = 1, FALLOC_FL_PUNCH_HOLE = 2;

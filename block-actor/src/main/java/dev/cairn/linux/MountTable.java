@@ -21,10 +21,15 @@ public record MountTable(List<Entry> entries) {
     private static final Pattern ESCAPE = Pattern.compile("\\\\([0-3][0-7]{2})");
 
     /// @param id      another one for each mount
+    /// @param parent  the id of the mount that this one is mounted on
     /// @param device  of the file system, as `major:minor`
+    /// @param root    the directory of the file system that is mounted; a bind mount may have another one than `/`
     /// @param type    `fuse.cairn` for a mount of ours
     /// @param options of the mount and of the file system
-    public record Entry(int id, String device, Path dir, String type, String source, Set<String> options) {
+    /// @param peerGroup the mounts that share mount events with this one; 0: none
+    /// @param master  the peer group that this mount receives events from; 0: none
+    public record Entry(int id, int parent, String device, Path root, Path dir, String type, String source, Set<String> options,
+            int peerGroup, int master) {
         public boolean isCairn() {
             return type.equals("fuse.cairn") || type.equals("fuseblk.cairn");
         }
@@ -49,10 +54,25 @@ public record MountTable(List<Entry> entries) {
             var right = halves[1].split(" ");
             if (left.length < 6 || right.length < 2) continue;
             var options = Stream.of(left[5], right.length > 2 ? right[2] : "").flatMap(some -> Stream.of(some.split(",")));
-            entries.add(new Entry(Integer.parseInt(left[0]), left[2], Path.of(unescaped(left[4])), right[0], unescaped(right[1]),
-                    options.collect(Collectors.toUnmodifiableSet())));
+            entries.add(new Entry(Integer.parseInt(left[0]), Integer.parseInt(left[1]), left[2], Path.of(unescaped(left[3])),
+                    Path.of(unescaped(left[4])), right[0], unescaped(right[1]), options.collect(Collectors.toUnmodifiableSet()),
+                    tag(left, "shared:"), tag(left, "master:")));
         }
         return new MountTable(List.copyOf(entries));
+    }
+
+    private static int tag(String[] columns, String name) {
+        return Stream.of(columns).skip(6).filter(tag -> tag.startsWith(name)).mapToInt(tag -> Integer.parseInt(tag.substring(name.length())))
+                .findFirst().orElse(0);
+    }
+
+    Optional<Entry> withId(int id) {
+        return entries.stream().filter(entry -> entry.id == id).findFirst();
+    }
+
+    /// All mounts of the file system that is mounted at exactly this directory.
+    public List<Entry> sameFileSystem(Path dir) {
+        return at(dir).stream().flatMap(mount -> entries.stream().filter(entry -> entry.device.equals(mount.device))).toList();
     }
 
     /// The mount on top at exactly this directory.

@@ -26,7 +26,7 @@ public final class TreeCalls {
 
     private static final MethodHandle MKDIR = call("mkdir", JAVA_INT, ADDRESS, JAVA_INT);
     // glibc exports mknod and mknodat only since 2.33.
-    private static final long SYS_MKNODAT = System.getProperty("os.arch").equals("aarch64") ? 33 : 259;
+    private static final long SYS_MKNODAT = Architecture.choose(259, 33);
     private static final MethodHandle MKNODAT = Binding.variadic("syscall", 1, JAVA_LONG, JAVA_LONG, JAVA_INT, ADDRESS, JAVA_INT, JAVA_LONG);
     private static final MethodHandle SYMLINK = call("symlink", JAVA_INT, ADDRESS, ADDRESS);
     private static final MethodHandle LINKAT = call("linkat", JAVA_INT, JAVA_INT, ADDRESS, JAVA_INT, ADDRESS, JAVA_INT);

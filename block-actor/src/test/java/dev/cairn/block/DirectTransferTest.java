@@ -5,12 +5,35 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
+import java.lang.management.BufferPoolMXBean;
+import java.lang.management.ManagementFactory;
 import java.util.SplittableRandom;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.RepetitionInfo;
+import org.junit.jupiter.api.Test;
 
 class DirectTransferTest {
     private static final int BYTES = 3 << 20;
+
+    /// Each transfer begins the next one before it ends, as callers do that wait for a device.
+    @Test
+    void many_transfers_at_once_take_little_direct_memory() throws DeviceException {
+        var direct = ManagementFactory.getPlatformMXBeans(BufferPoolMXBean.class).stream().filter(pool -> pool.getName().equals("direct")).findFirst().orElseThrow();
+        long before = direct.getMemoryUsed();
+        nest(100, () -> assertThat(direct.getMemoryUsed() - before).isLessThan(32 << 20));
+    }
+
+    private static void nest(int depth, Runnable innermost) throws DeviceException {
+        try (var arena = Arena.ofConfined()) {
+            var into = arena.allocate(5000);
+            DirectTransfer.read(4000, into, (_, memory) -> {
+                memory.fill((byte) depth);
+                if (depth == 0) innermost.run();
+                else nest(depth - 1, innermost);
+            });
+            assertThat(into.toArray(ValueLayout.JAVA_BYTE)).containsOnly(depth);
+        }
+    }
 
     /// Whatever place and length: the device has the bytes that were written, and around them what was there.
     @RepeatedTest(50)

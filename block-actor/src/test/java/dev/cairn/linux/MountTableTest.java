@@ -17,8 +17,8 @@ class MountTableTest {
 
     @Test
     void finds_cairn_mounts_and_what_they_are_made_of() {
-        assertThat(TABLE.at(Path.of("/mnt/with space"))).contains(new MountTable.Entry(40, "0:50", Path.of("/mnt/with space"), "fuse.cairn", "/dev/sd,b",
-                Set.of("rw", "nosuid", "nodev", "user_id=0")));
+        assertThat(TABLE.at(Path.of("/mnt/with space"))).contains(new MountTable.Entry(40, 22, "0:50", Path.of("/"), Path.of("/mnt/with space"), "fuse.cairn", "/dev/sd,b",
+                Set.of("rw", "nosuid", "nodev", "user_id=0"), 9, 2));
         assertThat(TABLE.cairnAt(Path.of("/"))).isFalse();
         assertThat(TABLE.cairnAt(Path.of("/mnt"))).isFalse();
     }

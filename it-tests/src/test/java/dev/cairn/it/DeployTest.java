@@ -76,6 +76,53 @@ class DeployTest {
     }
 
     @Test
+    void caches_are_recorded_and_used_without_the_machine_code_of_this_cpu() {
+        run(SOURCE_TREE + "./cairn build; sed -i 's/echo cache/echo \"$*\"/' ../jdk/bin/java; ./cairn prepare");
+        for (var cache : new String[] {"cairn-node.aot", "cairn-node.command.aot"}) {
+            assertThat(dir.resolve("a tree/node/target").resolve(cache)).content()
+                    .contains("-XX:-AOTAdapterCaching", "-XX:-AOTStubCaching");
+        }
+        assertThat(run(SOURCE_TREE + "./cairn status")).contains("AOTCache=", "-XX:-AOTAdapterCaching");
+    }
+
+    @Test
+    void another_architecture_is_refused() {
+        var ran = TestVolume.run(Duration.ofSeconds(60), Map.of("JAVA_TOOL_OPTIONS", "-Dos.arch=riscv64"), TestVolume.launcher(), "status");
+        assertThat(ran.code()).isEqualTo(1);
+        assertThat(ran.err()).contains("riscv64", "only on x86-64 and aarch64");
+    }
+
+    @Test
+    void a_package_needs_a_maintainer_and_a_recent_runtime() {
+        var tree = SOURCE_TREE + """
+                mkdir -p deploy; cp "$REPOSITORY/deploy/package" deploy/
+                export GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_SYSTEM=/dev/null DEBEMAIL= PACKAGER=
+                printf 'JAVA_VERSION="25.0.1"\\nJAVA_VERSION_DATE="2025-10-21"\\n' >../jdk/release
+                """;
+        assertThat(run(tree + "deploy/package deb || echo exit $?")).contains("needs a maintainer", "exit 1");
+        assertThat(run(tree + "PACKAGER='A Builder <builder@example.org>' deploy/package deb || echo exit $?"))
+                .contains("JDK 25.0.1 of 2025-10-21", "--old-runtime", "exit 1");
+    }
+
+    @Test
+    void systemd_accepts_the_units_and_a_removal_leaves_no_enabled_instance() {
+        DebianTool.assumeInstalled("systemd-analyze", "systemd");
+        assertThat(run("""
+                touch empty.jar; export CAIRN_JAR=$PWD/empty.jar
+                install() { DESTDIR=$PWD/root "$REPOSITORY/deploy/install" "$@"; }
+                install
+                mkdir units; cp root/usr/local/lib/systemd/system/* units/
+                sed -i "s|/usr/local/bin/cairn|$PWD/root/usr/local/lib/cairn/cairn|" units/*
+                SYSTEMD_UNIT_PATH=$PWD/units: systemd-analyze verify --man=no cairn@a.service cairn-tier@a.service \\
+                    cairn-scrub@a.timer cairn-scrub@a.service 2>&1 | grep cairn || true
+                wants=root/etc/systemd/system/multi-user.target.wants; mkdir -p $wants
+                ln -s /usr/local/lib/systemd/system/cairn@.service $wants/cairn@a.service
+                ln -s /elsewhere/cairn@.service $wants/cairn@b.service
+                install --remove; ls $wants
+                """)).isEqualTo("cairn@b.service\n");
+    }
+
+    @Test
     void a_failed_build_says_why_and_keeps_the_last_jar() {
         assertThat(run(SOURCE_TREE + "./cairn build; touch -d tomorrow pom.xml; BROKEN=1 ./cairn up mnt || echo exit $?"))
                 .contains("[ERROR] disk full", "the build failed", "exit 1");

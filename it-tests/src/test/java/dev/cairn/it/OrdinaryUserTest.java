@@ -21,6 +21,7 @@ class OrdinaryUserTest {
     private static TestVolume.Ran asUser(Scratch scratch, String deviceMode, String script) {
         var prepare = """
                 dir=$0; launcher=$1
+                umount --all --types fuse.cairn --lazy --internal-only --no-canonicalize    # the copies would keep other tests' mounts
                 chmod 755 "$dir"; mkdir -p "$dir/home"; chown nobody "$dir/home"
                 rm -f "$dir/fuse"; mknod "$dir/fuse" c 10 229; chmod %s "$dir/fuse"; mount --bind "$dir/fuse" /dev/fuse
                 cd "$dir/home"

@@ -225,14 +225,14 @@ class SecretTest {
         makeVolume(1);
         mount("slot0", "served", "served-paused");
         var served = new Writer("served");
-        var paused = new Writer("served-paused");
+        // This JVM must have no file open there: each process that it starts would wait in closing its copy.
+        Files.createDirectory(dir("served-paused").resolve("held"));
         signal("served-paused", "STOP");
         Scratch.refused(cairn("secret", "--new", "--state", state("slot0")), "cannot get the new secret", "The secret is unchanged");
         for (int time = 0; time < 2; time++) {
             cairn("secret", "--new", "--without", id("served-paused"), "--state", state("slot0")).orFail();
         }
         served.endAndCompare("slot0");
-        paused.ending = true;
         signal("served-paused", "CONT");
         Scratch.await(LIMIT, "the refusal", () -> status("served-paused").contains("secret-refused"));
         Files.writeString(secretFile("served-paused"), secret("slot0"));

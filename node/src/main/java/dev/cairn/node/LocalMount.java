@@ -23,6 +23,7 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -32,6 +33,8 @@ import org.slf4j.LoggerFactory;
 final class LocalMount {
     private static final Logger LOG = LoggerFactory.getLogger(LocalMount.class);
     private static final Duration ENDED_WITHIN = Duration.ofSeconds(90);
+    /// Together with the time for the last commit it is less than TimeoutStopSec of the node's unit.
+    private static final Duration STOPPED_WITHIN = Duration.ofSeconds(40);
 
     private final NodeConfig.Mount mount;
     private final VolumeClient client;
@@ -39,10 +42,14 @@ final class LocalMount {
     final Scrubber scrubber;
     private final MeterRegistry meters;
     private final Set<Meter> metersBefore;
+    private final Consumer<LocalMount> onEnd;
+    private final AtomicBoolean ending = new AtomicBoolean();
     private volatile boolean ordered;
     private final CompletableFuture<String> ended = new CompletableFuture<>();    // with null, or the reason when the last commit failed
 
-    private LocalMount(NodeConfig.Mount mount, VolumeClient client, FuseSession session, Scrubber scrubber, MeterRegistry meters, Set<Meter> metersBefore) {
+    private LocalMount(NodeConfig.Mount mount, VolumeClient client, FuseSession session, Scrubber scrubber, MeterRegistry meters, Set<Meter> metersBefore,
+            Consumer<LocalMount> onEnd) {
+        this.onEnd = onEnd;
         this.mount = mount;
         this.client = client;
         this.session = session;
@@ -66,10 +73,10 @@ final class LocalMount {
                     volume.devices().label().fsid(), () -> client.mount().status().rid(),
                     new FuseSession.Locks(client.listener(), client.mount()::leaseEndNanos, volume.devices().label().exclusive()));
             var session = FuseSession.start(settings, client.mount(), meters,
-                    _ -> made.thenAccept(self -> self.sessionEnded(onEnd)));
+                    _ -> made.thenAccept(LocalMount::sessionEnded));
             var scrubber = Scrubber.open(client.mount(), session::isReadOnly, volume.scrubState(), meters);
             session.onDamage(damage -> scrubber.suspect(damage.ino(), damage.offset()));
-            var self = new LocalMount(mount, client, session, scrubber, meters, before);
+            var self = new LocalMount(mount, client, session, scrubber, meters, before, onEnd);
             made.complete(self);
             return self;
         } catch (IOException | RuntimeException e) {
@@ -108,6 +115,11 @@ final class LocalMount {
         return session.failedWriteBack();
     }
 
+    /// See [FuseSession#detached].
+    Optional<String> detached() {
+        return ordered ? Optional.empty() : session.detached();
+    }
+
     /// Whether [#unmount] ended it, whose caller knows.
     boolean endsByOrder() {
         return ordered;
@@ -136,12 +148,8 @@ final class LocalMount {
     Optional<String> unmount(boolean lazy) throws IOException {
         if (lazy) {
             ordered = true;
-            try {
-                session.stop(ENDED_WITHIN);
-            } catch (InterruptedException e) {
-                Thread.currentThread().interrupt();
-                throw new IOException("interrupted", e);
-            }
+            // A session that lingers gets no further changes in, and what it has brought so far is committed.
+            if (!session.stop(STOPPED_WITHIN)) sessionEnded();
         } else {
             if (client.mount().status().failure() == null) sync();
             ordered = true;
@@ -157,7 +165,8 @@ final class LocalMount {
     }
 
     // The kernel's side has gone: nothing new can come, and what has come is made durable.
-    private void sessionEnded(Consumer<LocalMount> onEnd) {
+    private void sessionEnded() {
+        if (!ending.compareAndSet(false, true)) return;
         scrubber.close();
         client.mount().stop().whenComplete((errno, failure) -> {
             if (failure != null) LOG.error("{}: the mount could not be stopped", mount.dir(), failure);

@@ -1,15 +1,23 @@
 package dev.cairn.node;
 
+import dev.cairn.linux.Architecture;
+import dev.cairn.linux.ServiceCalls;
 import dev.cairn.node.cli.Cairn;
 import java.nio.file.Path;
+import java.util.List;
 
 /// Where the JVM starts.
 public final class Main {
     private Main() {}
 
     public static void main(String[] args) {
+        Architecture.refusal().ifPresent(why -> {
+            System.err.println("cairn: " + why);
+            System.exit(Cairn.FAILED);
+        });
         int code;
         try {
+            if (runsNode(List.of(args))) ServiceCalls.markAllThreadsAsIoFlushers();
             code = switch (args.length == 0 ? "" : args[0]) {
                 case "train-node" -> Training.run(true);
                 case "train-commands" -> Training.run(false);
@@ -30,5 +38,13 @@ public final class Main {
         }
         // Libraries have threads that would keep the process.
         System.exit(code);
+    }
+
+    private static boolean runsNode(List<String> args) {
+        return switch (args.isEmpty() ? "" : args.getFirst()) {
+            case "node", "node-in-background" -> true;
+            case "mount" -> args.contains("-f") || args.contains("--foreground");
+            default -> false;
+        };
     }
 }

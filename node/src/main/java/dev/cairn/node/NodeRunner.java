@@ -1,7 +1,5 @@
 package dev.cairn.node;
 
-import dev.cairn.linux.Libc;
-import dev.cairn.linux.ServiceCalls;
 import dev.cairn.node.trust.TrustedPath;
 import java.io.IOException;
 import java.nio.channels.FileLock;
@@ -38,9 +36,6 @@ public final class NodeRunner {
     /// @param opened gets the node when its volume is open
     static int run(NodeConfig config, Map<String, String> environment, Consumer<Node> opened) {
         LogSetup.level(config.logLevel());
-        // Before the node's threads start: they inherit it. Ordinary users and most containers may not.
-        int flusher = ServiceCalls.becomeIoFlusher();
-        if (flusher < 0) LOG.debug("running without PR_SET_IO_FLUSHER: {}", Libc.reason(-flusher));
         var service = new ServiceManager(environment);
         service.starting(config.state());
         var state = new StateDirectory(config.state());

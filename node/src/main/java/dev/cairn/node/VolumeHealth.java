@@ -148,6 +148,8 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         var status = mount.status();
         if (status.failure() != null) found.add(new Condition(Name.MOUNT_FAILED, mount.dir() + ": " + status.failure()));
         else if (!status.serving()) found.add(new Condition(Name.SERVER_UNREACHABLE, mount.dir() + " waits for the server"));
+        mount.detached().ifPresent(what -> found.add(new Condition(Name.MOUNT_ENDED, what,
+                "wait until that ends, or end it with 'cairn down --lazy --state STATE'; then run 'cairn up --state STATE DIR'")));
         mount.losses().recent().ifPresent(what -> found.add(new Condition(Name.CHANGES_LOST, mount.dir() + ": " + what)));
         if (status.commitFailure() != null) found.add(new Condition(Name.COMMIT_FAILED, mount.dir() + ": " + status.commitFailure()));
         status.waits().stream().filter(wait -> wait.lasts().compareTo(LONG_WAIT) > 0).max(Comparator.comparing(MountStatus.Wait::lasts))

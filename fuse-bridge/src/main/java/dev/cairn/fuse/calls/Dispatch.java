@@ -3,10 +3,13 @@ package dev.cairn.fuse.calls;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.transaction.Errno;
+import java.time.Duration;
+import java.util.concurrent.TimeUnit;
 
 /// The table from opcode to [Call], with the calls that take a few lines.
 final class Dispatch {
     private static final Call NOTHING = () -> {};
+    private static final Duration SYNCFS_WITHIN = Duration.ofSeconds(30);
 
     private Dispatch() {}
 
@@ -21,7 +24,8 @@ final class Dispatch {
             case FuseProtocol.FALLOCATE -> new AllocateCall(request);
             case FuseProtocol.RMDIR, FuseProtocol.RENAME, FuseProtocol.RENAME2 -> SnapshotCall.keepingDirectory(request);
             case FuseProtocol.LSEEK -> new SeekCall(request);
-            case FuseProtocol.FSYNC, FuseProtocol.FSYNCDIR, FuseProtocol.SYNCFS -> () -> sync(request);
+            case FuseProtocol.FSYNC, FuseProtocol.FSYNCDIR -> () -> sync(request);
+            case FuseProtocol.SYNCFS -> () -> syncFileSystem(request);
             case FuseProtocol.GETLK, FuseProtocol.SETLK, FuseProtocol.SETLKW -> LockCall.lock(request);
             case FuseProtocol.FLUSH -> OpenCall.flush(request);
             case FuseProtocol.RELEASE -> OpenCall.release(request);
@@ -50,6 +54,13 @@ final class Dispatch {
         if (request.buffer.opcode() == FuseProtocol.FSYNC && request.buffer.has(Long.BYTES))
             OpenCall.takeWriteBackError(request.calls, request.buffer.argU64(0));
         request.replyAfter(request.calls.submitter.commit().thenApply(error -> request.lossCheck.failsFsync() ? Errno.EIO : error));
+    }
+
+    /// sync(2) asks every file system, so a mount that is cut off from its server must not hold up the whole machine for ever.
+    private static void syncFileSystem(Request request) {
+        var losses = request.calls.losses;
+        request.replyAfter(request.calls.submitter.commit().thenApply(error -> losses.takeForSyncfs() ? Errno.EIO : error)
+                .completeOnTimeout(Errno.EIO, SYNCFS_WITHIN.toMillis(), TimeUnit.MILLISECONDS));
     }
 
     private static void forgetBatch(Calls calls, RequestBuffer buffer) {

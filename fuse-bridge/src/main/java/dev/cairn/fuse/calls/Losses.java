@@ -13,6 +13,7 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.BiConsumer;
@@ -48,6 +49,7 @@ public final class Losses {
     /// The inode of each handle whose lock is lost.
     private final Map<Long, Long> unlockedHandles = new ConcurrentHashMap<>();
     private final AtomicReference<String> untoldToSync = new AtomicReference<>();
+    private final AtomicBoolean untoldToSyncfs = new AtomicBoolean();
     private final AtomicLong count = new AtomicLong();
     private volatile Report latest;
 
@@ -78,6 +80,7 @@ public final class Losses {
                 .formatted(Instant.now().truncatedTo(ChronoUnit.SECONDS), inos.size(), list(inos, INODES_IN_STATUS), loss.why());
         latest = new Report(text, System.nanoTime());
         untoldToSync.set(text);
+        untoldToSyncfs.set(true);
         LOG.error("{}: uncommitted changes are lost: {}; 'cairn ino-path INO DIR' names those that still exist",
                     mount, list(inos, INODES_IN_LOG));
     }
@@ -147,6 +150,11 @@ public final class Losses {
     /// Describes the latest loss of changes, once.
     public Optional<String> takeForSync() {
         return Optional.ofNullable(untoldToSync.getAndSet(null));
+    }
+
+    /// Whether changes were lost since the last call. It is apart from [#takeForSync], because anybody's sync(2) takes it and tells nobody.
+    boolean takeForSyncfs() {
+        return untoldToSyncfs.getAndSet(false);
     }
 
     /// Describes the latest loss of changes, if it is recent.

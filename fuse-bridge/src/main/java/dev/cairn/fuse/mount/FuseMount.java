@@ -2,13 +2,16 @@ package dev.cairn.fuse.mount;
 
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountCalls;
+import dev.cairn.linux.MountNamespaces;
 import dev.cairn.linux.MountTable;
 import java.io.File;
 import java.io.IOException;
+import java.lang.foreign.Arena;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
@@ -16,6 +19,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
+import java.util.stream.Collectors;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -25,15 +29,22 @@ final class FuseMount {
     private static final Logger log = LoggerFactory.getLogger(FuseMount.class);
 
     private static final Duration BUSY_MAX = Duration.ofSeconds(1), BUSY_PAUSE = Duration.ofMillis(50);
+    private static final int NAMED_MAX = 5;
 
     private final Path point;
     private final int fd;
     private final String fusermount;        // null: mounted by mount(2)
+    private final String device;            // as the mount table has it
+    /// Negative where fusectl is not mounted. It is opened now, because the number may be another connection's when it is needed.
+    private int abortFile;
 
     FuseMount(Path point, int fd, String fusermount) {
         this.point = point;
         this.fd = fd;
         this.fusermount = fusermount;
+        device = MountTable.read().at(point).map(MountTable.Entry::device).orElse("");
+        abortFile = device.isEmpty() ? -Libc.ENOENT
+                : Libc.open("/sys/fs/fuse/connections/" + device.split(":")[1] + "/abort", Libc.O_WRONLY | Libc.O_CLOEXEC);
     }
 
     /// Mounts, after removing what a killed node has left at the same place.
@@ -196,14 +207,30 @@ final class FuseMount {
 
     // ---- unmounting
 
+    /// Empty after `umount -l`, or when another mount covers this one. The connection may go on all the same.
+    Optional<MountTable.Entry> attached() {
+        return MountTable.read().at(point).filter(mount -> mount.isCairn() && mount.device().equals(device));
+    }
+
+    /// Says what keeps the connection although the mount point is gone.
+    String keptBy() {
+        var others = MountNamespaces.read().mountsOf(device);
+        return others.isEmpty() ? "programs have files open on it, or a container has it" : "it is also mounted at " + named(others);
+    }
+
+    private static String named(List<String> mounts) {
+        return mounts.stream().limit(NAMED_MAX).collect(Collectors.joining(", "))
+                + (mounts.size() > NAMED_MAX ? " and %d more".formatted(mounts.size() - NAMED_MAX) : "");
+    }
+
     /// Whether the mount is still there although its connection has ended. A newer mount at the same place answers.
     boolean isLeftDead() {
-        return MountTable.read().cairnAt(point) && statfs(point) == -Libc.ENOTCONN;
+        return attached().isPresent() && statfs(point) == -Libc.ENOTCONN;
     }
 
     /// Takes the mount away if nobody uses it. The readers of the connection then see its end.
     ///
-    /// @throws IOException when it is in use, or is not there
+    /// @throws IOException when it is in use, also through a bind mount or in a container
     void unmount() throws IOException {
         // Any call in progress makes a mount busy, such as the statfs of a program that watches for new mounts.
         long deadline = System.nanoTime() + BUSY_MAX.toNanos();
@@ -212,13 +239,19 @@ final class FuseMount {
                 unmountOnce();
                 return;
             } catch (IOException e) {
-                if (System.nanoTime() - deadline > 0 || !MountTable.read().cairnAt(point)) throw e;
+                if (System.nanoTime() - deadline > 0 || attached().isEmpty()) throw e;
                 LockSupport.parkNanos(BUSY_PAUSE.toNanos());
             }
         }
     }
 
     private void unmountOnce() throws IOException {
+        var own = attached();
+        if (own.isEmpty()) return;
+        // The kernel would unmount, and the connection would go on where nobody looks for it.
+        var others = MountNamespaces.read().outliving(own.get());
+        if (!others.isEmpty()) throw new IOException(("cannot unmount %s: it is also mounted at %s. Unmount that or stop its container "
+                + "first, or use --lazy").formatted(point, named(others)));
         if (fusermount != null) {
             run(fusermount, "-u", "--", point.toString());
             return;
@@ -229,8 +262,14 @@ final class FuseMount {
 
     /// Takes the mount away whoever uses it: their calls fail from now on.
     synchronized void abort() {
+        if (abortFile >= 0) {
+            try (var arena = Arena.ofConfined()) {
+                long written = Libc.write(abortFile, arena.allocateFrom("1"), 1);
+                if (written < 0) log.warn("{}: cannot abort the connection: {}", point, Libc.reason((int) -written));
+            }
+        }
         // A second call must not take away the file system below.
-        if (!MountTable.read().cairnAt(point)) return;
+        if (attached().isEmpty()) return;
         if (fusermount == null) {
             // FORCE aborts the connection even when it answers EBUSY; DETACH then removes the name.
             if (MountCalls.umount2(point.toString(), MountCalls.MNT_FORCE) < 0) MountCalls.umount2(point.toString(), MountCalls.MNT_DETACH);
@@ -241,6 +280,12 @@ final class FuseMount {
         } catch (IOException e) {
             log.warn("{}", e.getMessage());
         }
+    }
+
+    /// The connection has ended.
+    synchronized void closeAbortFile() {
+        if (abortFile >= 0) Libc.close(abortFile);
+        abortFile = -Libc.EBADF;
     }
 
     private static void run(String... command) throws IOException {

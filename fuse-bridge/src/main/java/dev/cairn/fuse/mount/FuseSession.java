@@ -25,9 +25,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.function.LongSupplier;
@@ -45,6 +43,8 @@ public final class FuseSession {
     private static final Logger log = LoggerFactory.getLogger(FuseSession.class);
     /// How long the end of a session waits for requests and deletions under way before it gives up on them.
     private static final Duration DRAIN_MAX = Duration.ofSeconds(30);
+    /// An unmount ends the connection at once, unless something keeps it. The longer time is for a reader on a very busy machine.
+    private static final Duration DISCONNECTED_WITHIN = Duration.ofSeconds(15), DETACHED_WITHIN = Duration.ofSeconds(3);
 
     /// @param transport  how requests travel
     /// @param cpuLatency what is asked of the kernel while they come in a stream
@@ -93,6 +93,7 @@ public final class FuseSession {
     private final CpuLatency.Asking cpuLatency;
     private CompletableFuture<Void> orphansReaped;
     private volatile End end = End.UNMOUNTED;
+    private final CompletableFuture<Void> disconnected = new CompletableFuture<>();
     private final CompletableFuture<End> ended = new CompletableFuture<>();
 
     /// Mounts and serves. When it returns the mount is usable.
@@ -148,6 +149,7 @@ public final class FuseSession {
             session = new FuseSession(mount, rings, settings, negotiated, submitter, registry);
         } catch (IOException | RuntimeException | Error e) {
             mount.abort();
+            mount.closeAbortFile();
             Libc.close(mount.fd());
             throw e;
         }
@@ -240,33 +242,41 @@ public final class FuseSession {
         return calls.reclaimer.awaitIdle(timeout);
     }
 
-    /// Unmounts if nobody uses the mount any more; [#ended] completes soon after. Nothing changes when it throws.
+    /// Says why the kernel still sends requests although the mount point is gone; empty in every other state.
+    public Optional<String> detached() {
+        if (disconnected.isDone() || mount.attached().isPresent()) return Optional.empty();
+        return Optional.of("%s is unmounted, but its volume is still in use: %s".formatted(mount.point(), mount.keptBy()));
+    }
+
+    /// Unmounts if nobody uses the mount any more; [#ended] completes soon after. The session goes on when it throws.
     ///
     /// @throws IOException when the mount is in use
     public void unmount() throws IOException {
-        if (!ended.isDone()) mount.unmount();
+        if (ended.isDone()) return;
+        var patience = mount.attached().isPresent() ? DISCONNECTED_WITHIN : DETACHED_WITHIN;
+        mount.unmount();
+        if (isDone(disconnected, patience)) return;
+        var why = detached();
+        if (why.isPresent()) throw new IOException(why.get() + ". End that first, or use --lazy");
     }
 
     /// Unmounts, by force if somebody still uses the mount, and waits until the session has ended.
     ///
-    /// @return false when it has not ended after `timeout`
-    public boolean stop(Duration timeout) throws InterruptedException {
-        if (!ended.isDone()) {
-            try {
-                mount.unmount();
-            } catch (IOException e) {
-                log.warn("{}: {}; processes that still use it get errors from now on", mount.point(), e.getMessage());
-                mount.abort();
-            }
-        }
+    /// @return false when it has not ended after `timeout`, or cannot be ended: without fusectl, only root can abort a connection, and
+    ///         only through its mount point. It then ends with this process
+    public boolean stop(Duration timeout) {
         try {
-            ended.get(timeout.toNanos(), TimeUnit.NANOSECONDS);
-            return true;
-        } catch (TimeoutException e) {
-            return false;
-        } catch (ExecutionException e) {
-            throw new IllegalStateException(e);
+            unmount();
+        } catch (IOException e) {
+            log.warn("processes that still use {} get errors from now on ({})", mount.point(), e.getMessage());
+            mount.abort();
+            if (!isDone(disconnected, DETACHED_WITHIN)) return false;
         }
+        return isDone(ended, timeout);
+    }
+
+    private static boolean isDone(CompletableFuture<?> future, Duration within) {
+        return future.thenApply(_ -> true).completeOnTimeout(false, within.toNanos(), TimeUnit.NANOSECONDS).join();
     }
 
     // ---- the connection
@@ -310,6 +320,7 @@ public final class FuseSession {
 
     /// A reader has seen the end of the connection.
     private void lost(int errno) {
+        disconnected.complete(null);
         switch (errno) {
             case Libc.ENODEV, 0 -> {}
             case Libc.ECONNABORTED -> end = End.ABORTED;
@@ -341,6 +352,7 @@ public final class FuseSession {
             log.warn("{}: interrupted while the session was ending", mount.point());
         } finally {
             calls.closeMetrics();
+            mount.closeAbortFile();
             ended.complete(end);
         }
     }

@@ -80,7 +80,8 @@ public final class FuseProtocol {
             ASYNC_DIO = 1L << 15, WRITEBACK_CACHE = 1L << 16, PARALLEL_DIROPS = 1L << 18,
             POSIX_ACL = 1L << 20, ABORT_ERROR = 1L << 21, MAX_PAGES = 1L << 22, CACHE_SYMLINKS = 1L << 23,
             EXPLICIT_INVAL_DATA = 1L << 25, HANDLE_KILLPRIV_V2 = 1L << 28,
-            SETXATTR_EXT = 1L << 29, INIT_EXT = 1L << 30, DIRECT_IO_ALLOW_MMAP = 1L << 36, OVER_IO_URING = 1L << 41;
+            SETXATTR_EXT = 1L << 29, INIT_EXT = 1L << 30, DIRECT_IO_ALLOW_MMAP = 1L << 36, OVER_IO_URING = 1L << 41,
+            HAS_SYNCFS = 1L << 44;
 
     // ---- attributes: struct fuse_attr
     public static final int ATTR_INO = 0, ATTR_SIZE = 8, ATTR_BLOCKS = 16, ATTR_ATIME = 24, ATTR_MTIME = 32, ATTR_CTIME = 40,

@@ -44,6 +44,7 @@ public record InitNegotiation(int minor, long flags, int maxReadahead) {
             | CACHE_SYMLINKS            // targets never change
             | HANDLE_KILLPRIV_V2        // suid and sgid cleared with the write, and no GETXATTR before each write
             | SETXATTR_EXT              // the wider struct, which says when an ACL clears sgid
+            | HAS_SYNCFS                // sync(2) and syncfs(2) commit; offered from protocol 7.47 on, and only to root
             | INIT_EXT;
 
     /// @param posixAcl whether the file system stores ACLs and applies default ACLs itself; the umask is then its

@@ -101,6 +101,17 @@ final class ProtocolTest {
         return at + bytes.length + 1;
     }
 
+    @Test
+    void syncfs_commits_and_reports_a_commit_that_fails() {
+        create("file");
+        int before = volume.commits.get();
+        assertThat(call(SYNCFS, ROOT, 8)).isZero();
+        assertThat(volume.commits).hasValue(before + 1);
+        volume.failCommits = true;
+        assertThat(call(SYNCFS, ROOT, 8)).isEqualTo(Libc.EIO);
+        volume.failCommits = false;
+    }
+
     private long create(String name) {
         buffer.asSlice(0, 200).fill((byte) 0);
         buffer.set(U32, IN_HEADER_BYTES + CREATE_MODE, 0100644);

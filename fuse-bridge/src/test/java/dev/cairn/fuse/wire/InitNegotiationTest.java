@@ -54,6 +54,12 @@ final class InitNegotiationTest {
     }
 
     @Test
+    void syncfs_is_taken_where_the_kernel_offers_it() throws IOException {
+        negotiate(7, 47, INIT_EXT | 1L << 44, CachePolicy.exclusive()).write(out, 0);
+        assertThat(out.get(U32, INIT_OUT_FLAGS2)).isEqualTo(1 << 12);
+    }
+
+    @Test
     void the_reply_fills_its_struct() throws IOException {
         out.fill((byte) 0x55);
         assertThat(negotiate(7, 40, -1, CachePolicy.exclusive()).write(out, 16)).isEqualTo(64);

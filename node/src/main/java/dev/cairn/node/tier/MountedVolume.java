@@ -65,7 +65,14 @@ final class MountedVolume implements AutoCloseable {
         var table = MountTable.read();
         var resolvable = dir;
         while (FileNames.bytes(resolvable).length >= PATH_MAX) resolvable = resolvable.getParent();
-        for (var at = resolvable.toRealPath(); at != null; at = at.getParent()) if (table.cairnAt(at)) return at;
+        for (var at = resolvable.toRealPath(); at != null; at = at.getParent()) {
+            if (!table.cairnAt(at)) continue;
+            var shown = table.at(at).orElseThrow().root();
+            if (shown.getNameCount() == 0) return at;
+            var whole = table.sameFileSystem(at).stream().filter(mount -> mount.root().getNameCount() == 0).findFirst();
+            throw new IOException("%s is a bind mount of the volume's directory %s, and tiers belong to the whole volume: use %s"
+                    .formatted(at, shown, whole.map(mount -> mount.dir().toString()).orElse("a mount of its root")));
+        }
         throw new IOException(dir + " is not on a mounted Cairn volume; 'cairn status' shows what is mounted");
     }
 

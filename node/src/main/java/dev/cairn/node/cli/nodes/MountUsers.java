@@ -19,6 +19,10 @@ final class MountUsers {
                 + ": stop these first, or detach the mount with --lazy", refused);
     }
 
+    static boolean exist(Path mount) {
+        return !of(mount).isEmpty();
+    }
+
     private static List<String> of(Path mount) {
         var users = new ArrayList<String>();
         try (var processes = Files.newDirectoryStream(Path.of("/proc"), "[0-9]*")) {

@@ -38,14 +38,16 @@ record NodeClient(StateDirectory.Running node) {
 
     /// The node of this user that serves the mount which `path` is in.
     static Optional<StateDirectory> servingAround(Environment environment, Path path) throws IOException {
-        return serving(environment, path::startsWith);
+        var table = MountTable.read();
+        return serving(environment, mount -> path.startsWith(mount) || table.sameFileSystem(mount).stream().anyMatch(bound -> path.startsWith(bound.dir())));
     }
 
-    /// As [#serving], running.
+    /// As [#serving], running; `dir` may also be a bind mount.
     ///
     /// @throws CommandFailure when there is none, or when it belongs to somebody else
     static NodeClient mountedAt(Environment environment, Path dir) throws IOException {
-        return new NodeClient(serving(environment, dir).flatMap(StateDirectory::running).orElseThrow(() -> new CommandFailure(MountTable.read().cairnAt(dir)
+        var same = MountTable.read().sameFileSystem(dir).stream().map(MountTable.Entry::dir).toList();
+        return new NodeClient(serving(environment, mount -> mount.equals(dir) || same.contains(mount)).flatMap(StateDirectory::running).orElseThrow(() -> new CommandFailure(MountTable.read().cairnAt(dir)
                 ? dir + " is served by a node of another user: run the command as that user" : dir + " is not the mount point of a Cairn volume")));
     }
 

@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.linux.ServiceCalls;
 import dev.cairn.node.Advice;
 import dev.cairn.node.Condition;
 import dev.cairn.node.Format1Conversion;
@@ -34,6 +35,8 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
         builder.redirectInput(ProcessBuilder.Redirect.from(new File("/dev/null")));
         builder.redirectErrorStream(true);
         builder.redirectOutput(ProcessBuilder.Redirect.appendTo(state.log().toFile()));
+        // The node inherits it, and need not start twice to get it. Ordinary users and most containers may not set it.
+        ServiceCalls.becomeIoFlusher();
         var process = builder.start();
         // The node has its own session, so Ctrl-C does not reach it: it would mount later, when nobody expects that.
         var interrupted = new Thread(() -> stop(process), "cairn-interrupted");

@@ -1,8 +1,10 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.linux.MountNamespaces;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.RunningNodes;
+import dev.cairn.node.StateDirectory;
 import dev.cairn.node.ThisUser;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
@@ -18,8 +20,11 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "umount",
         description = {"Unmounts a directory and waits until everything is committed.", "",
-            "A node that 'cairn mount' started exits; one that 'cairn up' or 'cairn node' started keeps running."})
+            "A node that 'cairn mount' started exits; one that 'cairn up' or 'cairn node' started keeps running.",
+            "Refuses while the mount is in use, also through a bind mount or in a container, and names who uses it."})
 final class UmountCommand extends Cairn.Subcommand {
+    private static final Duration EXITS_WITHIN = Duration.ofSeconds(20);
+
     @Option(names = "--timeout", paramLabel = "SECONDS", defaultValue = "60", description = "How long to wait. Default: ${DEFAULT-VALUE}.")
     int timeoutSeconds;
 
@@ -27,12 +32,17 @@ final class UmountCommand extends Cairn.Subcommand {
             description = "Detach the mount even while it is in use; processes with open files get errors.")
     boolean lazy;
 
+    @Option(names = "--detach",
+            description = "As umount -l: remove the mount point now. Open files keep working, and the node commits when the last one is closed.")
+    boolean detach;
+
     @Parameters(paramLabel = "DIR", description = "The mount point.")
     Path dirArgument;
 
     @Override
     public void run() throws IOException {
         if (timeoutSeconds < 1) throw usage("--timeout is " + timeoutSeconds + ": want at least 1");
+        if (lazy && detach) throw usage("want --lazy or --detach, not both");
         var dir = environment().absolute(dirArgument);
         var within = Duration.ofSeconds(timeoutSeconds);
         var node = NodeClient.serving(environment(), dir);
@@ -42,7 +52,11 @@ final class UmountCommand extends Cairn.Subcommand {
             if (!MountTable.read().cairnAt(dir)) throw new CommandFailure(dir + " is not a Cairn mount");
             if (!ThisUser.isRoot()) throw new CommandFailure(dir + " is served by a node of another user: unmount it as that user");
             // Its node sees that the mount has gone, and commits.
-            StaleMounts.takeAway(dir, lazy, progress());
+            StaleMounts.takeAway(dir, lazy || detach, progress());
+            return;
+        }
+        if (detach) {
+            detach(dir, node.get());
             return;
         }
         var running = node.get().running().orElseThrow(() -> new CommandFailure("the node of " + dir + " has just ended; try again"));
@@ -58,6 +72,16 @@ final class UmountCommand extends Cairn.Subcommand {
         if (ends && !progress().await(within, () -> "waiting for the node to exit", () -> !node.get().nodeAlive()))
             throw new CommandFailure(lost.orElse(dir + " is unmounted and committed") + "; its node is still stopping, see " + node.get().log());
         if (lost.isPresent()) throw new CommandFailure(lost.get());
+    }
+
+    private void detach(Path dir, StateDirectory node) throws IOException {
+        var mount = MountTable.read().at(dir).filter(MountTable.Entry::isCairn).orElseThrow(() -> new CommandFailure(dir + " is detached already"));
+        boolean idle = !MountUsers.exist(dir) && MountNamespaces.read().outliving(mount).isEmpty();
+        StaleMounts.takeAway(dir, true, progress());
+        // A script may mount again at once. A node that cannot commit is left to go on trying: umount -l does not hang.
+        if (idle && NodeConfig.load(node.config()).stopWhenUnmounted()) {
+            progress().await(EXITS_WITHIN, () -> "waiting for the node to exit", () -> !node.nodeAlive());
+        }
     }
 
     /// Stops the node of a `cairn mount` that still waits for other slots. Returns false when there is none.
