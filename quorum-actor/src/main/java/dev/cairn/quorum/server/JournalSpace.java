@@ -63,8 +63,8 @@ record JournalSpace(ServerState state, List<BlockPair> current) {
         return DeviceLog.bytesIn(Math.min(spare().count() / 2, state.journalBlocks().blocks() / BLOCKS_PER_PAIR - 1) + 1) - imageBytes;
     }
 
-    /// Grows well before the image fills a generation, and then by a step. It takes the blocks that merging needs only for an image
-    /// that would not fit otherwise.
+    /// Grows well before the image fills a generation, and then by a step. It takes the blocks that deleting and merging need only for
+    /// an image that would not fit otherwise.
     ///
     /// @param usable says which free blocks may be written now
     Optional<JournalResized> growth(long imageBytes, LongPredicate usable) {
@@ -75,7 +75,8 @@ record JournalSpace(ServerState state, List<BlockPair> current) {
         }
         var pools = state.pools();
         long essential = (owned == 0 ? BLOCKS_PER_PAIR * least : 2 * least + 2 * Math.max(1L, current.size())) - owned;
-        long affordable = (pools.metadataFreeBlocks() - pools.policy().mergeFloor()) / BLOCKS_PER_PAIR * BLOCKS_PER_PAIR;
+        long neededToDelete = pools.policy().mergeFloor() + pools.policy().metadataTarget();
+        long affordable = (pools.metadataFreeBlocks() - neededToDelete) / BLOCKS_PER_PAIR * BLOCKS_PER_PAIR;
         long count = Math.max(essential, Math.min(blocksFor(wantedPairs(least)) - owned, affordable));
         // The end of the device is far from the labels, and from where runs are written first.
         var chosen = Stream.of(pools.metadataAvail(), pools.metadataFreed()).flatMap(pool -> pool.toList().stream())
