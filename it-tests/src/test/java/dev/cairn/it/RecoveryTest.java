@@ -65,8 +65,7 @@ class RecoveryTest {
     }
 
     private void kill(String name) {
-        Scratch.processesNaming(state(name).resolve("node.conf"))
-                .forEach(ProcessHandle::destroyForcibly);
+        Scratch.processesNaming(state(name).resolve("node.conf")).forEach(ProcessHandle::destroyForcibly);
         TestVolume.shell("umount -l '%1$s' || fusermount3 -uz '%1$s' || true".formatted(dir(name)));
     }
 

@@ -44,7 +44,7 @@ public final class Scratch implements AutoCloseable {
     /// A file system that can be full, of this size in MiB.
     Path tmpfs(String name, int mebibytes) throws IOException {
         var path = folder(name);
-        TestVolume.shell("mount -t tmpfs -o size=%dM cairn-it '%s'".formatted(mebibytes, path)).orFail();
+        TestVolume.shell("mount -t tmpfs -o size=%dM,mode=755 cairn-it '%s'".formatted(mebibytes, path)).orFail();
         return path;
     }
 
