@@ -100,6 +100,9 @@ metadata_is_found() {
 repaired() {
     says 0 "$(sha256sum < "$work/large" | cut -c1-64)\",\"read\":false" cairn sum --json "$mount/large"
     flip data "$work/large" 9000000
+    chown 1234 "$mount/.cairn"
+    says 1 'not repaired: .*policy.conf is not trusted' cairn scrub start --wait "$mount"
+    chown 0 "$mount/.cairn"
     says 0 '^large at offset 8998912: .*repaired from tier cold' cairn scrub start --wait "$mount"
     reads_as "$mount/large" "$work/large"
 

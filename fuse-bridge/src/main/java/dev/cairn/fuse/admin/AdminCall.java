@@ -7,6 +7,7 @@ import dev.cairn.fuse.calls.Ioctls;
 import dev.cairn.fuse.calls.Privileges;
 import dev.cairn.fuse.calls.Request;
 import dev.cairn.fuse.wire.FuseProtocol;
+import dev.cairn.linux.Libc;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.transaction.Errno;
@@ -96,6 +97,7 @@ public final class AdminCall implements Call {
         var why = "only " + allowed + " may do this";
         if (request.buffer.pid() == 0) why += ", and the node cannot see this process: run both in one pid namespace";
         else if (request.buffer.uid() == 0) why += ", and uid 0 counts only with CAP_SYS_ADMIN in the node's user namespace";
+        else if (request.buffer.uid() == Libc.effectiveUid() && !isOperator()) why += ", and not from another user namespace";
         return new Refusal(Errno.EPERM, why);
     }
 
