@@ -97,10 +97,8 @@ final class FaultSteps {
         }
     }
 
-    /// The secret changes while a program has unsynced writes, and nothing is lost. Several slots pause for seconds, so only the long
-    /// form plays it there.
+    /// The secret changes while a program has unsynced writes, and nothing is lost.
     static void newSecret(Run run) throws IOException {
-        if (run.nodes.slots > 1 && System.getProperty("cairn.long") == null) return;
         var target = run.target(run.anyNode(), run.anyChangeableFile().name());
         ReadSteps.compare(run, target);
         try (var file = Descriptor.open(target.path(), O_WRONLY)) {
