@@ -53,7 +53,9 @@ public record RunningNodes(Path dir) {
                 try {
                     var state = new StateDirectory(Files.readSymbolicLink(link));
                     if (Files.isDirectory(state.dir()) && state.nodeAlive()) alive.add(state);
-                    else Files.deleteIfExists(link);
+                    // A node in another mount namespace has a state directory that this process may not see.
+                    else if (Files.isDirectory(state.dir()) || Files.notExists(Path.of("/proc").resolve(link.getFileName())))
+                        Files.deleteIfExists(link);
                 } catch (NoSuchFileException endedJustNow) {
                     // It has removed its link itself, or another command has.
                 }
