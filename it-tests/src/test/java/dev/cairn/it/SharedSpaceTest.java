@@ -37,6 +37,16 @@ class SharedSpaceTest {
     }
 
     @Test
+    void an_idle_mount_counts_the_inodes_that_another_one_makes() {
+        try (var volume = SimulatedVolume.fresh(1024, 16384)) {
+            var idle = volume.idleMount();
+            volume.create(ROOT, "file");
+            volume.commit();
+            Awaitility.await().atMost(Duration.ofSeconds(30)).until(() -> idle.status().space().getInodeCount() == 2);
+        }
+    }
+
+    @Test
     void what_an_idle_mount_does_not_need_is_written_by_the_one_that_is_out_of_space() {
         try (var volume = SimulatedVolume.fresh(1024, 16384)) {
             volume.idleMount();

@@ -78,6 +78,8 @@ final class Refills {
     void reported(SpaceReport report) {
         reportAsked = false;
         // A commit that is on its way may be counted in it or not; its own answer brings a report.
-        if (transactions.frozen == null) transactions.share.reported(report);
+        if (transactions.frozen != null) return;
+        transactions.share.reported(report);
+        transactions.counted(report.getInodeCount());
     }
 }
