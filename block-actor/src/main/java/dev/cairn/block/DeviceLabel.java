@@ -109,7 +109,7 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
         return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, next, journalBorn, dataAllocZoneBlocks, secret, exclusive, compliance, format, leftOut);
     }
 
-    DeviceLabel withFormat(int next) {
+    public DeviceLabel withFormat(int next) {
         return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, slots, journalBorn, dataAllocZoneBlocks,
                 secret.isEmpty() ? newSecret() : secret, exclusive, compliance, next, leftOut);
     }

@@ -13,11 +13,11 @@ import java.util.Arrays;
 /// access ACL that says no more than the mode is not kept at all. The kernel checks them; who stores them changes them.
 ///
 /// Nothing here stores an inode: the caller does.
-final class Acls {
-    static final byte[] ACCESS = "system.posix_acl_access".getBytes(StandardCharsets.US_ASCII),
+public final class Acls {
+    public static final byte[] ACCESS = "system.posix_acl_access".getBytes(StandardCharsets.US_ASCII),
             DEFAULT = "system.posix_acl_default".getBytes(StandardCharsets.US_ASCII);
 
-    static boolean isAcl(byte[] name) {
+    public static boolean isAcl(byte[] name) {
         return Arrays.equals(name, ACCESS) || Arrays.equals(name, DEFAULT);
     }
 

@@ -1,6 +1,8 @@
 package dev.cairn.filesystem;
 
+import dev.cairn.block.Extent;
 import java.util.BitSet;
+import java.util.function.Consumer;
 
 /// One bit for each block of a device: who has been seen. 32 MiB for a device of 1 TiB.
 final class BlockMap {
@@ -31,16 +33,29 @@ final class BlockMap {
         return twice;
     }
 
+    /// Tells the marked parts of some blocks.
+    void forEachMarked(Extent within, Consumer<Extent> parts) {
+        for (long at = within.start(); (at = next(at, within.end(), true)) < within.end(); ) {
+            long end = next(at, within.end(), false);
+            parts.accept(new Extent(at, end - at));
+            at = end;
+        }
+    }
+
     /// The first block from `at` on that is marked, or not; the device's end when there is none.
     long next(long at, boolean marked) {
-        while (at < blocks) {
+        return next(at, blocks, marked);
+    }
+
+    private long next(long at, long end, boolean marked) {
+        while (at < end) {
             var chunk = chunks[(int) (at >>> CHUNK_BITS)];
             long begin = at & -CHUNK;
             int from = (int) (at - begin);
             int found = chunk == null ? (marked ? -1 : from) : marked ? chunk.nextSetBit(from) : chunk.nextClearBit(from);
-            if (found >= 0 && found < CHUNK) return Math.min(blocks, begin + found);
+            if (found >= 0 && found < CHUNK) return Math.min(end, begin + found);
             at = begin + CHUNK;
         }
-        return blocks;
+        return end;
     }
 }

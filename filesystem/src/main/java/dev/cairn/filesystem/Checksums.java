@@ -148,7 +148,7 @@ public final class Checksums {
     }
 
     /// Null when no block of the group has a sum.
-    static byte[] encode(long[] group) {
+    public static byte[] encode(long[] group) {
         int first = 0;
         int end = GROUP_BLOCKS;
         while (first < end && group[first] == NONE) {
@@ -178,7 +178,7 @@ public final class Checksums {
     }
 
     /// The sums of a whole group; `value` is null when the group has no item.
-    static long[] decode(long ino, byte[] value) {
+    public static long[] decode(long ino, byte[] value) {
         var group = new long[GROUP_BLOCKS];
         if (value != null) {
             decode(ino, value, group, 0);

@@ -55,7 +55,7 @@ public final class Digests {
         if (tx.get(Keys.digest(ino)) != null) tx.delete(Keys.digest(ino));
     }
 
-    static long dataVersion(long ino, byte[] value) {
+    public static long dataVersion(long ino, byte[] value) {
         if (value.length != BYTES || value[0] != VERSION) throw Inode.damaged(ino, "its SHA-256 item is malformed");
         return ByteBuffer.wrap(value).order(ByteOrder.LITTLE_ENDIAN).getLong(1);
     }

@@ -1,6 +1,5 @@
 package dev.cairn.filesystem;
 
-import dev.cairn.filesystem.values.Offline;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Cursor;
@@ -15,14 +14,15 @@ import java.util.function.Predicate;
 /// The map from a file's blocks to the data device's. Each item, keyed by the extent's last block, holds
 ///
 ///      0  u8   version
-///      1  u8   flags     UNWRITTEN: reads as zeros. OFFLINE: not on the device, the contents are in the archive
+///      1  u8   flags     UNWRITTEN: reads as zeros. OFFLINE: not on the device, the contents are in the archive.
+///                        LOST, from format 4 on and only with OFFLINE: a repair has found the contents nowhere
 ///      2  u64  count     of blocks
 ///     10  u64  place     the first block on the data device; of what is offline the data_version that the contents had
 ///
 /// Items do not overlap. Neighbours that go on, on the device or with the same version, with equal flags are one item, except
 /// where an overwrite has left them apart ([#replace]).
 public final class Extents {
-    public static final int UNWRITTEN = 1, OFFLINE = 2;
+    public static final int UNWRITTEN = 1, OFFLINE = 2, LOST = 4;
     /// Blocks of the largest file; a block number is at most this.
     public static final long BLOCKS_MAX = Sizes.FILE_BYTES_MAX / Sizes.BLOCK_BYTES;
 
@@ -38,7 +38,7 @@ public final class Extents {
     private static final int VERSION_AT = 0, FLAGS_AT = 1, COUNT_AT = 2, PLACE_AT = 10;
     private static final VarHandle U64 = MethodHandles.byteArrayViewVarHandle(long[].class, ByteOrder.LITTLE_ENDIAN);
 
-    static byte[] encode(Mapping mapping) {
+    public static byte[] encode(Mapping mapping) {
         var to = new byte[BYTES];
         to[VERSION_AT] = VERSION;
         to[FLAGS_AT] = (byte) mapping.flags();
@@ -47,7 +47,7 @@ public final class Extents {
         return to;
     }
 
-    static Mapping decode(Key key, byte[] from) {
+    public static Mapping decode(Key key, byte[] from) {
         long ino = key.first(), last = key.second();
         if (from.length != BYTES || from[VERSION_AT] != VERSION)
             throw Inode.damaged(ino, "an extent item of %d bytes, version %d".formatted(from.length,
@@ -55,7 +55,7 @@ public final class Extents {
         int flags = from[FLAGS_AT] & 0xff;
         long count = (long) U64.get(from, COUNT_AT), place = (long) U64.get(from, PLACE_AT);
         boolean plausible = last >= 0 && last < BLOCKS_MAX && count >= 1 && count <= last + 1 && place > 0
-                && (flags == OFFLINE || (flags & ~UNWRITTEN) == 0 && place <= Long.MAX_VALUE / Sizes.BLOCK_BYTES - count);
+                && ((flags & ~LOST) == OFFLINE || (flags & ~UNWRITTEN) == 0 && place <= Long.MAX_VALUE / Sizes.BLOCK_BYTES - count);
         if (!plausible)
             throw Inode.damaged(ino, "extent of %d blocks up to block %d is at %d with flags %x".formatted(count, last,
                     place, flags));
@@ -98,7 +98,7 @@ public final class Extents {
     public static void requireContents(Tx tx, Inode inode, long block) {
         if (inode.offlineBlocks == 0) return;
         var mapping = at(tx, inode, block);
-        if (mapping != null && mapping.offline()) throw new Offline(inode.ino, block, 1, mapping.place());
+        if (mapping != null && mapping.offline()) throw mapping.absent(inode.ino, block, 1, 0);
     }
 
     /// The extent that covers `block`, or null in a hole.
@@ -239,7 +239,7 @@ public final class Extents {
     }
 
     /// Keeps the counts of blocks in step with a mapping that comes (+1) or goes (-1).
-    static void count(Inode inode, Mapping mapping, int sign) {
+    public static void count(Inode inode, Mapping mapping, int sign) {
         if (mapping.online()) inode.onlineBlocks += sign * mapping.count();
         else if (mapping.offline()) inode.offlineBlocks += sign * mapping.count();
         else inode.unwrittenBlocks += sign * mapping.count();

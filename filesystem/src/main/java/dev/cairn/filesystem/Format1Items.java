@@ -11,6 +11,7 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashSet;
 import java.util.List;
+import java.util.function.BiConsumer;
 import java.util.function.LongConsumer;
 
 /// Converts the items of a format 1 volume in ordinary transactions. Two kinds differ:
@@ -54,7 +55,8 @@ public final class Format1Items {
         return isOld(items.get(Keys.inode(Inode.ROOT_INO)));
     }
 
-    private static boolean isOld(byte[] value) {
+    /// Whether the value of an inode, or of the first part of an xattr, is still to be converted.
+    public static boolean isOld(byte[] value) {
         return value != null && value.length > 0 && value[0] == OLD_VERSION;
     }
 
@@ -101,12 +103,12 @@ public final class Format1Items {
         tx.put(Keys.gap(tx.seq()), Inodes.EMPTY);
     }
 
-    private static Key marker(long lastGroup) {
+    public static Key marker(long lastGroup) {
         return new Key(Keys.ZONE_FORMAT_1, lastGroup, (byte) 0, 0, 0);
     }
 
     /// The highest inode group that format 1 has used; -1 if the volume never had that format.
-    static long lastGroup(Items items) {
+    public static long lastGroup(Items items) {
         var marker = items.scan(marker(0), marker(-1));
         return marker.next() ? marker.key().first() : -1;
     }
@@ -114,37 +116,48 @@ public final class Format1Items {
     private static boolean inode(Tx tx, long ino, long unwritten) {
         if (!isOld(tx.get(Keys.inode(ino)))) return false;
         tx.lockInode(ino, LockMode.WRITE);
-        byte[] old = tx.get(Keys.inode(ino));
-        if (old.length != OLD_INODE_BYTES) throw Inode.damaged(ino, "inode item of version 1 has " + old.length + " bytes");
-        byte[] value = Arrays.copyOf(old, INODE_BYTES);
-        value[0] = INODE_VERSION;
-        var inode = Inode.decode(ino, value);
-        inode.home = ino == Inode.ROOT_INO ? 0 : Directories.parent(tx, ino);
+        var inode = converted(tx, ino, tx.get(Keys.inode(ino)));
         inode.unwrittenBlocks = unwritten;
-        inode.createdSeq = 1;
-        // Other directories follow an old directory in its group, so its next file begins a new group. The root has its own.
-        inode.nextFileIno = ino == Inode.ROOT_INO ? ino + 1 : 0;
         Inodes.storeUnchanged(tx, inode);
         inode.usage().addTo(tx::add, null);
         TreeUsage.count(tx, inode, null, inode.usage());
         return true;
     }
 
-    private static boolean isXattrHead(Key key) {
+    /// An old inode in today's form, but for its count of unwritten blocks.
+    public static Inode converted(Items items, long ino, byte[] old) {
+        if (old.length != OLD_INODE_BYTES) throw Inode.damaged(ino, "inode item of version 1 has " + old.length + " bytes");
+        byte[] value = Arrays.copyOf(old, INODE_BYTES);
+        value[0] = INODE_VERSION;
+        var inode = Inode.decode(ino, value);
+        inode.home = ino == Inode.ROOT_INO ? 0 : Directories.parent(items, ino);
+        inode.createdSeq = 1;
+        // Other directories follow an old directory in its group, so its next file begins a new group. The root has its own.
+        inode.nextFileIno = ino == Inode.ROOT_INO ? ino + 1 : 0;
+        return inode;
+    }
+
+    public static boolean isXattrHead(Key key) {
         return key.type() == Keys.XATTR && (key.third() & 0xff) == 0;
     }
 
     private static boolean xattr(Tx tx, Key first) {
         tx.lockInode(first.first(), LockMode.WRITE);
-        byte[] head = tx.get(first);
-        if (!isOld(head)) return false;
+        if (!isOld(tx.get(first))) return false;
+        convertXattr(tx, first, tx::put);
+        return true;
+    }
+
+    /// Reads all parts of an old xattr, and then hands them over in today's form.
+    public static void convertXattr(Items items, Key first, BiConsumer<Key, byte[]> parts) {
+        byte[] head = items.get(first);
         if (head.length < OLD_XATTR_NAME_AT) throw Inode.damaged(first.first(), "an xattr of " + head.length + " bytes");
         int valueBytes = ByteBuffer.wrap(head).order(ByteOrder.LITTLE_ENDIAN).getChar(2);
         var all = ByteBuffer.allocate(OLD_XATTR_NAME_AT + Short.BYTES + (head[1] & 0xff) + valueBytes).order(ByteOrder.LITTLE_ENDIAN);
         all.put(XATTR_VERSION).put(head[1]).putInt(valueBytes);
         int skip = OLD_XATTR_ID_AT;
         for (var key = first; all.hasRemaining(); key = key.next()) {
-            byte[] part = tx.get(key);
+            byte[] part = items.get(key);
             if (part == null || part.length != Math.min(Item.VALUE_BYTES_MAX, all.remaining() + skip)) {
                 throw Inode.damaged(first.first(), "a part of an xattr is missing or has a wrong length");
             }
@@ -155,9 +168,8 @@ public final class Format1Items {
         for (var key = first; all.hasRemaining(); key = key.next()) {
             var part = new byte[Math.min(Item.VALUE_BYTES_MAX, all.remaining())];
             all.get(part);
-            tx.put(key, part);
+            parts.accept(key, part);
         }
-        return true;
     }
 
     /// Reads all that a conversion will read, and estimates by how many bytes the merged metadata will grow.

@@ -222,7 +222,7 @@ public final class Inode {
     }
 
     /// Without decoding anything else.
-    static boolean isDirectory(long ino, byte[] from) {
+    public static boolean isDirectory(long ino, byte[] from) {
         requireReadable(ino, from);
         return ((int) U32.get(from, MODE_AT) & S_IFMT) == S_IFDIR;
     }

@@ -18,7 +18,7 @@ public final class Keys {
     public static final byte ZONE_CHECKSUMS = 13, ZONE_DIGEST = 14;
 
     /// One empty item on a volume that had format 1: see [Format1Items].
-    static final byte ZONE_FORMAT_1 = 90;
+    public static final byte ZONE_FORMAT_1 = 90;
 
     public static final byte INODE = 1, XATTR = 2, SYMLINK = 3, EXTENT = 4, ENTRY = 5, READDIR = 6, BACKREF = 7;
 
@@ -28,7 +28,7 @@ public final class Keys {
         return new Key(ZONE_FS, ino, INODE, 0, 0);
     }
 
-    static Key xattr(long ino, long hash, long n, int part) {
+    public static Key xattr(long ino, long hash, long n, int part) {
         return new Key(ZONE_FS, ino, XATTR, hash, n << 8 | part);
     }
 
@@ -36,19 +36,19 @@ public final class Keys {
         return new Key(ZONE_FS, ino, SYMLINK, 0, 0);
     }
 
-    static Key extent(long ino, long lastBlock) {
+    public static Key extent(long ino, long lastBlock) {
         return new Key(ZONE_FS, ino, EXTENT, lastBlock, 0);
     }
 
-    static Key checksums(long ino, long group) {
+    public static Key checksums(long ino, long group) {
         return new Key(ZONE_CHECKSUMS, ino, (byte) 0, group, 0);
     }
 
-    static Key digest(long ino) {
+    public static Key digest(long ino) {
         return new Key(ZONE_DIGEST, ino, (byte) 0, 0, 0);
     }
 
-    static Key entry(long dir, long hash, long n) {
+    public static Key entry(long dir, long hash, long n) {
         return new Key(ZONE_FS, dir, ENTRY, hash, n);
     }
 
@@ -84,7 +84,7 @@ public final class Keys {
         return new Key(ZONE_POSITION, major, (byte) 0, minor, ino);
     }
 
-    static Key tree(long dir, long group) {
+    public static Key tree(long dir, long group) {
         return new Key(ZONE_TREE, dir, (byte) 0, group, 0);
     }
 

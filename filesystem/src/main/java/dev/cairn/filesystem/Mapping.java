@@ -1,6 +1,8 @@
 package dev.cairn.filesystem;
 
 import dev.cairn.block.Extent;
+import dev.cairn.filesystem.values.Offline;
+import dev.cairn.transaction.Errno;
 
 /// One extent of a file: blocks `first` up to but without `end()`.
 ///
@@ -9,6 +11,20 @@ public record Mapping(long first, long count, long place, int flags) {
     /// Blocks whose contents had this data_version when they were released.
     public static Mapping offline(long first, long count, long version) {
         return new Mapping(first, count, version, Extents.OFFLINE);
+    }
+
+    /// Blocks whose contents are nowhere. No copy has so high a version, so no archive stages them or takes the file for readable.
+    public static Mapping lost(long first, long count) {
+        return new Mapping(first, count, Long.MAX_VALUE, Extents.OFFLINE | Extents.LOST);
+    }
+
+    public boolean isLost() {
+        return (flags & Extents.LOST) != 0;
+    }
+
+    /// What ends an attempt that needs some of these offline blocks: [Offline], or EIO if waiting cannot bring them.
+    public RuntimeException absent(long ino, long block, long blocks, long following) {
+        return isLost() ? Errno.EIO.failure() : new Offline(ino, block, blocks, place, following);
     }
 
     public long end() {

@@ -43,12 +43,12 @@ public record Tags(boolean hidden, boolean searched, Total total, long[] positio
 
     /// Of a file that is deleted and waits ([DeletedFiles]) the notes of its archive are found and summed up as before: so an archive
     /// knows who needs what it has. Everything else has gone with the file.
-    boolean outliveFile() {
+    public boolean outliveFile() {
         return hidden && position == null;
     }
 
     /// Whether an attribute is hidden: an archive's note, and no change of the file.
-    static boolean isNote(byte[] name) {
+    public static boolean isNote(byte[] name) {
         var tags = of(name);
         return tags != null && tags.hidden;
     }

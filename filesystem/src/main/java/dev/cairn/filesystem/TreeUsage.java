@@ -11,6 +11,8 @@ import java.nio.ByteOrder;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
 
 /// What is in a directory and below it, without a look at each file. An inode counts in its home, the directory of its first name, so each
 /// counts once. An item has the sums over those inodes of one group whose home is one directory. It is written under the lock of that
@@ -71,11 +73,22 @@ public final class TreeUsage {
         return counts;
     }
 
+    /// What the inodes of a group count, by their homes.
+    public static Map<Long, long[]> countedByHome(Items items, long group) {
+        var homes = new TreeMap<Long, long[]>();
+        for (var all = items.scan(Keys.inode(group * Inodes.GROUP), Keys.inode((group + 1) * Inodes.GROUP - 1)); all.next(); ) {
+            var inode = all.key().type() == Keys.INODE ? Inode.decode(all.key().first(), all.value()) : null;
+            if (inode == null || inode.counted.home() == 0) continue;
+            add(homes.computeIfAbsent(inode.counted.home(), _ -> none()), counts(inode, inode.counted, 1));
+        }
+        return homes;
+    }
+
     static void add(long[] to, long[] more) {
         for (int i = 0; i < to.length; i++) to[i] += more[i];
     }
 
-    static byte[] encode(long[] counts) {
+    public static byte[] encode(long[] counts) {
         var value = new byte[COUNTS * Long.BYTES];
         for (int i = 0; i < COUNTS; i++) U64.set(value, i * Long.BYTES, counts[i]);
         return value;

@@ -2,10 +2,10 @@ package dev.cairn.filesystem;
 
 import dev.cairn.block.Extent;
 import dev.cairn.proto.TreeCounts;
-import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Totals;
+import dev.cairn.transaction.items.Items;
 import dev.cairn.transaction.items.Key;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -23,6 +23,8 @@ import java.util.function.BiConsumer;
 /// blocks and totals. Reads only. Needs memory for one bit per data block, and none that grows with the number of files:
 /// what belongs to one inode comes in a row, and what refers to another place is looked up there. What looks right from
 /// everywhere and still cannot be reached, directories that are each other's parents, is found by going up from each.
+///
+/// It goes on past lost items. What depends on one cannot be judged, and is no further problem.
 public final class VolumeCheck {
     /// What the server says of the volume, as of the same manifest.
     public interface Account {
@@ -37,23 +39,55 @@ public final class VolumeCheck {
         void unusedData(BiConsumer<String, Extent> visitor);
     }
 
+    /// Hears what each problem concerns, for a repair.
+    public interface Findings {
+        /// This item contradicts others, or lacks one that goes with it.
+        default void item(Key key) {}
+
+        /// The inode is missing, or its counts are wrong.
+        default void inode(long ino) {}
+
+        /// The way up from this directory comes back to it.
+        default void cycle(long dir) {}
+
+        default void tagIndexes() {}
+
+        /// These data blocks belong to nobody.
+        default void leaked(Extent blocks) {}
+
+        /// A file has these data blocks, and the server's account says otherwise.
+        default void ownedButUnused(Extent blocks) {}
+
+        default void progress(long items) {}
+    }
+
     /// @param checked  what was counted, in words
     /// @param problems the first [#PROBLEMS_MAX], a sentence each
     /// @param count    how many there are
     /// @param missing  what the server's totals lack; each is a problem
     /// @param trees    directories whose usage is wrong, each with the inode group that it is wrong about; each is a problem
-    public record Report(Map<String, Long> checked, List<String> problems, long count, Totals missing, List<TreeCounts> trees) {}
+    /// @param ofAccount how many of the problems are only in the server's totals and free space
+    /// @param hasLosses items could not be read
+    public record Report(Map<String, Long> checked, List<String> problems, long count, Totals missing, List<TreeCounts> trees,
+            long ofAccount, boolean hasLosses) {}
+
+    private static final int PROGRESS_ITEMS = 1 << 14;
 
     private static final int PROBLEMS_MAX = 100;
     /// Directories that are remembered as reached from the root: some 50 bytes each.
     private static final int REACHED_MAX = 200_000;
 
-    private final CommittedItems items;
+    private final Items all;
+    private final KnownItems items;
+    private final Findings findings;
     private final Account account;
     private final BlockMap data;
     private final Set<Long> reached = new HashSet<>(), unreached = new HashSet<>();     // asked only, never walked
     private final List<String> problems = new ArrayList<>();
-    private long problemCount;
+    private long problemCount, accountProblems;
+    private long lostItems, lostOutsideInodes, gaps, filesWithLostContents;
+    /// The item that is being judged, or null.
+    private Key current;
     private final Totals totals = new Totals();
     private Totals missing = new Totals();
 
@@ -73,28 +107,32 @@ public final class VolumeCheck {
     private long ino = -1;
     private Inode inode;
     private long entries, positions, subdirectories, backrefs, nameBytes, xattrs, copies, extents, online, offline, unwritten, targetBytes = -1;
-    private boolean isAtHome;
-    private Key previous;
+    private boolean isAtHome, touchesGap, hasLostRange;
+    private long lostOfInode;
+    private Key previous, backrefKey;
     private Mapping lastMapping;
 
-    private VolumeCheck(CommittedItems items, Account account) {
-        this.items = items;
+    private VolumeCheck(Items all, Account account, Findings findings) {
+        this.all = all;
         this.account = account;
+        this.findings = findings;
+        items = new KnownItems(all);
         data = new BlockMap(account.dataBlocks());
     }
 
-    /// @param newest there is no newer manifest: a block that belongs to another run is damage like any other, a write that was lost
-    /// @throws CommittedItems.Unreadable when a block of the manifest belongs to another run by now, unless it is the newest
-    public static Report run(CommittedItems items, Account account, boolean newest) {
-        var check = new VolumeCheck(items, account);
-        try {
-            check.walk();
-            check.compareWithAccount();
-        } catch (CommittedItems.Unreadable e) {
-            if (e.stale() && !newest) throw e;
-            check.problem("the walk ends here: %s", e.getMessage());
-        }
+    public static Report run(Items items, Account account) {
+        return run(items, account, new Findings() {});
+    }
+
+    public static Report run(Items items, Account account, Findings findings) {
+        var check = new VolumeCheck(items, account, findings);
+        check.walk();
+        if (!check.hasLosses()) check.compareWithAccount();
         return check.report();
+    }
+
+    private boolean hasLosses() {
+        return lostItems + gaps > 0;
     }
 
     private Report report() {
@@ -110,37 +148,78 @@ public final class VolumeCheck {
         checked.put("removed_names", removedCount);
         checked.put("deleted_files", deletedCount);
         checked.put("offline_files_without_copy", offlineWithoutCopy);
-        return new Report(checked, List.copyOf(problems), problemCount, missing, List.copyOf(trees));
+        if (filesWithLostContents > 0) checked.put("files_with_lost_contents", filesWithLostContents);
+        if (hasLosses()) checked.put("lost_items", lostItems);
+        return new Report(checked, List.copyOf(problems), problemCount, missing, List.copyOf(trees), accountProblems, hasLosses());
     }
 
     private void problem(String format, Object... args) {
         if (problemCount++ < PROBLEMS_MAX) problems.add(format.formatted(args));
+        if (current != null) findings.item(current);
     }
 
     // ---- the walk
 
     private void walk() {
-        var cursor = items.scan(Key.MIN, Key.MAX);
+        var cursor = all.scan(Key.MIN, Key.MAX).withLost();
+        boolean inGap = false;
         while (cursor.next()) {
             var key = cursor.key();
-            itemCount++;
+            if (++itemCount % PROGRESS_ITEMS == 0) findings.progress(itemCount);
+            if (cursor.gapBefore() && !inGap) gap();
+            inGap = cursor.gapBefore();
+            touchesGap |= inGap;
+            if (key.zone() != Keys.ZONE_FS || key.first() != ino) endInode();
             if (key.zone() == Keys.ZONE_FS) {
-                if (key.first() != ino) {
-                    endInode();
-                    ino = key.first();
-                }
-            } else {
-                endInode();
+                ino = key.first();
+                touchesGap |= inGap;
+                if (key.type() == Keys.BACKREF) backrefKey = key;
             }
-            try {
-                item(key, cursor.value());
-            } catch (Errno.Failure damaged) {
-                problem("item %s cannot be decoded; the log says why", key);
-            }
+            if (cursor.lost()) lost(key);
+            else judge(key, cursor.value());
             previous = key;
         }
+        if (cursor.gapBefore() && !inGap) gap();
+        touchesGap |= cursor.gapBefore();
         endInode();
         endGroup();
+        if (lostOutsideInodes > 0) problem("%d items of indexes and checksums are lost", lostOutsideInodes);
+    }
+
+    private void gap() {
+        gaps++;
+        if (ino == -1) problem("an unknown number of items is lost, behind %s", previous == null ? "the start" : previous);
+        else problem("an unknown number of items is lost, from %s on", described());
+    }
+
+    private void lost(Key key) {
+        lostItems++;
+        if (key.zone() == Keys.ZONE_FS) lostOfInode++;
+        else lostOutsideInodes++;
+    }
+
+    private void judge(Key key, byte[] value) {
+        current = key;
+        try {
+            item(key, value);
+        } catch (KnownItems.Unknown _) {
+            // The lost item is reported where the walk meets it.
+        } catch (Errno.Failure damaged) {
+            problem("item %s cannot be decoded; the log says why", key);
+        }
+        current = null;
+    }
+
+    /// The inode whose items are coming, with its path if that can be read. The key of a lost back reference still leads to the name.
+    private String described() {
+        try {
+            byte[] name = problemCount >= PROBLEMS_MAX || backrefKey == null ? null : items.get(Keys.readdir(backrefKey.second(), backrefKey.third()));
+            byte[] path = name == null ? null : new Paths(items, Inode.ROOT_INO, _ -> {}).of(backrefKey.second(), Entry.decode(ino, name, -1).name());
+            if (path != null) return "inode %d (/%s)".formatted(ino, new String(path, StandardCharsets.UTF_8));
+        } catch (KnownItems.Unknown | Errno.Failure _) {
+            // The number has to do.
+        }
+        return "inode " + ino;
     }
 
     private void item(Key key, byte[] value) {
@@ -266,8 +345,14 @@ public final class VolumeCheck {
     }
 
     private void endGroup() {
+        if (hasLosses()) homes.clear();
         homes.forEach((home, counted) -> {
-            byte[] said = items.get(Keys.tree(home, group));
+            byte[] said;
+            try {
+                said = items.get(Keys.tree(home, group));
+            } catch (KnownItems.Unknown _) {
+                return;
+            }
             if (said != null) sums++;
             if (said == null || !Arrays.equals(said, TreeUsage.encode(counted))) wrongTree(home, group);
         });
@@ -281,8 +366,8 @@ public final class VolumeCheck {
 
     /// There are more sums than there should be: slow, and never needed.
     private void findNeedlessSums() {
-        for (var all = items.scan(Keys.tree(0, 0), Keys.tree(-1, -1)); all.next(); )
-            if (TreeUsage.counted(items, all.key().first(), all.key().second())[Total.FILES] == 0) wrongTree(all.key().first(), all.key().second());
+        for (var sum = items.scan(Keys.tree(0, 0), Keys.tree(-1, -1)); sum.next(); )
+            if (!TreeUsage.countedByHome(items, sum.key().second()).containsKey(sum.key().first())) wrongTree(sum.key().first(), sum.key().second());
     }
 
     private void extent(Mapping mapping) {
@@ -295,7 +380,8 @@ public final class VolumeCheck {
             problem("inode %d of %d bytes has contents up to block %d", ino, inode.size, mapping.end());
         if (mapping.offline()) {
             offline += mapping.count();
-            if (inode != null && mapping.place() > inode.dataVersion)
+            hasLostRange |= mapping.isLost();
+            if (inode != null && !mapping.isLost() && mapping.place() > inode.dataVersion)
                 problem("inode %d is at data_version %d and has offline blocks of %d", ino, inode.dataVersion, mapping.place());
             return;
         }
@@ -354,6 +440,7 @@ public final class VolumeCheck {
             if (!way.add(dir)) {
                 problem("directory %d is not below the root: the way up from it comes back to it, by %d directories", dir,
                         way.size() - List.copyOf(way).indexOf(dir));
+                findings.cycle(dir);
                 unreached.addAll(way);
                 return;
             }
@@ -367,7 +454,27 @@ public final class VolumeCheck {
     }
 
     private void endInode() {
-        if (ino == -1) return;
+        if (ino != -1) {
+            long before = problemCount;
+            try {
+                judgeInode();
+            } catch (KnownItems.Unknown _) {
+                // The way up leads through a lost name.
+            }
+            if (problemCount > before) findings.inode(ino);
+        }
+        ino = -1;
+        inode = null;
+        entries = positions = subdirectories = backrefs = nameBytes = xattrs = copies = extents = online = offline = unwritten = lostOfInode = 0;
+        targetBytes = -1;
+        isAtHome = touchesGap = hasLostRange = false;
+        lastMapping = null;
+        backrefKey = null;
+    }
+
+    private void judgeInode() {
+        if (lostOfInode > 0) problem("%s: %d of its items cannot be read", described(), lostOfInode);
+        if (lostOfInode > 0 || touchesGap) return;
         if (inode == null) {
             problem("there are items of inode %d, but there is no such inode", ino);
         } else {
@@ -376,7 +483,8 @@ public final class VolumeCheck {
             count("offline blocks", offline, inode.offlineBlocks);
             count("unwritten blocks", unwritten, inode.unwrittenBlocks);
             count("xattrs", xattrs, inode.xattrs);
-            if (offline > 0 && copies == 0) offlineWithoutCopy++;
+            if (hasLostRange) filesWithLostContents++;
+            else if (offline > 0 && copies == 0) offlineWithoutCopy++;
             if (inode.nlink > 0 && inode.home != 0 && !isAtHome) problem("inode %d counts in directory %d, which does not name it", ino, inode.home);
             if (inode.isSymlink()) count("bytes of its target", targetBytes, inode.size);
             if (inode.isDirectory()) {
@@ -390,12 +498,6 @@ public final class VolumeCheck {
                 count("names", backrefs, inode.nlink);
             }
         }
-        ino = -1;
-        inode = null;
-        entries = positions = subdirectories = backrefs = nameBytes = xattrs = copies = extents = online = offline = unwritten = 0;
-        targetBytes = -1;
-        isAtHome = false;
-        lastMapping = null;
     }
 
     private void count(String what, long found, long counted) {
@@ -409,20 +511,27 @@ public final class VolumeCheck {
         if (dataSeqCount != regularCount) problem("data_seq has %d files of %d", dataSeqCount, regularCount);
         if (orphanCount != orphanInodes) problem("%d orphans are listed, there are %d", orphanCount, orphanInodes);
         if (deletedCount != deletedInodes) problem("%d deleted files are listed, there are %d", deletedCount, deletedInodes);
-        if (searched != 0 || positioned != 0) problem("the indexes of tagged xattrs lack %d names and %d positions", searched, positioned);
+        if (searched != 0 || positioned != 0) {
+            problem("the indexes of tagged xattrs lack %d names and %d positions", searched, positioned);
+            findings.tagIndexes();
+        }
         if (sums != 0) findNeedlessSums();
+        if (formerCount != removedDirectories) problem("%d directories are listed as removed, %d have a last name", removedDirectories, formerCount);
+        long before = problemCount;
         missing = totals.without(account.totals());
         for (var total : missing.messages())
             problem("the total of %s lacks %s: 'cairn recount DIR' mends it", Total.of(total).text(), total.getCountsList());
-        if (formerCount != removedDirectories) problem("%d directories are listed as removed, %d have a last name", removedDirectories, formerCount);
         account.unusedData((owner, extent) -> {
+            data.forEachMarked(extent, findings::ownedButUnused);
             long twice = data.mark(extent.start(), extent.count());
             if (twice >= 0) problem("data block %d is %s, and has another place as well", twice, owner);
         });
         for (long lost = data.next(account.dataFirst(), false); lost < account.dataBlocks(); ) {
             long end = data.next(lost, true);
             problem("data blocks %s are lost: no file has them and they are not free", new Extent(lost, end - lost));
+            findings.leaked(new Extent(lost, end - lost));
             lost = data.next(end, false);
         }
+        accountProblems = problemCount - before;
     }
 }

@@ -12,6 +12,7 @@ import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.filesystem.values.Time;
+import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Cursor;
@@ -212,6 +213,12 @@ public final class Xattrs {
         }
         var tags = Tags.of(name);
         if (tags != null) tags.changed(tx, ino, id, name, old == null ? null : valueIn(old.head), value);
+        byte[] all = encode(id, name, value);
+        put(tx, ino, hash, n, all, oldParts);
+        deleteParts(tx, ino, hash, n, parts(all.length), oldParts);
+    }
+
+    private static byte[] encode(long id, byte[] name, byte[] value) {
         var all = new byte[NAME_AT + name.length + value.length];
         all[VERSION_AT] = VERSION;
         all[NAME_LENGTH_AT] = (byte) name.length;
@@ -219,8 +226,48 @@ public final class Xattrs {
         U64.set(all, ID_AT, id);
         System.arraycopy(name, 0, all, NAME_AT, name.length);
         System.arraycopy(value, 0, all, NAME_AT + name.length, value.length);
-        put(tx, ino, hash, n, all, oldParts);
-        deleteParts(tx, ino, hash, n, parts(all.length), oldParts);
+        return all;
+    }
+
+    /// Whether this can be the first part of an attribute.
+    public static boolean isWellFormed(long ino, byte[] head) {
+        try {
+            checkHead(ino, head);
+            var tagged = tagged(head);
+            if (tagged != null && tagged.tags.total() != null) Tags.value(tagged.value);
+            return true;
+        } catch (Errno.Failure malformed) {
+            return false;
+        }
+    }
+
+    /// A whole attribute.
+    public record Stored(long id, byte[] name, byte[] value) {
+        /// The attribute that begins with this item; null when a part of it is missing or malformed.
+        public static Stored read(Items items, Key first) {
+            try {
+                byte[] head = items.get(first);
+                if (head == null) return null;
+                checkHead(first.first(), head);
+                var all = new ByteArrayOutputStream();
+                for (var key = first; all.size() < bytes(head); key = key.next()) {
+                    byte[] part = items.get(key);
+                    if (part == null || part.length != Math.min(PART_BYTES, bytes(head) - all.size())) return null;
+                    all.writeBytes(part);
+                }
+                return new Stored((long) U64.get(head, ID_AT), nameIn(head), valueIn(all.toByteArray()));
+            } catch (Errno.Failure malformed) {
+                return null;
+            }
+        }
+
+        /// The values of its items, in their order.
+        public List<byte[]> parts() {
+            byte[] all = encode(id, name, value);
+            var parts = new ArrayList<byte[]>();
+            for (int at = 0; at < all.length; at += PART_BYTES) parts.add(Arrays.copyOfRange(all, at, Math.min(at + PART_BYTES, all.length)));
+            return parts;
+        }
     }
 
     /// The value of an attribute, or null when there is none.
@@ -269,7 +316,7 @@ public final class Xattrs {
     public record Tagged(Tags tags, long id, byte[] name, byte[] value) {}
 
     /// Null when it has none.
-    static Tagged tagged(byte[] head) {
+    public static Tagged tagged(byte[] head) {
         var name = nameIn(head);
         var tags = Tags.of(name);
         return tags == null ? null : new Tagged(tags, (long) U64.get(head, ID_AT), name, valueIn(head));

@@ -6,6 +6,7 @@ import static org.junit.jupiter.api.Assertions.assertTrue;
 import dev.cairn.block.Extent;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.names.Orphans;
+import dev.cairn.filesystem.repair.Repairs;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.proto.TreeCounts;
@@ -70,8 +71,8 @@ class VolumeCheckTest {
         return text.getBytes(StandardCharsets.UTF_8);
     }
 
-    private List<String> check() {
-        var report = VolumeCheck.run(MemoryVolume.readable(volume.items), new VolumeCheck.Account() {
+    private VolumeCheck.Account account() {
+        return new VolumeCheck.Account() {
             @Override
             public long dataBlocks() {
                 return BLOCKS;
@@ -91,9 +92,23 @@ class VolumeCheckTest {
             public void unusedData(BiConsumer<String, Extent> visitor) {
                 unused.forEach(extent -> visitor.accept("free", extent));
             }
-        }, true);
+        };
+    }
+
+    private List<String> check() {
+        var report = VolumeCheck.run(MemoryVolume.readable(volume.items), account());
         assertEquals(report.count(), report.problems().size());
+        repairs();
         return report.problems();
+    }
+
+    /// Whatever a test has broken, a repair mends.
+    private void repairs() {
+        var repair = Repairs.plan(MemoryVolume.readable(volume.items), volume, account(), _ -> List.of());
+        assertEquals(repair.after().ofAccount(), repair.after().count());
+        assertEquals(repair.before().count() > 0, repair.changesAnything());
+        // No file has lost its inode.
+        for (long ino : new long[] {dir, below, other, link}) assertTrue(Inodes.load(repair.items(), ino).nlink > 0);
     }
 
     private void reports(String... parts) {

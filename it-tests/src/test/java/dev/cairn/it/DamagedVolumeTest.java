@@ -56,7 +56,7 @@ class DamagedVolumeTest {
     }
 
     /// A sound block of another run in its place: what is found where a write was acknowledged and lost.
-    private static byte[] olderRun(byte[] whole) {
+    static byte[] olderRun(byte[] whole) {
         var bytes = ByteBuffer.wrap(whole.clone()).order(ByteOrder.LITTLE_ENDIAN);
         bytes.putLong(RUN_ID_AT, bytes.getLong(RUN_ID_AT) - 1);
         var crc = new java.util.zip.CRC32C();

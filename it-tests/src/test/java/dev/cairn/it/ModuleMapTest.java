@@ -111,6 +111,8 @@ class ModuleMapTest {
                 .layer("names").definedBy("dev.cairn.filesystem.names")
                 .layer("data").definedBy("dev.cairn.filesystem.data")
                 .layer("feed").definedBy("dev.cairn.filesystem.feed")
+                .layer("repair").definedBy("dev.cairn.filesystem.repair")
+                .whereLayer("repair").mayOnlyAccessLayers("values", "items")
                 .whereLayer("values").mayNotAccessAnyLayer()
                 .whereLayer("items").mayOnlyAccessLayers("values")
                 .whereLayer("names").mayOnlyAccessLayers("values", "items")

@@ -153,7 +153,11 @@ final class SimulatedVolume implements AutoCloseable {
 
     /// A new incarnation of the node on what a crash has left.
     static SimulatedVolume after(SimulatedDevice metadata, SimulatedDevice data, List<ServerEvent> past) {
-        return new SimulatedVolume(metadata, data, past, 2, 1 << 20, 32 << 20);
+        return after(metadata, data, past, 1 << 20);
+    }
+
+    static SimulatedVolume after(SimulatedDevice metadata, SimulatedDevice data, List<ServerEvent> past, long cacheBytes) {
+        return new SimulatedVolume(metadata, data, past, 2, cacheBytes, 32 << 20);
     }
 
     private Behavior<ServerProtocol.FromMount> server(ServerState state) {

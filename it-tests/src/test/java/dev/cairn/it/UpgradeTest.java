@@ -36,6 +36,12 @@ class UpgradeTest {
         play("opens", format);
     }
 
+    @ParameterizedTest
+    @ValueSource(ints = {1, 3})
+    void a_rescue_mount_shows_a_volume_whole_and_leaves_it_as_it_is(int format) throws IOException {
+        play("rescued", format);
+    }
+
     @Test
     void a_conversion_that_is_killed_goes_on() throws IOException {
         play("interrupted");

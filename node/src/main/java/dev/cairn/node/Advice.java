@@ -39,9 +39,13 @@ public record Advice(String program, Map<String, String> values) {
     public Advice of(NodeConfig config) {
         var advice = withState(config.state());
         if (config.volume() instanceof NodeConfig.Devices(var meta, var data)) {
-            advice = advice.with("META", meta).with("DATA", data);
+            advice = advice.withDevices(meta, data);
         }
         return config.mounts().isEmpty() ? advice : advice.withDir(config.mounts().getFirst().dir());
+    }
+
+    public Advice withDevices(Path meta, Path data) {
+        return with("META", meta).with("DATA", data);
     }
 
     public Advice withDir(Path dir) {

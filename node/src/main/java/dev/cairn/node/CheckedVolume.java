@@ -1,22 +1,24 @@
 package dev.cairn.node;
 
 import dev.cairn.block.BlockDevice;
-import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.block.LocalDevice;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.filesystem.Format1Items;
 import dev.cairn.filesystem.VolumeCheck;
+import dev.cairn.node.repair.ServerAccount;
+import dev.cairn.node.repair.StoredRuns;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.quorum.server.RecordedState;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.CommittedItems;
-import dev.cairn.transaction.Totals;
+import dev.cairn.transaction.Errno;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
-import java.util.function.BiConsumer;
+import java.util.Optional;
 import java.util.function.Function;
+import java.util.function.Supplier;
 
 /// What a check of a volume has found: the server's account of all blocks against itself, and all items against that.
 public final class CheckedVolume {
@@ -35,56 +37,48 @@ public final class CheckedVolume {
             var state = RecordedState.read(label, devices.metadata(), devices.data(), journals.apply(label.fsidText()));
             if (state == null) return CheckReport.getDefaultInstance();
             if (halfConverted(state, devices)) throw new IOException("the conversion from format 1 was interrupted; mount the volume, then check it");
-            return of(state, devices.metadata(), label.fsid(), true);
+            return of(state, devices.metadata());
         }
     }
 
     static boolean halfConverted(ServerState state, VolumeDevices devices) {
         try {
             return Format1Items.remain(new CommittedItems(state.manifest(), devices.metadata(), devices.label().fsid(), CACHE_BYTES));
-        } catch (CommittedItems.Unreadable reportedByTheCheck) {
+        } catch (CommittedItems.Unreadable | Errno.Failure reportedByTheCheck) {
             return false;
         }
     }
 
-    /// @param newest nothing can have happened since
-    /// @throws CommittedItems.Unreadable when the state has grown old under the walk
-    static CheckReport of(ServerState state, BlockDevice metadata, long fsid, boolean newest) {
-        var report = CheckReport.newBuilder();
+    /// A state that nothing can follow meanwhile.
+    public static CheckReport of(ServerState state, BlockDevice metadata) {
+        return of(state, metadata, () -> state).orElseThrow();
+    }
+
+    /// @param now gives the newest state. A block that has left it since may have been reused, and is not damaged
+    /// @return empty when such a block has spoilt the walk
+    static Optional<CheckReport> of(ServerState state, BlockDevice metadata, Supplier<ServerState> now) {
+        var report = CheckReport.newBuilder().setEventNr(state.eventNr());
         try {
             state.verify();
         } catch (IllegalStateException e) {
             report.addProblems(e.getMessage());
         }
-        var found = VolumeCheck.run(new CommittedItems(state.manifest(), metadata, fsid, CACHE_BYTES), account(state), newest);
-        return report.setProblemCount(report.getProblemsCount() + found.count()).addAllProblems(found.problems())
-                .addAllMissing(found.missing().messages()).addAllTrees(found.trees()).setEventNr(state.eventNr())
-                .putChecked("runs", state.manifest().getRunsCount()).putChecked("metadata_blocks", state.geometry().getMetadataBlocks())
-                .putAllChecked(found.checked()).build();
-    }
-
-    /// What the server says of the volume.
-    public static VolumeCheck.Account account(ServerState state) {
-        return new VolumeCheck.Account() {
-            @Override
-            public long dataBlocks() {
-                return state.geometry().getDataBlocks();
-            }
-
-            @Override
-            public long dataFirst() {
-                return state.geometry().getDataFirst();
-            }
-
-            @Override
-            public Totals totals() {
-                return state.totals();
-            }
-
-            @Override
-            public void unusedData(BiConsumer<String, Extent> visitor) {
-                state.unusedData(visitor);
-            }
-        };
+        var runs = new StoredRuns(metadata, state.geometry().getFsid());
+        try {
+            var found = VolumeCheck.run(runs.items(state.manifest()), new ServerAccount(state));
+            // After the walk, so that this meets every block that was reused under it.
+            var bad = runs.damagedBlocks(state, _ -> {});
+            var newest = bad.isEmpty() ? state : now.get();
+            var damaged = StoredRuns.usedBy(newest.manifest(), bad);
+            if (found.count() > 0 && damaged.size() < StoredRuns.usedBy(state.manifest(), bad).size()) return Optional.empty();
+            damaged.forEach(block -> report.addProblems(block.damage()));
+            report.setProblemCount(report.getProblemsCount() + found.count()).addAllProblems(found.problems())
+                    .addAllMissing(found.missing().messages()).addAllTrees(found.trees()).addAllNotes(runs.snapshotLosses(newest, bad))
+                    .putChecked("runs", state.manifest().getRunsCount()).putChecked("metadata_blocks", state.geometry().getMetadataBlocks())
+                    .putAllChecked(found.checked());
+        } catch (CommittedItems.Unreadable e) {
+            report.addProblems("the metadata device fails: " + e.getMessage()).setProblemCount(report.getProblemsCount());
+        }
+        return Optional.of(report.build());
     }
 }

@@ -9,6 +9,7 @@ import dev.cairn.link.LinkRefusedException;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.proto.Introduce;
 import dev.cairn.quorum.access.FencingCommand;
+import dev.cairn.quorum.access.MemoryServer;
 import dev.cairn.quorum.access.Neighbours;
 import dev.cairn.quorum.access.NodeFencing;
 import dev.cairn.quorum.access.NodeIdentity;
@@ -92,7 +93,14 @@ final class LocalVolume {
             NodeDevices devices;
             ServerAccess server;
             SecretKeeper secrets;
-            if (config.volume() instanceof NodeConfig.Devices files) {
+            if (config.volume() instanceof NodeConfig.Rescue rescue) {
+                var overlays = RescueDevices.open(rescue, state);
+                opened.push(overlays);
+                devices = overlays;
+                secrets = SecretKeeper.of(overlays.label(), state);
+                server = new MemoryServer(overlays.state(), mounts.join());
+                opened.push(server::stop);
+            } else if (config.volume() instanceof NodeConfig.Devices files) {
                 var fence = config.fence().map(FencingCommand::new);
                 var local = LocalDevices.open(files, state.journal(), fence);
                 opened.push(local);
@@ -156,7 +164,8 @@ final class LocalVolume {
 
     private void followSlots() {
         server.eachTable(this::meet);
-        meet(devices.label().slots());
+        if (server instanceof MemoryServer) slotTable = devices.label().slots();
+        else meet(devices.label().slots());
     }
 
     private void meet(SlotTable slots) {
@@ -283,7 +292,7 @@ final class LocalVolume {
     }
 
     Path scrubState() {
-        return config.state().resolve("scrub.json");
+        return new StateDirectory(config.state()).scrubReport();
     }
 
     private void ended(LocalMount which) {

@@ -112,7 +112,8 @@ final class Node implements AutoCloseable {
         }
         LOG.info("mounted at {}", dir);
         try {
-            mountPoints.remember(dir, state);
+            // The volume's own node is the one to start there again.
+            if (!(config.volume() instanceof NodeConfig.Rescue)) mountPoints.remember(dir, state);
         } catch (IOException e) {
             LOG.info("cannot note this mount point in {} ({}); the command up will need --state for it", mountPoints.dir(), Reason.of(e));
         }
@@ -205,7 +206,7 @@ final class Node implements AutoCloseable {
     }
 
     private static Condition starting(String what) {
-        return new Condition(Condition.Name.STARTING, Format1Conversion.progress().orElse(what));
+        return new Condition(Condition.Name.STARTING, Format1Conversion.progress().or(RescueDevices::progress).orElse(what));
     }
 
     /// Returns when the node has started, or the time is over.

@@ -59,6 +59,20 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         }
     }
 
+    /// Devices of this machine that the node only reads, for a rescue mount.
+    ///
+    /// @param journals directories that may hold a slot's journal; they are only read as well
+    public record Rescue(Devices devices, List<Path> journals) implements Volume {
+        public Rescue {
+            journals = List.copyOf(journals);
+        }
+
+        @Override
+        public String source() {
+            return devices.source();
+        }
+    }
+
     /// The nodes that serve their devices: those of the volume's quorum slots.
     ///
     /// @param hosts  HOST or HOST:PORT, with the port that mkfs was given for the slot
@@ -119,6 +133,12 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
             return new Mount(other, readOnly, allowOther, acl, parallelDirectWrites, localLocks, transport, cpuLatency, preallocation, flags);
         }
 
+        /// Nothing can be written, and no agent can stage offline contents.
+        Mount forRescue() {
+            var more = Stream.concat(flags.stream(), Stream.of(MountFlag.NORECALL)).collect(Collectors.toSet());
+            return new Mount(dir, true, allowOther, acl, parallelDirectWrites, localLocks, transport, cpuLatency, preallocation, more);
+        }
+
         public Mount over(Transport other) {
             return new Mount(dir, readOnly, allowOther, acl, parallelDirectWrites, localLocks, other, cpuLatency, preallocation, flags);
         }
@@ -156,6 +176,7 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         if (slot.isPresent() && (slot.getAsInt() < 0 || slot.getAsInt() > SLOT_MAX))
             throw new Invalid("slot is " + slot.getAsInt() + ": want 0 to " + SLOT_MAX);
         if (slot.isPresent() && volume instanceof Served) throw new Invalid("slot is " + slot.getAsInt() + ": a node with a quorum slot needs the volume's devices");
+        if (volume instanceof Rescue) slot = OptionalInt.empty();
         if (cacheBytes < 0) throw new Invalid("cache.items is negative");
     }
 
@@ -166,7 +187,14 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
 
     /// The configured mount at another directory; a default one when there is none.
     public Mount mountAt(Path dir) {
-        return mounts.isEmpty() ? new Mount(dir, false, ROOT) : mounts.getFirst().at(dir);
+        var mount = mounts.isEmpty() ? new Mount(dir, false, ROOT) : mounts.getFirst().at(dir);
+        return volume instanceof Rescue ? mount.forRescue() : mount;
+    }
+
+    /// A node with a state directory of its own that makes a rescue mount, with this one's options.
+    public NodeConfig rescuing(Rescue rescue, Path ownState, Path dir) {
+        return new NodeConfig(ownState, OptionalInt.empty(), rescue, List.of(mountAt(dir).forRescue()), Http.DEFAULT, true, cacheBytes, logLevel,
+                Optional.empty());
     }
 
     public NodeConfig withState(Path other) {
@@ -185,6 +213,7 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         UnaryOperator<Path> moved = path -> path.startsWith(state) ? dir.resolve(state.relativize(path)) : path;
         Volume there = switch (volume) {
             case Devices(var meta, var data) -> new Devices(moved.apply(meta), moved.apply(data));
+            case Rescue rescue -> rescue;
             case Served(var hosts, var secret) -> new Served(hosts, moved.apply(secret));
         };
         return new NodeConfig(dir, slot, there, mounts, http, stopWhenUnmounted, cacheBytes, logLevel, fence);
@@ -249,7 +278,7 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
                 given.path(Setting.STATE),
                 given.read(Setting.SLOT, NodeConfig::number).map(OptionalInt::of).orElse(OptionalInt.empty()),
                 values.hasPath(Setting.HOSTS.key) ? new Served(values.getStringList(Setting.HOSTS.key), given.path(Setting.SECRET))
-                        : new Devices(given.path(Setting.META), given.path(Setting.DATA)),
+                        : devices(given),
                 values.hasPath(Setting.MOUNTS) ? List.of(mount(given)) : List.of(),
                 new Http(given.read(Setting.HTTP_ADDRESS, text -> text).orElse(Http.DEFAULT.address),
                         given.read(Setting.HTTP_PORT, NodeConfig::number).orElse(Http.DEFAULT.port)),
@@ -257,6 +286,12 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
                 given.read(Setting.CACHE, Bytes::parse).orElse(0L),
                 given.read(Setting.LOG, NodeConfig::level).orElse(LogLevel.INFO),
                 given.read(Setting.FENCE, text -> text));
+    }
+
+    private static Volume devices(Given given) {
+        var devices = new Devices(given.path(Setting.META), given.path(Setting.DATA));
+        var journals = given.values.hasPath(Setting.JOURNALS.key) ? given.values.getStringList(Setting.JOURNALS.key) : List.<String>of();
+        return given.flag(Setting.RESCUE, false) ? new Rescue(devices, journals.stream().map(Path::of).toList()) : devices;
     }
 
     private static Mount mount(Given given) {

@@ -1,6 +1,7 @@
 package dev.cairn.node;
 
 import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.block.DeviceLabel;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkRequest;
 import dev.cairn.link.LinkService;
@@ -45,6 +46,11 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
                     .formatted(nodeId, state.dir().resolve("node_id")));
         }
         return new FromLabels(devices, new SecretFiles(state.dir()), nodeId);
+    }
+
+    /// For a node that talks to no other one.
+    static SecretKeeper of(DeviceLabel label, StateDirectory state) {
+        return new Fixed(label, new SecretFiles(state.dir()));
     }
 
     /// @param given the operator's file
@@ -116,6 +122,25 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
     @Override
     public void close() {
         closed = true;
+    }
+
+    private static final class Fixed extends SecretKeeper {
+        Fixed(DeviceLabel label, SecretFiles files) {
+            super(label.fsid(), new Keyring(VolumeSecret.of(label).key()), files);
+        }
+
+        @Override
+        boolean changesElsewhere() {
+            return false;
+        }
+
+        @Override
+        void look(boolean refused) {}
+
+        @Override
+        public void serve(LinkRequest request) {
+            request.fail("this node takes no other secret");
+        }
     }
 
     private static final class FromLabels extends SecretKeeper {

@@ -3,9 +3,12 @@ package dev.cairn.node;
 import dev.cairn.fuse.mount.MountFlag;
 import dev.cairn.node.NodeConfig.Devices;
 import dev.cairn.node.NodeConfig.Mount;
+import dev.cairn.node.NodeConfig.Rescue;
 import dev.cairn.node.NodeConfig.Served;
 import dev.cairn.node.text.Bytes;
+import java.nio.file.Path;
 import java.util.Locale;
+import java.util.Optional;
 import java.util.function.Function;
 
 /// Every setting of a node: its key in the configuration file, its value in a [NodeConfig], and its option of `cairn mount -o`.
@@ -14,9 +17,12 @@ import java.util.function.Function;
 /// [NodeConfig#of] reads the values.
 @SuppressWarnings("ImmutableEnumChecker")    // the functions have no state
 public enum Setting {
-    META("volume.meta", c -> c.volume() instanceof Devices devices ? devices.meta() : null,
+    META("volume.meta", c -> devices(c).map(Devices::meta).orElse(null),
             "metadev_path=META", "the metadata device; required with DATA"),
-    DATA("volume.data", c -> c.volume() instanceof Devices devices ? devices.data() : null),
+    DATA("volume.data", c -> devices(c).map(Devices::data).orElse(null)),
+    RESCUE("volume.rescue", c -> c.volume() instanceof Rescue ? true : null,
+            "rescue", "mount what is left of a damaged volume read-only, and write nothing to its devices or its journal"),
+    JOURNALS("volume.journals", c -> c.volume() instanceof Rescue rescue ? rescue.journals().stream().map(Path::toString).toList() : null),
     HOSTS("volume.hosts", c -> c.volume() instanceof Served served ? served.hosts() : null),
     SECRET("volume.secret", c -> c.volume() instanceof Served served ? served.secret() : null,
             "secret=FILE", "a file with the output of 'cairn secret'; required with HOST:/"),
@@ -78,6 +84,14 @@ public enum Setting {
         this.value = value;
         this.options = options;
         this.help = help;
+    }
+
+    private static Optional<Devices> devices(NodeConfig config) {
+        return switch (config.volume()) {
+            case Devices devices -> Optional.of(devices);
+            case Rescue rescue -> Optional.of(rescue.devices());
+            case Served _ -> Optional.empty();
+        };
     }
 
     private static Function<NodeConfig, Object> mount(Function<Mount, Object> value) {

@@ -46,6 +46,10 @@ public record StateDirectory(Path dir) {
         return dir.resolve("journal");
     }
 
+    public Path scrubReport() {
+        return dir.resolve("scrub.json");
+    }
+
     public Path metaImage() {
         return dir.resolve("meta.img");
     }

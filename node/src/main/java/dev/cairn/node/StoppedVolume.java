@@ -16,6 +16,7 @@ import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.net.Socket;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -117,6 +118,20 @@ public final class StoppedVolume {
     /// Fails while a node of this machine has the devices.
     private static VolumeDevices open(NodeConfig.Devices volume) throws IOException {
         return VolumeDevices.open(volume.meta(), volume.data(), LocalDevice.Mode.READ_WRITE);
+    }
+
+    /// Fails while a node of the volume runs, as far as this machine can know.
+    ///
+    /// @param journals of this machine's slots
+    public static void requireStopped(DeviceLabel label, List<Path> journals) throws IOException {
+        if (!label.slots().isShared()) return;
+        requireSilent(label.slots());
+        for (var journal : journals) {
+            var state = new StateDirectory(journal.getParent());
+            if (state.nodeAlive() && state.secret().fsid() == label.fsid()) {
+                throw new IOException("the node in %s still runs; stop all nodes of the volume first".formatted(state.dir()));
+            }
+        }
     }
 
     /// The locks on the devices do not show the nodes of other machines.

@@ -14,7 +14,6 @@ import dev.cairn.proto.SlotsChanged;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotChange;
 import dev.cairn.quorum.state.SlotId;
-import dev.cairn.transaction.CommittedItems;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.OptionalLong;
@@ -93,26 +92,18 @@ record VolumeOrders(LocalVolume volume) {
     }
 
     /// Commits, and checks the volume as of then. Merges go on meanwhile. The blocks that they free rest for a while before they are
-    /// reused, so the state usually stays readable; otherwise the check starts again with a newer one. If there is no newer one, no
-    /// merge can have reused the block: a write was lost.
+    /// reused, so the state usually stays readable; otherwise the check starts again with a newer one.
     ///
     /// @param recount correct the totals; refused when anything else is wrong
     CheckReport check(boolean recount) throws IOException {
         volume.sync();
-        long before = -1;
-        for (int attempt = 1; ; attempt++) {
-            try {
-                var state = volume.question().state();
-                long version = state.manifest().getVersion();
-                boolean newest = version == before;
-                before = version;
-                var found = CheckedVolume.of(state, volume.devices().metadata().open(NODE), volume.devices().label().fsid(), newest);
-                if (recount) correctTotals(found);
-                return found;
-            } catch (CommittedItems.Unreadable e) {
-                if (attempt == CHECKS_MAX) throw new IOException("the volume changes too fast to be checked: " + e.getMessage(), e);
-            }
+        for (int attempt = 1; attempt <= CHECKS_MAX; attempt++) {
+            var found = CheckedVolume.of(volume.question().state(), volume.devices().metadata().open(NODE), volume.question()::state);
+            if (found.isEmpty()) continue;
+            if (recount) correctTotals(found.get());
+            return found.get();
         }
+        throw new IOException("the volume changes too fast to be checked; check it when it is quiet, or stopped");
     }
 
     private void correctTotals(CheckReport found) throws IOException {

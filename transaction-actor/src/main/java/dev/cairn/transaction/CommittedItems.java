@@ -102,7 +102,7 @@ public final class CommittedItems implements Items {
         private Key key;
         private byte[] value;
         private long seq;
-        private boolean withLost, lost, gapBefore;
+        private boolean withLost, withDeletions, lost, gapBefore;
 
         private Walk(Key first, Key last) {
             from = first;
@@ -112,6 +112,12 @@ public final class CommittedItems implements Items {
         @Override
         public Walk withLost() {
             withLost = true;
+            return this;
+        }
+
+        /// Makes this walk show deletions too, as items whose value is null: for whoever rewrites a run.
+        public Walk withDeletions() {
+            withDeletions = true;
             return this;
         }
 
@@ -132,7 +138,7 @@ public final class CommittedItems implements Items {
                         seq = lost ? former.seq() : cursor.seq();
                         lacking.clear();
                         if (lost && !withLost) throw Errno.EIO.failure();
-                        if (value != null || lost) return true;
+                        if (value != null || lost || withDeletions) return true;
                     }
                     return false;
                 } catch (NotReady _) {

@@ -323,7 +323,7 @@ public final class Archive {
         var walk = new Extents.Walk(tx, inode, offset / BLOCK);
         for (Mapping mapping; (mapping = walk.next()) != null && mapping.first() < end; ) {
             long first = Math.max(offset / BLOCK, mapping.first());
-            if (mapping.offline()) throw new Offline(ino, first, Math.min(end, mapping.end()) - first, mapping.place());
+            if (mapping.offline()) throw mapping.absent(ino, first, Math.min(end, mapping.end()) - first, 0);
         }
     }
 

@@ -10,7 +10,6 @@ import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.values.Flags;
-import dev.cairn.filesystem.values.Offline;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
@@ -36,7 +35,7 @@ public final class FileData {
         var walk = new Extents.Walk(tx, inode, first);
         for (Mapping mapping; (mapping = walk.nextBefore(end)) != null; ) {
             var part = mapping.slice(Math.max(first, mapping.first()), Math.min(end, mapping.end()));
-            if (part.offline()) throw new Offline(ino, part.first(), part.count(), part.place(), mapping.end() - part.end());
+            if (part.offline()) throw part.absent(ino, part.first(), part.count(), mapping.end() - part.end());
             if (part.online()) plan.stored.add(part);
         }
         if (plan.stored.isEmpty()) return;

@@ -6,7 +6,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.VolumeCheck;
 import dev.cairn.filesystem.names.DeletedFiles;
-import dev.cairn.node.CheckedVolume;
+import dev.cairn.node.repair.ServerAccount;
 import dev.cairn.proto.ListDeleted;
 import dev.cairn.proto.ListDeletedReply;
 import dev.cairn.transaction.CommittedItems;
@@ -39,7 +39,7 @@ class ClusterTest {
     private static void check(Cluster cluster) {
         var state = cluster.server.state;
         var items = new CommittedItems(state.manifest(), cluster.metadata, Cluster.FSID, 1 << 20);
-        assertThat(VolumeCheck.run(items, CheckedVolume.account(state), true).problems()).isEmpty();
+        assertThat(VolumeCheck.run(items, new ServerAccount(state)).problems()).isEmpty();
         var listed = DeletedFiles.list(items, ListDeleted.getDefaultInstance(), Inode.ROOT_INO, Integer.MAX_VALUE);
         var deleted = cluster.model.deleted();
         deleted.removeIf(ino -> !Programs.hasCopy(ino));

@@ -142,6 +142,19 @@ def opens(number):
     same(ask('usage', 'm/tree')['trees'][0]['files'], len(inodes('m/tree')))
 
 
+def rescued(number):
+    name = 'format-' + number
+    unpack(name)
+    stored = lambda: run('sh', '-c', 'find state -type f | sort | xargs stat -c "%n %s %y"')
+    before = stored()
+    own = cairn('up', '--rescue', '--state', 'state', 'm').split()[-1]
+    compare(name, 'm')
+    cairn('umount', 'm')
+    shutil.rmtree(own)
+    same(stored(), before)
+    refused('cairn upgrade', 'check', '--repair', '--state', 'state')
+
+
 def interrupted():
     unpack('format-1')
     for stage in lambda: os.path.exists('state/journal/file'), lambda: not os.path.exists('state/journal/raft'), None:

@@ -8,7 +8,7 @@ import java.util.function.Supplier;
 public record Progress(PrintStream err, String command) {
     private static final Duration LOOK_AGAIN = Duration.ofMillis(20), RENEW = Duration.ofMillis(200), REPEAT = Duration.ofSeconds(10);
 
-    private static boolean personWatches() {
+    public static boolean personWatches() {
         return System.console() != null && System.console().isTerminal();
     }
 

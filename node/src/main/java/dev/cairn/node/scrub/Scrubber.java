@@ -364,6 +364,20 @@ public final class Scrubber implements AutoCloseable {
 
     // ---- the saved state
 
+    /// After a repair: takes the live volume's damaged metadata blocks out of a stopped node's report.
+    public static void forgetMetadataDamage(Path stateFile) throws IOException {
+        var report = load(stateFile);
+        var left = report.getDamageList().stream().filter(one -> one.getKind() != Damage.Kind.METADATA || one.getSnapshot() != 0).toList();
+        if (left.size() < report.getDamageCount()) write(stateFile, report.toBuilder().clearDamage().addAllDamage(left).build());
+    }
+
+    private static void write(Path stateFile, ScrubReport report) throws IOException {
+        var fresh = stateFile.resolveSibling(stateFile.getFileName() + ".new");
+        Files.writeString(fresh, Json.pretty(report) + "\n", StandardOpenOption.CREATE, StandardOpenOption.TRUNCATE_EXISTING,
+                StandardOpenOption.DSYNC);
+        Files.move(fresh, stateFile, StandardCopyOption.ATOMIC_MOVE);
+    }
+
     private static ScrubReport load(Path file) {
         if (!Files.exists(file)) return ScrubReport.getDefaultInstance();
         try {
@@ -378,11 +392,8 @@ public final class Scrubber implements AutoCloseable {
         synchronized (saving) {
             var status = status();
             if (status.equals(saved)) return status;
-            var fresh = stateFile.resolveSibling(stateFile.getFileName() + ".new");
             try {
-                Files.writeString(fresh, Json.pretty(status) + "\n", StandardOpenOption.CREATE, StandardOpenOption.TRUNCATE_EXISTING,
-                        StandardOpenOption.DSYNC);
-                Files.move(fresh, stateFile, StandardCopyOption.ATOMIC_MOVE);
+                write(stateFile, status);
                 saved = status;
             } catch (IOException e) {
                 log.warn("cannot write {} ({}); after a restart the scrub repeats some of its work", stateFile, e.getMessage());

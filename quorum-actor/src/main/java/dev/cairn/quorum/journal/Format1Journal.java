@@ -60,6 +60,17 @@ public final class Format1Journal {
     ///
     /// @throws JournalException naming the damaged file
     public static void convert(Path directory, long fsid, BlockDevice data) throws IOException {
+        FileJournal.replace(directory, replayed(directory, fsid, data));
+    }
+
+    /// Writes to `data` the file contents that only the journal in this directory has, if there is one. The directory stays as it is.
+    public static void replayData(Path directory, long fsid, BlockDevice data) throws IOException {
+        if (isIn(directory)) {
+            replayed(directory, fsid, data);
+        }
+    }
+
+    private static JournalState replayed(Path directory, long fsid, BlockDevice data) throws IOException {
         var old = new Format1Journal(directory);
         var state = old.read(fsid);
         try (var arena = Arena.ofConfined()) {
@@ -68,7 +79,7 @@ public final class Format1Journal {
             }
         }
         data.flush();
-        FileJournal.replace(directory, state);
+        return state;
     }
 
     /// Deletes the old files, once the labels keep the old program out.

@@ -11,7 +11,7 @@ import java.util.List;
 /// @param longestWait  for how long the first of them has waited
 /// @param done         by all agents together since this server began
 public record ArchiveStatus(long onlineBlocks, long offlineBlocks, int waits, Duration longestWait, List<AgentReport> agents, AgentReport done) {
-    static final ArchiveStatus NONE = new ArchiveStatus(0, 0, 0, Duration.ZERO, List.of(), AgentReport.getDefaultInstance());
+    public static final ArchiveStatus NONE = new ArchiveStatus(0, 0, 0, Duration.ZERO, List.of(), AgentReport.getDefaultInstance());
 
     public long agentsInTrouble() {
         return agents.stream().filter(agent -> !agent.getTrouble().isEmpty()).count();

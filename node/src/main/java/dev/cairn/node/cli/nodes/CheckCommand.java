@@ -13,6 +13,7 @@ import java.time.Duration;
 import java.util.List;
 import java.util.function.Function;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "check",
@@ -20,7 +21,9 @@ import picocli.CommandLine.Parameters;
             "Every metadata and data block has exactly one owner, every count is right, every name leads to an inode and",
             "back. Changes nothing. A mounted volume is checked by its node, as of the last commit, and stays in use. A",
             "stopped volume is checked on its devices; that needs a slot's journal on this machine.",
-            "Exits with 0 when all is well and with 1 when there are problems, one line each."})
+            "Exits with 0 when all is well and with 1 when there are problems, one line each.", "",
+                "With --repair it makes a stopped volume sound again. It first lists every file that would lose something, and",
+                "changes nothing without --yes or an answer on the terminal. It may be killed and run again."})
 final class CheckCommand extends StateCommand.Printing {
     static final Duration WITHIN = Duration.ofHours(12);
 
@@ -28,8 +31,32 @@ final class CheckCommand extends StateCommand.Printing {
             description = "A mount, or the two devices. Default: the volume of the state directory.")
     List<Path> where = List.of();
 
+    @Option(names = "--repair", description = "Show what a repair would give up, and ask whether to repair.")
+    boolean repair;
+
+    @Option(names = {"-y", "--yes"}, description = "With --repair: repair without asking.")
+    boolean yes;
+
+    @Option(names = "--without-tiers", description = "With --repair: do not read the catalogues in the tiers' buckets.")
+    boolean withoutTiers;
+
+    @Option(names = "--older-permissions",
+            description = "With --repair: give a file whose owner, mode or ACL is lost those of an older version, instead of making it private.")
+    boolean olderPermissions;
+
+    @Option(names = "--scratch", paramLabel = "DIR", description = "With --repair: a directory for temporary files. Default: /tmp.")
+    Path scratch;
+
     @Override
     public void run() throws IOException {
+        if (repair) {
+            if (where.size() == 1 || where.isEmpty() && state().nodeAlive())
+                throw new CommandFailure("a repair needs a stopped volume: unmount it on every machine, then run "
+                        + (where.isEmpty() ? "'cairn check --repair --state STATE'" : "'cairn check --repair META DATA'"));
+            new RepairRun(this).run();
+            return;
+        }
+        if (yes || withoutTiers || olderPermissions || scratch != null) throw usage("--yes, --without-tiers, --older-permissions and --scratch go with --repair");
         var found = switch (where.size()) {
             case 0 -> state().nodeAlive() ? online(running(state())) : offline();
             case 1 -> online(nodeOf(environment().absolute(where.getFirst())));
@@ -43,12 +70,26 @@ final class CheckCommand extends StateCommand.Printing {
     @Override
     public Advice advice() {
         return where.size() == 1 ? environment().advice().withDir(environment().absolute(where.getFirst()))
-                : where.isEmpty() ? super.advice() : environment().advice();
+                : where.isEmpty() ? super.advice()
+                : environment().advice().withState(state().dir()).withDevices(environment().absolute(where.get(0)), environment().absolute(where.get(1)));
     }
 
     private void print(CheckReport found) {
         found.getProblemsList().forEach(problem -> advise("%s", problem));
         if (found.getProblemCount() > found.getProblemsCount()) print("... and %d more", found.getProblemCount() - found.getProblemsCount());
+        found.getNotesList().forEach(note -> print("note: %s", note));
+        if (found.containsChecked("lost_items")) print("to mend the volume, stop it and run %s", repairCommand(""));
+        printCounts(found);
+    }
+
+    /// In quotes, for the same volume as this command.
+    String repairCommand(String options) {
+        var all = options + (withoutTiers ? " --without-tiers" : "") + (olderPermissions ? " --older-permissions" : "")
+                + (where.isEmpty() || stateOption != null ? " --state STATE" : "") + (where.isEmpty() ? "" : " META DATA");
+        return "'" + advice().command("check --repair" + all) + "'";
+    }
+
+    void printCounts(CheckReport found) {
         var checked = new StringBuilder();
         found.getCheckedMap().forEach((what, count) -> checked.append(checked.isEmpty() ? "" : ", ").append(count).append(' ').append(what.replace('_', ' ')));
         print("checked %s: %s", checked.isEmpty() ? "a volume that was never used" : checked,
@@ -56,11 +97,8 @@ final class CheckCommand extends StateCommand.Printing {
     }
 
     private CheckReport offline() throws IOException {
-        if (!state().exists()) throw new CommandFailure("there is no volume in " + state().dir() + "; name its mount or its devices, or --state");
-        var config = NodeConfig.load(state().config());
-        if (!(config.volume() instanceof NodeConfig.Devices(var meta, var data)))
-            throw new CommandFailure("the devices are at " + config.volume().source() + ": check the volume there");
-        return offline(meta, data, _ -> List.of(state().journal()));
+        var devices = devicesToRead();
+        return offline(devices.meta(), devices.data(), _ -> List.of(state().journal()));
     }
 
     private CheckReport offline(Path meta, Path data, Function<String, List<Path>> journals) throws IOException {

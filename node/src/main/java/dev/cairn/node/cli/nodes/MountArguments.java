@@ -70,6 +70,7 @@ final class MountArguments {
         if (values.containsKey((served ? Setting.META : Setting.SECRET).key))
             throw new IllegalArgumentException(served ? "option metadev_path is for devices of this machine, not for " + source
                     : "option secret is for devices of other machines, HOST:/, not for " + source);
+        if (served && values.containsKey(Setting.RESCUE.key)) throw new IllegalArgumentException("option rescue is for devices of this machine, not for " + source);
         if (!values.containsKey(needed.key)) throw new IllegalArgumentException("option " + needed.options + " is missing: " + needed.help.split(";")[0]);
         if (served) values.put(Setting.HOSTS.key, List.of(source.substring(0, source.length() - HOSTS_END.length()).split(",", -1)));
         else values.put(Setting.DATA.key, environment.absolute(Path.of(source)).toString());

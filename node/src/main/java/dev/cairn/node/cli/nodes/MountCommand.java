@@ -57,6 +57,13 @@ final class MountCommand extends Cairn.Subcommand {
         });
         // Looked at here although the node opens them again: what is wrong with a device belongs on this terminal.
         var fsid = fsid(parsed.volume());
+        if (parsed.volume() instanceof NodeConfig.Rescue(var devices, var _)) {
+            var named = parsed.state().equals(MountArguments.NO_STATE) ? null : new StateDirectory(parsed.state());
+            var config = RescueMount.configure(this, parsed, devices, StateCommand.journals(environment(), named, fsid), dir);
+            if (foreground) exitWith(NodeRunner.run(config, environment().variables()));
+            else RescueMount.start(this, config);
+            return;
+        }
         var state = new StateDirectory(parsed.state().equals(MountArguments.NO_STATE) ? defaultState(fsid, parsed.slot(), dir) : parsed.state());
         state.create();
         if (state.nodeAlive()) throw new CommandFailure("a node runs with the state in " + state.dir() + " already: 'cairn status --state " + Advice.quote(state.dir()) + "' says what it does");
@@ -71,6 +78,7 @@ final class MountCommand extends Cairn.Subcommand {
     private static String fsid(NodeConfig.Volume volume) throws IOException {
         return switch (volume) {
             case NodeConfig.Devices devices -> StoppedVolume.label(devices).fsidText();
+            case NodeConfig.Rescue rescue -> StoppedVolume.label(rescue.devices()).fsidText();
             case NodeConfig.Served served -> VolumeSecret.read(served.secret()).fsidText();
         };
     }

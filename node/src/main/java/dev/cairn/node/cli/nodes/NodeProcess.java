@@ -6,6 +6,7 @@ import dev.cairn.node.Condition;
 import dev.cairn.node.Format1Conversion;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.NodeStatus;
+import dev.cairn.node.RescueDevices;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Environment;
@@ -77,7 +78,8 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
     private void awaitUsable(Process process) {
         boolean usable;
         // Other machines and operators may come whenever they like, and a conversion takes as long as the volume is large.
-        do usable = awaitUsableOnce(process); while (!usable && (waitsForOthers().isPresent() || whyNotReady().contains(Format1Conversion.CONVERTING)));
+        do usable = awaitUsableOnce(process); while (!usable && (waitsForOthers().isPresent() || whyNotReady().contains(Format1Conversion.CONVERTING)
+                || whyNotReady().contains(RescueDevices.PREPARING)));
         if (!usable) throw new CommandFailure("the node is not usable after " + USABLE_WITHIN.toSeconds() + " s: " + whyNotReady()
                 + advice().complete("; 'cairn status --state STATE' says more, 'cairn down --state STATE' stops it"));
     }

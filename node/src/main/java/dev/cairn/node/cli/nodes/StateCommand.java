@@ -5,6 +5,7 @@ import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.Environment;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -34,11 +35,24 @@ abstract class StateCommand extends Cairn.Subcommand {
         throw new CommandFailure("the devices are at " + volume.source() + ": run the command there");
     }
 
+    /// The devices of the state directory, for a command that only reads them.
+    NodeConfig.Devices devicesToRead() {
+        if (!state().exists()) throw new CommandFailure("there is no volume in " + state().dir() + "; name its mount or its devices, or --state");
+        var volume = NodeConfig.load(state().config()).volume();
+        if (volume instanceof NodeConfig.Devices devices) return devices;
+        throw new CommandFailure("the devices are at " + volume.source() + ": run the command there");
+    }
+
     /// Where this machine may have journals of the volume.
     List<Path> journals(String fsid) {
-        var journals = new ArrayList<Path>(List.of(state().journal()));
-        var mounted = environment().volumeState(fsid);
-        if (stateOption != null || !Files.isDirectory(mounted)) return journals;
+        return journals(environment(), stateOption == null ? null : state(), fsid);
+    }
+
+    /// @param named the state directory that the user has named, or null
+    static List<Path> journals(Environment environment, StateDirectory named, String fsid) {
+        var journals = new ArrayList<Path>(List.of((named != null ? named : new StateDirectory(environment.defaultState())).journal()));
+        var mounted = environment.volumeState(fsid);
+        if (named != null || !Files.isDirectory(mounted)) return journals;
         journals.add(new StateDirectory(mounted).journal());
         try (var slots = Files.newDirectoryStream(mounted, "slot-*")) {
             slots.forEach(slot -> journals.add(new StateDirectory(slot).journal()));

@@ -36,6 +36,10 @@ final class UpCommand extends StateCommand {
             description = "auto, dev-fuse or io-uring: how requests travel between kernel and node. Later starts keep it. Default: auto.")
     String transportName;
 
+    @Option(names = "--rescue",
+            description = "Mount what is left of a damaged volume read-only, and write nothing to its devices or its journal.")
+    boolean rescue;
+
     @Parameters(paramLabel = "DIR", description = "Where to mount; made if it does not exist.")
     Path dirArgument;
 
@@ -51,6 +55,10 @@ final class UpCommand extends StateCommand {
         var transport = transportName == null ? null : parsed(() -> Transport.of(transportName), why -> "--" + why);
         if (dir.startsWith(state.dir()) || state.dir().startsWith(dir))
             throw usage("DIR and STATE lie within each other (" + dir + " and " + state.dir() + ")");
+        if (rescue) {
+            rescue(state, dir);
+            return;
+        }
         if (!state.exists()) former.checkNewVolume(dir, state);
         state.create();
         // Two of these commands at once would both make the volume.
@@ -67,6 +75,16 @@ final class UpCommand extends StateCommand {
     @Override
     public Advice advice() {
         return dirArgument == null ? super.advice() : super.advice().withDir(environment().absolute(dirArgument));
+    }
+
+    private void rescue(StateDirectory state, Path dir) throws IOException {
+        var devices = devicesToRead();
+        prepare(dir);
+        var config = RescueMount.configure(this, NodeConfig.load(state.config()), devices, List.of(state.journal()), dir);
+        RescueMount.start(this, config);
+        print("mounted at %s, read-only", dir);
+        print("stop       %s", advice().command("umount DIR"));
+        print("files      %s", config.state());
     }
 
     /// @param transport null: as it was

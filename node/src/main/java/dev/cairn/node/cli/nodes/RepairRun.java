@@ -1,0 +1,150 @@
+package dev.cairn.node.cli.nodes;
+
+import com.google.protobuf.ByteString;
+import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.Formats;
+import dev.cairn.block.LocalDevice;
+import dev.cairn.block.VolumeDevices;
+import dev.cairn.node.LogSetup;
+import dev.cairn.node.NodeConfig;
+import dev.cairn.node.StateDirectory;
+import dev.cairn.node.StoppedVolume;
+import dev.cairn.node.ThisUser;
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.Progress;
+import dev.cairn.node.repair.RepairText;
+import dev.cairn.node.repair.VolumeRepair;
+import dev.cairn.node.scrub.Scrubber;
+import dev.cairn.proto.CheckReport;
+import dev.cairn.quorum.journal.JournalException;
+import dev.cairn.quorum.server.RecordedState;
+import dev.cairn.quorum.state.ServerState;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.concurrent.Callable;
+import java.util.concurrent.FutureTask;
+
+/// `cairn check --repair`: plans, shows the plan, and carries it out when it is told to.
+final class RepairRun {
+    private final CheckCommand command;
+    private volatile String step = "opening the volume";
+
+    RepairRun(CheckCommand command) {
+        this.command = command;
+    }
+
+    void run() throws IOException {
+        // A damaged block is a line of the report; the parts below would warn of it as well.
+        LogSetup.level(NodeConfig.LogLevel.ERROR);
+        NodeConfig.Devices volume = command.devices(command.where);
+        CheckReport report = run(volume, command.yes, null);
+        if (report.getProblemCount() > 0 && !command.json && isConfirmed()) {
+            report = run(volume, true, report);
+        }
+        if (command.json) {
+            command.json(report);
+        } else if (report.getProblemCount() > 0) {
+            command.print("nothing has been changed; to repair, run %s", command.repairCommand(" --yes"));
+        } else {
+            command.print("%s", report.getRepair().getApplied() ? "repaired" : "nothing to repair");
+            command.printCounts(report);
+        }
+        command.failIf(report.getProblemCount() > 0);
+    }
+
+    private static boolean isConfirmed() {
+        String answer = Progress.personWatches() ? System.console().readLine("Repair the volume? Type yes: ") : null;
+        return answer != null && answer.strip().equals("yes");
+    }
+
+    /// @param confirmed what the user has seen and confirmed, or null. The devices were only open for reading then, so this plans again
+    private CheckReport run(NodeConfig.Devices volume, boolean applies, CheckReport confirmed) throws IOException {
+        try (var devices = VolumeDevices.open(volume.meta(), volume.data(), applies
+                ? LocalDevice.Mode.READ_WRITE : LocalDevice.Mode.READ_ONLY)) {
+            DeviceLabel label = devices.label();
+            List<Path> journals = command.journals(label.fsidText());
+            StoppedVolume.requireStopped(label, journals);
+            if (label.format() < Formats.V4) {
+                throw new CommandFailure(("the volume has format %d, and a repair needs format 4: run %s first, "
+                        + "or copy the files out with the mount option rescue").formatted(label.format(),
+                        command.where.isEmpty() ? "'cairn upgrade --state STATE'" : "'cairn upgrade META DATA'"));
+            }
+            ServerState state = RecordedState.read(label, devices.metadata(), devices.data(), journals);
+            if (state == null) {
+                return CheckReport.getDefaultInstance();
+            }
+            if (confirmed != null && confirmed.getEventNr() != state.eventNr()) {
+                throw new CommandFailure("the volume was used while the question waited; run the command again");
+            }
+            try (var repair = withProgress(() -> VolumeRepair.plan(state, devices.metadata(), devices.data(), options()))) {
+                if (confirmed == null && !command.json) {
+                    RepairText.print(repair, line -> command.print("%s", line));
+                    command.environment().out().flush();
+                }
+                CheckReport.Builder report = report(repair).setEventNr(state.eventNr());
+                if (applies && repair.isNeeded()) {
+                    apply(repair, devices, journals);
+                    report.clearProblems().clearProblemCount().getRepairBuilder().setApplied(true);
+                }
+                return report.build();
+            }
+        } catch (JournalException e) {
+            throw new IOException(e.getMessage(), e);
+        }
+    }
+
+    private VolumeRepair.Options options() {
+        Path scratch = command.scratch == null ? Path.of(System.getProperty("java.io.tmpdir")) : command.environment()
+                .absolute(command.scratch);
+        return new VolumeRepair.Options(scratch, command.withoutTiers ? VolumeRepair.Tiers.LEFT_OUT : VolumeRepair.Tiers.REQUIRED,
+                ThisUser.uid(), ThisUser.gid(), command.olderPermissions, now -> step = now);
+    }
+
+    private void apply(VolumeRepair repair, VolumeDevices devices, List<Path> journals) throws IOException {
+        withProgress(() -> repair.apply(next -> {
+            RecordedState.replace(devices.metadata(), devices.data(), next);
+            return RecordedState.read(devices.metadata(), devices.data(), devices.label().fsid());
+        }));
+        for (Path journal : journals) {
+            var state = new StateDirectory(journal.getParent());
+            if (Files.exists(state.scrubReport()) && state.secret().fsid() == devices.label().fsid()) {
+                Scrubber.forgetMetadataDamage(state.scrubReport());
+            }
+        }
+    }
+
+    private CheckReport.Builder report(VolumeRepair repair) {
+        List<String> problems = repair.problems();
+        var report = CheckReport.newBuilder().addAllProblems(problems).setProblemCount(problems.size()).putAllChecked(repair.checked());
+        report.getRepairBuilder().addAllProblems(problems);
+        if (command.json) {
+            report.addAllNotes(repair.notes());
+            repair.forEachAffected(file -> {
+                var line = report.getRepairBuilder().addFilesBuilder().setIno(file.ino()).setVerdict(RepairText.word(file.verdict()))
+                        .addAllDetails(file.details());
+                ByteString path = file.path() == null ? ByteString.EMPTY : ByteString.copyFrom(file.path());
+                line.setPath(path.toStringUtf8());
+                if (!path.isValidUtf8()) {
+                    line.setPathBase64(path);
+                }
+            });
+        }
+        return report;
+    }
+
+    private <T> T withProgress(Callable<T> work) throws IOException {
+        var task = new FutureTask<>(work);
+        Thread.ofPlatform().name("cairn-repair").daemon().start(task);
+        command.progress().follow(() -> step, task::isDone);
+        if (task.state() == FutureTask.State.SUCCESS) {
+            return task.resultNow();
+        }
+        switch (task.exceptionNow()) {
+            case IOException failure -> throw failure;
+            case RuntimeException failure -> throw failure;
+            case Throwable other -> throw new IllegalStateException(other);
+        }
+    }
+}

@@ -1,0 +1,211 @@
+package dev.cairn.node.repair;
+
+import dev.cairn.block.BlockDevice;
+import dev.cairn.block.Formats;
+import dev.cairn.filesystem.repair.AffectedFile;
+import dev.cairn.filesystem.repair.Repair;
+import dev.cairn.filesystem.values.Time;
+import dev.cairn.node.tier.TierCatalogues;
+import dev.cairn.proto.RunRef;
+import dev.cairn.proto.ServerEvent;
+import dev.cairn.quorum.state.ServerState;
+import dev.cairn.transaction.CommittedItems;
+import dev.cairn.transaction.SnapshotTx;
+import dev.cairn.transaction.run.RunScrub;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.function.Consumer;
+
+/// The repair of a stopped volume: planned when it is made, which only reads the devices, and carried out by [#apply].
+public final class VolumeRepair implements AutoCloseable {
+    /// Makes a state the volume's.
+    @FunctionalInterface
+    public interface Journal {
+        /// @return the state as it is recorded
+        ServerState replace(ServerState state) throws IOException;
+    }
+
+    /// What a repair does about the catalogues of the volume's tiers, if it needs them.
+    public enum Tiers { REQUIRED, IF_REACHABLE, LEFT_OUT }
+
+    /// @param scratch  a directory for temporary files
+    /// @param uid      of the user who gets the files whose owner is lost
+    /// @param trustsOlder see [Repair.Settings]
+    /// @param progress hears what is being done
+    public record Options(Path scratch, Tiers tiers, int uid, int gid, boolean trustsOlder, Consumer<String> progress) {}
+
+    /// The volume as a repair would leave it, on an overlay that the receiver closes.
+    public record Preview(ServerState state, OverlayDevice metadata) {}
+
+    private final ServerState recorded;
+    private final ServerState state;
+    private final BlockDevice metadata;
+    private final BlockDevice data;
+    private final Options options;
+    private final StoredRuns stored;
+    private final ScratchFile scratch;
+    private final List<String> warnings = new ArrayList<>();
+    private List<RunScrub.Verified> damaged;
+    private Repair plan;
+
+    private VolumeRepair(ServerState recorded, BlockDevice metadata, BlockDevice data, Options options) throws IOException {
+        this.recorded = recorded;
+        this.metadata = metadata;
+        this.data = data;
+        this.options = options;
+        state = RepairedState.stopped(recorded);
+        stored = new StoredRuns(metadata, state.geometry().getFsid());
+        scratch = new ScratchFile(options.scratch);
+    }
+
+    public static VolumeRepair plan(ServerState recorded, BlockDevice metadata, BlockDevice data, Options options) throws IOException {
+        var repair = new VolumeRepair(recorded, metadata, data, options);
+        try {
+            repair.plan();
+            return repair;
+        } catch (IOException | RuntimeException e) {
+            repair.close();
+            if (e instanceof UncheckedIOException || e instanceof CommittedItems.Unreadable || e instanceof Repair.Failed) {
+                throw new IOException(e.getMessage(), e);
+            }
+            throw e;
+        }
+    }
+
+    private void plan() throws IOException {
+        damaged = stored.damagedBlocks(state, count -> options.progress.accept("verifying metadata: %d blocks".formatted(count)));
+        if (planWithTiersOf(stored.items(state.manifest()))) {
+            return;
+        }
+        // The damage has hit the tiers' own files, which the first plan may have restored.
+        Preview first = preview();
+        try (OverlayDevice overlay = first.metadata) {
+            if (!planWithTiersOf(new StoredRuns(overlay, state.geometry().getFsid()).items(first.state.manifest()))) {
+                warnings.add("the files in .cairn/tiers are damaged, so a tier's catalogue may have been left out");
+            }
+        }
+    }
+
+    /// @return false when the policies of the tiers were needed and could not be read
+    private boolean planWithTiersOf(CommittedItems policies) throws IOException {
+        List<Repair.Snapshot> snapshots = state.snapshots().all().map(info -> new Repair.Snapshot(info.getName(), info.getCreatedSeconds(),
+                info.getSeq(), stored.items(state.snapshots().manifest(info.getNr())))).toList();
+        warnings.clear();
+        try (var catalogues = new TierCatalogues(new SnapshotTx(policies, 0, data, state.report(), 0), state.geometry().getFsid(),
+                options.scratch, options.progress, this::unreachable)) {
+            var sources = new Repair.Sources(data, snapshots, ino -> options.tiers == Tiers.LEFT_OUT ? List.of() : catalogues.find(ino));
+            plan = Repair.plan(stored.items(state.manifest()), new ServerAccount(state), sources, scratch,
+                    new Repair.Settings(state.seqEnd(), state.nextInodeGroup(), Time.now(), options.uid, options.gid, options.trustsOlder),
+                    options.progress);
+            return !catalogues.policiesAreDamaged();
+        }
+    }
+
+    private void unreachable(String tier, IOException why) {
+        String what = "the catalogue of tier %s cannot be read: %s".formatted(tier, why.getMessage());
+        if (options.tiers == Tiers.REQUIRED) {
+            throw new UncheckedIOException(what + "; it may have what the volume has lost, but --without-tiers goes on without it", why);
+        }
+        warnings.add(what);
+    }
+
+    private List<RunRef> damagedRuns() {
+        return state.manifest().getRunsList().stream()
+                .filter(run -> run.getLostItems() > 0 || damaged.stream().anyMatch(block -> StoredRuns.has(run, block))).toList();
+    }
+
+    public boolean isNeeded() {
+        return !problems().isEmpty();
+    }
+
+    /// What is wrong with the volume, a sentence each.
+    public List<String> problems() {
+        var problems = new ArrayList<String>();
+        StoredRuns.usedBy(state.manifest(), damaged).forEach(block -> problems.add(block.damage()));
+        try {
+            recorded.verify();
+        } catch (IllegalStateException e) {
+            problems.add(e.getMessage());
+        }
+        if (plan.hasLosses()) {
+            problems.add("items of the volume are lost");
+            return problems;
+        }
+        problems.addAll(plan.before().problems());
+        if (plan.before().count() > plan.before().problems().size()) {
+            problems.add("... and %d more".formatted(plan.before().count() - plan.before().problems().size()));
+        }
+        if (problems.isEmpty() && (plan.changesAnything() || !damagedRuns().isEmpty())) {
+            problems.add("some runs still have marks of earlier damage, or items of format 1");
+        }
+        return problems;
+    }
+
+    /// What the user should know beside the affected files.
+    public List<String> notes() {
+        var notes = new ArrayList<>(warnings);
+        notes.addAll(stored.snapshotLosses(state, damaged));
+        long gone = -plan.after().missing().inodes();
+        if (gone > 0 && plan.hasLosses()) {
+            notes.add("the number of files falls by %d".formatted(gone));
+        }
+        recorded.mounts().values().stream().filter(mount -> mount.served || recorded.mountCount() > 1).forEach(mount ->
+                notes.add("the mount of node %s was not unmounted; its node must have ended before the volume starts again"
+                        .formatted(mount.nodeId)));
+        return notes;
+    }
+
+    /// How much the repaired volume has, as a check counts it.
+    public Map<String, Long> checked() {
+        return plan.after().checked();
+    }
+
+    public void forEachAffected(Consumer<AffectedFile> visitor) {
+        plan.forEachAffected(visitor);
+    }
+
+    /// Writes the repair to the metadata device.
+    ///
+    /// @return the repaired state
+    public ServerState apply(Journal journal) throws IOException {
+        return new RepairedState(state, plan, stored, metadata, journal, options.progress).write(damagedRuns());
+    }
+
+    /// Writes the repair to an overlay. That is larger than the device, so it never lacks room.
+    public Preview preview() throws IOException {
+        ServerState larger = withFormat4(state, 2 * state.geometry().getMetadataBlocks());
+        var overlay = new OverlayDevice(metadata, larger.geometry().getMetadataBlocks(), options.scratch);
+        try {
+            return new Preview(isNeeded()
+                    ? new RepairedState(larger, plan, stored, overlay, next -> next, options.progress).write(damagedRuns()) : larger,
+                            overlay);
+        } catch (IOException | RuntimeException e) {
+            overlay.close();
+            throw e;
+        }
+    }
+
+    /// The volume as it is, on an overlay: for one that cannot be repaired.
+    public static Preview unrepaired(ServerState recorded, BlockDevice metadata, Path scratch) throws IOException {
+        ServerState state = withFormat4(RepairedState.stopped(recorded), 2 * recorded.geometry().getMetadataBlocks());
+        return new Preview(state, new OverlayDevice(metadata, state.geometry().getMetadataBlocks(), scratch));
+    }
+
+    private static ServerState withFormat4(ServerState state, long metadataBlocks) {
+        ServerState copy = ServerState.restore(state.snapshot());
+        copy.apply(ServerEvent.newBuilder().setNr(copy.eventNr() + 1).setVolumeGrown(ServerEvent.VolumeGrown.newBuilder()
+                .setMetadataBlocks(metadataBlocks).setDataBlocks(state.geometry().getDataBlocks())).build());
+        copy.apply(ServerEvent.newBuilder().setNr(copy.eventNr() + 1)
+                .setFormatRaised(ServerEvent.FormatRaised.newBuilder().setFormat(Math.max(state.format(), Formats.V4))).build());
+        return copy;
+    }
+
+    @Override
+    public void close() {
+        scratch.close();
+    }
+}
