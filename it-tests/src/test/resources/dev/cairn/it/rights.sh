@@ -47,8 +47,8 @@ container() {
     says 1 'not permitted' "${without_capabilities[@]}" walk-inodes meta_seq 0 -1 "$mount/given"
     says 1 'not permitted' unshare --user --map-root-user "$launcher" find "$mount/given"
     says 0 data_version "${without_capabilities[@]}" stat "$mount/given/file"
-    # Real root stays root in a pid namespace below the node's.
-    says 0 given/file unshare --pid --fork --mount-proc "$launcher" find "$mount/given"
+    # Real root stays root in a pid namespace below the node's. A mount namespace would keep the mounts of other tests in use.
+    says 0 given/file unshare --pid --fork "$launcher" find "$mount/given"
 }
 
 untrusted_files() {
