@@ -67,7 +67,7 @@ final class StaleMounts {
     }
 
     // statfs(2) always asks the file system; attributes might still come from the kernel's memory.
-    private static boolean dead(Path dir) {
+    static boolean dead(Path dir) {
         var answer = new CompletableFuture<Boolean>();
         Thread.ofPlatform().daemon().start(() -> {
             try {

@@ -10,6 +10,7 @@ import dev.cairn.proto.NodeReport;
 import java.io.IOException;
 import java.time.Instant;
 import java.util.List;
+import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 
 @Command(name = "status",
@@ -18,12 +19,20 @@ import picocli.CommandLine.Command;
 final class StatusCommand extends StateCommand.Printing {
     @Override
     public void run() throws IOException {
-        var nodes = stateOption == null ? RunningNodes.of(environment().variables()).list() : List.<StateDirectory>of();
-        if (nodes.isEmpty()) nodes = stoppedNodes();
+        var running = stateOption == null ? RunningNodes.of(environment().variables()).list() : List.<StateDirectory>of();
+        var nodes = running.isEmpty() ? stoppedNodes() : Stream.concat(running.stream(), killedNodes()).distinct().toList();
         for (var node : nodes) {
             if (!json && node != nodes.getFirst()) print("");
-            look(node);
+            look(node, running.isEmpty() ? Cairn.NOT_RUNNING : Cairn.FAILED);
         }
+    }
+
+    /// Nodes that run must not hide one whose programs get errors from its dead mount.
+    private Stream<StateDirectory> killedNodes() throws IOException {
+        var mounted = MountTable.read();
+        return MountPoints.of(environment().variables()).list().stream()
+                .filter(entry -> mounted.cairnAt(entry.mountPoint()) && entry.state().exists() && !entry.state().nodeAlive())
+                .filter(entry -> StaleMounts.dead(entry.mountPoint())).map(MountPoints.Entry::state);
     }
 
     /// The nodes that have left a dead mount. Without any, the usual volume, or else those that this user has mounted before.
@@ -36,10 +45,10 @@ final class StatusCommand extends StateCommand.Printing {
         return (dead.isEmpty() ? known : dead).stream().map(MountPoints.Entry::state).distinct().toList();
     }
 
-    private void look(StateDirectory state) {
+    private void look(StateDirectory state, int codeIfStopped) {
         var running = state.exists() ? state.running().orElse(null) : null;
         if (running == null) {
-            problem(state, new Condition(Condition.Name.NOT_RUNNING, whyNotRunning(state), howToStart(state)), Cairn.NOT_RUNNING);
+            problem(state, new Condition(Condition.Name.NOT_RUNNING, whyNotRunning(state), howToStart(state)), codeIfStopped);
             return;
         }
         try {
