@@ -92,7 +92,10 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
             found.add(new Condition(Name.METADATA_DAMAGED, "a metadata block is damaged, and its files get EIO; the log names the block"
                     + (merges ? "" : ". Merging cannot pass it before 'cairn upgrade --state STATE'")));
         }
-        found.addAll(volume.devices().conditions());
+        // A node that the slots refuse has no link to the devices, and no disk is to blame for that.
+        if (volume.refusedSecret().isEmpty()) {
+            found.addAll(volume.devices().conditions());
+        }
         return found;
     }
 
