@@ -94,6 +94,21 @@ class FollowedAdviceTest {
     }
 
     @Test
+    void aVolumeForOneMountNeverAdvisesASecondOne() throws IOException {
+        int port = Scratch.freePort();
+        cairn("mkfs", "-f", "-A", "--exclusive", "-Q", "0,127.0.0.1," + port, meta, data).orFail();
+        cairn("mount", "-o", "quorum_slot_nr=0,metadev_path=%s,state=%s".formatted(meta, state), data, dir).orFail();
+
+        var second = cairn("mount", "-o", "secret=%s,state=%s".formatted(state.resolve("secret"), scratch.dir.resolve("served")),
+                "127.0.0.1:%d:/".formatted(port), scratch.folder("second"));
+        assertThat(second.code()).isOne();
+        assertThat(second.err()).contains("Unmount it there first").doesNotContain("mount again");
+
+        var added = cairn("quorum", "add", "1,127.0.0.2," + port, dir).orFail();
+        assertThat(added.out()).contains("slot = 1 and no mounts").doesNotContain("cairn mount");
+    }
+
+    @Test
     void aNodeWithAFileOfItsOwnIsSeenAndIsStartedWithThatFile() throws IOException {
         var config = Files.writeString(scratch.dir.resolve("my node.conf"), """
                 cairn { state = "%s", slot = 0, volume { meta = "%s", data = "%s" }, mounts = [{ dir = "%s" }] }

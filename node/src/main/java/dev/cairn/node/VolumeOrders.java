@@ -81,13 +81,13 @@ record VolumeOrders(LocalVolume volume) {
     SlotsChanged change(SlotChange change) {
         var down = volume.server().slots().stream().flatMap(quorum -> quorum.silent().stream())
                 .filter(slot -> slot.nr() == change.nr()).findFirst();
-        var changed = volume.server().change(change, SLOTS_CHANGED_WITHIN);
+        var changed = volume.server().change(change, SLOTS_CHANGED_WITHIN).toBuilder().setExclusive(volume.devices().label().exclusive());
         LOG.info("the volume has these quorum slots now: {}", String.join("  ", changed.getSlotsList()));
         try {
             down.ifPresent(this::fence);
-            return changed.toBuilder().setFenced(down.isPresent()).build();
+            return changed.setFenced(down.isPresent()).build();
         } catch (QuorumException e) {
-            return changed.toBuilder().setNotFenced(e.getMessage()).build();
+            return changed.setNotFenced(e.getMessage()).build();
         }
     }
 

@@ -54,7 +54,8 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
             }
         }
         if (state.geometry().getExclusive() && state.mounts().keySet().stream().anyMatch(leases::lives)) {
-            draft.refuse(request, Refused.Kind.IN_USE, "the volume was made for one mount at a time and is mounted elsewhere");
+            draft.refuse(request, Refused.Kind.IN_USE, "the volume was made for one mount at a time and is mounted elsewhere. "
+                    + "Unmount it there first; only a volume that mkfs has made without --exclusive can be shared");
             return;
         }
         draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(rid)

@@ -285,6 +285,8 @@ public final class MountCore {
         else if (request.hasChangeSnapshots())
             asked.asker.accept(ServerReply.newBuilder().setSnapshotsChanged(SnapshotsChanged.newBuilder()
                     .setRefused("the server has changed meanwhile: see 'cairn snapshot list DIR', then try again")).build());
+        // The reason has its own remedy, and mounting again would only be refused again.
+        else if (refused.getKind() == Refused.Kind.IN_USE) fail("the server refuses this mount: " + refused.getWhy());
         else fail("the server refuses this mount (" + refused.getKind() + ": " + refused.getWhy() + "); unmount and mount again");
     }
 

@@ -89,6 +89,12 @@ final class QuorumCommand extends StateCommand.Printing {
                 + "Restart it to share them: 'cairn down --state STATE', then 'cairn up --state STATE DIR'."));
         // An only slot that has moved needs nothing but that restart.
         if (started == null || changed.getSlotsCount() == 1) return;
+        if (changed.getExclusive()) {
+            // A node whose mount is refused exits, and the volume may then lack its majority.
+            print("%s", advice.complete(("The volume allows one mount at a time. On the machine with %s, run 'cairn node CONFIG' with the devices, "
+                    + "slot = %d and no mounts; docs/configuration.md describes that file.").formatted(started.address(), started.nr())));
+            return;
+        }
         // The paths and the fence command are this machine's. They are right there too if the machines are set up alike.
         var fence = state.flatMap(own -> NodeConfig.load(own.config()).fence()).map(command -> ",fence=" + Advice.quote(command)).orElse("");
         print("%s", advice.complete("On the machine with %s, with its own paths if they differ: 'cairn mount -o quorum_slot_nr=%d,metadev_path=META%s DATA DIR'"
