@@ -44,6 +44,11 @@ class RightsTest {
     }
 
     @Test
+    void a_node_whose_mount_is_read_only_refuses_orders_that_change_the_volume() {
+        play("read_only");
+    }
+
+    @Test
     void a_node_refuses_a_secret_or_fence_command_that_others_could_have_written() throws IOException {
         play("untrusted_files", Scratch.freePort());
     }

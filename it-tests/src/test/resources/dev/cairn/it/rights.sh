@@ -51,6 +51,12 @@ container() {
     says 0 given/file unshare --pid --fork "$launcher" find "$mount/given"
 }
 
+read_only() {
+    mount -i -o remount,ro "$mount"
+    trap 'mount -i -o remount,rw "$mount"' EXIT
+    for order in resize recount upgrade; do says 1 'is mounted read-only' cairn $order "$mount"; done
+}
+
 untrusted_files() {
     local slot=127.0.0.1:$1
     mkdir -m 777 "$work/open"

@@ -115,6 +115,11 @@ final class LocalMount {
         return session.failedWriteBack();
     }
 
+    /// See [FuseSession#isReadOnly].
+    boolean isReadOnly() {
+        return session.isReadOnly();
+    }
+
     /// See [FuseSession#detached].
     Optional<String> detached() {
         return ordered ? Optional.empty() : session.detached();

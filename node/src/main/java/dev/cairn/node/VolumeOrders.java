@@ -32,6 +32,7 @@ record VolumeOrders(LocalVolume volume) {
 
     /// Grows the volume to these sizes, rounded down to blocks. Without any size, both parts grow to the size of their devices.
     Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes) {
+        requireWritable();
         var sizes = Resize.newBuilder();
         metadataBytes.ifPresent(bytes -> sizes.setMetadataBlocks(bytes / DeviceLabel.METADATA_BLOCK_BYTES));
         dataBytes.ifPresent(bytes -> sizes.setDataBlocks(bytes / DeviceLabel.DATA_BLOCK_BYTES));
@@ -68,6 +69,7 @@ record VolumeOrders(LocalVolume volume) {
     }
 
     FormatRaised upgrade() throws IOException {
+        requireWritable();
         var raised = RunningUpgrade.run(volume.devices().label(), volume.keyring(), volume.question());
         LOG.info("the volume had format {} and has format {} now", raised.getFormatBefore(), raised.getFormat());
         return raised;
@@ -96,6 +98,7 @@ record VolumeOrders(LocalVolume volume) {
     ///
     /// @param recount correct the totals; refused when anything else is wrong
     CheckReport check(boolean recount) throws IOException {
+        if (recount) requireWritable();
         volume.sync();
         for (int attempt = 1; attempt <= CHECKS_MAX; attempt++) {
             var found = CheckedVolume.of(volume.question().state(), volume.devices().metadata().open(NODE), volume.question()::state);
@@ -104,6 +107,13 @@ record VolumeOrders(LocalVolume volume) {
             return found.get();
         }
         throw new IOException("the volume changes too fast to be checked; check it when it is quiet, or stopped");
+    }
+
+    /// Orders about slots, fencing and the secret are exempt: they keep the cluster running, and change nothing in the file system.
+    private void requireWritable() {
+        volume.mounted().filter(LocalMount::isReadOnly).ifPresent(mount -> {
+            throw new QuorumException("%s is mounted read-only; remount it writable, or use a writable mount".formatted(mount.dir()));
+        });
     }
 
     private void correctTotals(CheckReport found) throws IOException {
