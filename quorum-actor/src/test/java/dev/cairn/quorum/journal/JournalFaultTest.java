@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import dev.cairn.block.Formats;
 import dev.cairn.block.SlotMark.Health;
 import dev.cairn.block.SlotTable;
 import dev.cairn.proto.JournalReply.Outcome;
@@ -234,6 +235,9 @@ class JournalFaultTest {
             start(slot);
         }
         var consent = directory(1).resolve("accept-loss");
+        awaitTrouble(1, 1, Health.FILES_LOST, "'cairn recover META DATA'");
+        // Before format 4 the devices have no journal to recover from.
+        labels.format = Formats.V3;
         awaitTrouble(1, 1, Health.FILES_LOST, "touch " + consent);
         Files.createFile(consent);
         awaitSound(1);
