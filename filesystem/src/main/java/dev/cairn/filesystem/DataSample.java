@@ -15,15 +15,18 @@ public record DataSample(int matching, int differing) {
     private static final int ITEMS_MAX = 20_000;
     private static final int BLOCK = Sizes.BLOCK_BYTES;
 
-    /// Takes one block of each item of checksums, until it has enough or meets metadata that cannot be read.
+    /// Takes one block of each item of checksums, until it has enough or the metadata device fails. It passes over lost items.
     public static DataSample of(CommittedItems items, BlockDevice data) throws DeviceException {
         int matching = 0;
         int differing = 0;
         try (var arena = Arena.ofConfined()) {
             var block = arena.allocate(BLOCK, BLOCK);
             var zeros = arena.allocate(BLOCK);
-            var groups = items.scan(Keys.checksums(0, 0), Keys.checksums(-1, -1));
+            var groups = items.scan(Keys.checksums(0, 0), Keys.checksums(-1, -1)).withLost();
             for (int seen = 0; seen < ITEMS_MAX && matching + differing < BLOCKS_WANTED && groups.next(); seen++) {
+                if (groups.lost()) {
+                    continue;
+                }
                 long ino = groups.key().first();
                 var sums = Checksums.decode(ino, groups.value());
                 int last = sums.length - 1;
@@ -52,8 +55,8 @@ public record DataSample(int matching, int differing) {
     }
 
     private static boolean read(CommittedItems items, long ino, long block, BlockDevice data, MemorySegment into) throws DeviceException {
-        var extents = items.scan(Keys.extent(ino, block), Keys.extent(ino, Extents.BLOCKS_MAX));
-        if (!extents.next()) {
+        var extents = items.scan(Keys.extent(ino, block), Keys.extent(ino, Extents.BLOCKS_MAX)).withLost();
+        if (!extents.next() || extents.lost()) {
             return false;
         }
         var mapping = Extents.decode(extents.key(), extents.value());

@@ -67,8 +67,11 @@ record ContentProof(List<Path> journals) implements LabelProof {
             return true;
         }
         var state = state(label, metadata, data);
-        return state != null
-                && DataSample.of(new CommittedItems(state.manifest(), metadata, label.fsid(), CACHE_BYTES), data).provesOwnership();
+        if (state == null) {
+            return false;
+        }
+        var items = new CommittedItems(state.manifest(), metadata, label.fsid(), CACHE_BYTES).salvaging();
+        return DataSample.of(items, data).provesOwnership();
     }
 
     private ServerState state(DeviceLabel label, BlockDevice metadata, BlockDevice data) throws DeviceException {
