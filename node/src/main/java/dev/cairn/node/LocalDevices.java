@@ -54,6 +54,15 @@ final class LocalDevices extends NodeDevices implements DeviceSizes, SlotLabels 
         return new LocalDevices(VolumeDevices.open(volume.meta(), volume.data(), new ContentProof(List.of(journal))), fence);
     }
 
+    /// Whatever has destroyed a label may have destroyed files too, and nothing else would make the operator look.
+    void reportRebuiltLabel(StateDirectory state) throws IOException {
+        var device = files.labelLost();
+        if (device.isPresent()) {
+            state.reportWarning(device.get().name() + " had lost its label, which is rebuilt; the damage may reach further, so run "
+                    + "'cairn check DIR' and 'cairn scrub start DIR'");
+        }
+    }
+
     /// See [Format1Conversion#atStart].
     void convert(Path journal) throws IOException {
         Format1Conversion.atStart(files, journal);

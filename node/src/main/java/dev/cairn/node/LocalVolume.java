@@ -104,6 +104,7 @@ final class LocalVolume {
                 var fence = config.fence().map(FencingCommand::new);
                 var local = LocalDevices.open(files, state.journal(), fence);
                 opened.push(local);
+                local.reportRebuiltLabel(state);
                 local.convert(state.journal());
                 devices = local;
                 secrets = SecretKeeper.of(local, state, identity.nodeId());

@@ -174,7 +174,23 @@ public record StateDirectory(Path dir) {
         Files.deleteIfExists(dir.resolve("failure"));
     }
 
+    /// For the command that has started the node, or else for the next one that does.
+    void reportWarning(String what) throws IOException {
+        replace("warning", what + "\n");
+    }
+
     // ---- everybody else's side
+
+    /// Removes and returns what a starting node had to tell the operator.
+    public Optional<String> takeWarning() throws IOException {
+        var file = dir.resolve("warning");
+        if (!Files.exists(file)) {
+            return Optional.empty();
+        }
+        var what = Files.readString(file).strip();
+        Files.deleteIfExists(file);
+        return Optional.of(what);
+    }
 
     public boolean exists() {
         return Files.isRegularFile(config());

@@ -51,6 +51,7 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
                 // The hook is running.
             }
         }
+        state.takeWarning().ifPresent(what -> progress.warn(advice().complete(what)));
     }
 
     private static void stop(Process node) {
@@ -131,7 +132,8 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
         try {
             var running = state.running();
             if (running.isEmpty()) return "it has not opened its devices and journal yet, see " + state.log();
-            return new NodeClient(running.get()).status().report().getWhyNotReady();
+            var why = new NodeClient(running.get()).status().report().getWhyNotReady();
+            return why.isEmpty() ? "it has just become ready" : why;
         } catch (IOException e) {
             return "it does not answer (" + e.getMessage() + ")";
         }
