@@ -10,6 +10,7 @@ import java.nio.ByteOrder;
 import java.time.Duration;
 import java.util.List;
 import java.util.Set;
+import java.util.regex.Pattern;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
@@ -88,6 +89,32 @@ class ContainedDamageTest {
             assertThat(status(volume)).contains("metadata-damaged", "cairn check --repair");
             assertThat(lines(volume, "rm -rf d{0..9} 2>/dev/null || true; ls -f d* | grep ^f").size()).isBetween(1, 5000 - left);
             assertThat(lines(volume, "mkdir new; echo text >new/file; sync new/file; cat new/file")).containsExactly("text");
+        }
+    }
+
+    private static TestVolume.Ran scrub(TestVolume volume) {
+        return TestVolume.cairn("scrub", "start", "--wait", "--rate", "10G", volume.mount.toString());
+    }
+
+    @Test
+    void a_rebuilt_label_asks_for_a_scrub_which_reports_only_losses_and_reads_all_other_files() throws Exception {
+        try (var volume = TestVolume.create("64M", "64M")) {
+            lines(volume, "mkdir d0; for f in d0/f{0..499}; do echo $f >$f; done");
+            TestVolume.cairn("snapshot", "create", "before", volume.mount.toString()).orFail();
+            volume.down();
+
+            flip(volume, Set.of(INDEX, BLOOM));
+            lines(volume, "dd if=/dev/zero of='%s' bs=256K count=1 conv=notrunc".formatted(volume.state.resolve("data.img")));
+            assertThat(TestVolume.cairn("up", "--state", volume.state.toString(), volume.mount.toString()).orFail().err())
+                    .contains("data.img had lost its label", "scrub start " + volume.mount);
+            scrub(volume).orFail();
+            volume.down();
+
+            flip(volume, Set.of(ITEMS));
+            volume.up();
+            var scrubbed = Pattern.compile("(\\d+) files.*were skipped", Pattern.DOTALL).matcher(scrub(volume).out());
+            assertThat(scrubbed.find()).isTrue();
+            assertThat(Integer.parseInt(scrubbed.group(1))).isGreaterThanOrEqualTo(readable(volume));
         }
     }
 }

@@ -16,6 +16,7 @@ import dev.cairn.transaction.items.Items;
 import java.lang.foreign.MemorySegment;
 import java.util.Comparator;
 import java.util.List;
+import java.util.function.LongConsumer;
 
 /// The operations of a scrub. None of them changes a file's contents, version or times.
 public final class Scrubbing {
@@ -23,12 +24,26 @@ public final class Scrubbing {
 
     private Scrubbing() {}
 
-    /// The first inode from `ino` on, or null.
-    public static Inode nextInode(Items items, long ino) {
-        for (var cursor = items.scan(Keys.inode(ino), Keys.inode(-1)); cursor.next(); ) {
-            if (cursor.key().type() == Keys.INODE) return Inode.decode(cursor.key().first(), cursor.value());
+    /// The first readable inode from `ino` on, or null.
+    ///
+    /// @param skipped hears once, of the first inode number, if damage may have cost inodes on the way
+    public static Inode nextInode(Items items, long ino, LongConsumer skipped) {
+        var cursor = items.scan(Keys.inode(ino), Keys.inode(-1)).withLost();
+        boolean told = false;
+        while (true) {
+            boolean more = cursor.next();
+            boolean isInode = more && cursor.key().type() == Keys.INODE;
+            if (!told && (cursor.gapBefore() || (isInode && cursor.lost()))) {
+                told = true;
+                skipped.accept(cursor.gapBefore() ? ino : cursor.key().first());
+            }
+            if (!more) {
+                return null;
+            }
+            if (isInode && !cursor.lost()) {
+                return Inode.decode(cursor.key().first(), cursor.value());
+            }
         }
-        return null;
     }
 
     /// Plans a read past the page cache of the next consecutive online blocks from `offset` on. No bytes when there are none.

@@ -20,6 +20,7 @@ import java.lang.foreign.MemorySegment;
 import java.security.MessageDigest;
 import java.util.HexFormat;
 import java.util.function.Consumer;
+import java.util.function.LongConsumer;
 import java.util.function.Predicate;
 
 /// One pass over a volume: every block of every run, then every online block of every file. A step reads at most 1 MiB, and nothing is
@@ -137,11 +138,11 @@ final class Pass {
                 progress.setIno(Inode.ROOT_INO);
                 return;
             }
-            if (block.damage() != null) {
+            // A damaged filter, index or summary costs no file, in a snapshot either. The mount has a live run rewritten.
+            if (block.damage() != null && block.holdsItems()) {
                 // A merge may have freed the block. It is damaged only if a later manifest still has it.
                 runs = newest().scrub();
-                // A damaged filter, index or summary costs nothing, and the mount has its run rewritten.
-                if (block.holdsItems() && has(runs, block)) report(mount, Damage.Kind.METADATA, null, block.damage());
+                if (has(runs, block)) report(mount, Damage.Kind.METADATA, null, block.damage());
                 reportInSnapshots(Damage.Kind.METADATA, null, block.damage(), tx -> has(tx.committed().scrub(), block));
             }
             progress.setRun(block.run()).setRunBlock(block.ordinal() + 1).setDoneBytes(progress.getDoneBytes() + RunScrub.BLOCK_BYTES);
@@ -160,10 +161,7 @@ final class Pass {
         } catch (CommittedItems.Unreadable | Errno.Failure e) {
             mount.requireWorking();
             if (mount.isDeleted()) return false;
-            if (skippedInos == 0) {
-                var what = "files from inode %d on were skipped: %s".formatted(progress.getIno(), e.getMessage());
-                report(mount, Damage.Kind.METADATA, null, what);
-            }
+            if (skippedInos == 0) reportSkipped(progress.getIno(), e.getMessage());
             // Nothing tells where the damaged block's inodes end.
             skippedInos += 1 + skippedInos / 8;
             progress.setIno(progress.getIno() + skippedInos).setOffset(0);
@@ -181,11 +179,16 @@ final class Pass {
     }
 
     private Inode nextInode() {
+        LongConsumer skipped = ino -> reportSkipped(ino, "their metadata is lost");
         try {
-            return Scrubbing.nextInode(mount.get(Tx::committed), progress.getIno());
+            return Scrubbing.nextInode(mount.get(Tx::committed), progress.getIno(), skipped);
         } catch (CommittedItems.Unreadable e) {
-            return Scrubbing.nextInode(newest().salvaging(), progress.getIno());
+            return Scrubbing.nextInode(newest().salvaging(), progress.getIno(), skipped);
         }
+    }
+
+    private void reportSkipped(long firstIno, String why) {
+        report(mount, Damage.Kind.METADATA, null, "files from inode %d on were skipped: %s".formatted(firstIno, why));
     }
 
     private void leaveFile() {
