@@ -92,9 +92,11 @@ public final class RescueDevices extends NodeDevices {
                 throw new IOException(report + " cannot be written");
             }
             return repair.preview();
-        } catch (IOException e) {
-            String what = "the rescue mount shows only what is undamaged, because " + e.getMessage();
-            LOG.warn(what);
+        } catch (IOException | RuntimeException e) {
+            // Copying out must not depend on a repair that understands the damage.
+            String what = "the rescue mount shows only what is undamaged, because "
+                    + (e instanceof IOException ? e.getMessage() : "planning a repair has failed: " + e);
+            LOG.warn(what, e);
             Files.writeString(report, what + "\n");
             return VolumeRepair.unrepaired(recorded, metadata, scratch());
         }
