@@ -86,8 +86,9 @@ public final class StoredRuns {
             List<RunRef> runs = manifest.getRunsList().stream()
                     .filter(run -> run.getLostItems() > 0 || damaged.stream().anyMatch(block -> has(run, block))).toList();
             if (!runs.isEmpty()) {
-                notes.add("snapshot %s has %d damaged metadata blocks: %s".formatted(info.getName(), usedBy(manifest, damaged).size(),
-                        losses(items(manifest), runs)));
+                int blocks = usedBy(manifest, damaged).size();
+                String what = blocks == 0 ? "was made of a damaged volume" : "has %d damaged metadata blocks".formatted(blocks);
+                notes.add("snapshot %s %s: %s".formatted(info.getName(), what, losses(items(manifest), runs)));
             }
         });
         return notes;

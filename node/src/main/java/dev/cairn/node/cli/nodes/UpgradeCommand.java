@@ -10,6 +10,8 @@ import dev.cairn.node.StoppedVolume;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.proto.FormatRaised;
 import java.io.IOException;
+import java.net.SocketException;
+import java.net.SocketTimeoutException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -50,7 +52,12 @@ final class UpgradeCommand extends StateCommand.Printing {
             throw new CommandFailure("this node runs Cairn %s; restart every node with Cairn %s, one at a time, then repeat this command"
                     .formatted(status.getVersion(), Formats.programVersion()));
         }
-        var raised = node.order("/upgrade", WITHIN, FormatRaised.newBuilder()).build();
+        FormatRaised raised;
+        try {
+            raised = node.order("/upgrade", WITHIN, FormatRaised.newBuilder()).build();
+        } catch (SocketException | SocketTimeoutException e) {
+            throw new CommandFailure("the node has not answered, so the format may have changed or not; repeat the command", e);
+        }
         if (status.getSlotsCount() > 1 && raised.getFormatBefore() < Formats.V3) {
             progress().warn("the slots switch to TLS by themselves; the volume pauses for some seconds");
         }
