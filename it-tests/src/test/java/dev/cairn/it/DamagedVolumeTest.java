@@ -14,7 +14,6 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.SplittableRandom;
-import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -24,25 +23,7 @@ import org.junit.jupiter.api.Test;
 class DamagedVolumeTest {
     private static final int LABEL_BLOCKS = 4;
     /// In the header of [MetadataBlock].
-    private static final int MAGIC_AT = 0, CHECKSUM_AT = 4, KIND_AT = 10, RUN_ID_AT = 32;
-    private static final int MAGIC = 'C' | 'M' << 8 | 'B' << 16 | '1' << 24, ITEMS = 1;
-
-    /// Blocks of items of the newest run that has several: nothing can have replaced it.
-    private static List<Long> newestRun(Path device) throws IOException {
-        var runs = new TreeMap<Long, List<Long>>();
-        try (var file = new RandomAccessFile(device.toFile(), "r")) {
-            var block = new byte[MetadataBlock.BYTES];
-            for (long n = LABEL_BLOCKS; n < file.length() / MetadataBlock.BYTES; n++) {
-                file.seek(n * MetadataBlock.BYTES);
-                file.readFully(block);
-                var header = ByteBuffer.wrap(block).order(ByteOrder.LITTLE_ENDIAN);
-                if (header.getInt(MAGIC_AT) == MAGIC && header.get(KIND_AT) == ITEMS)
-                    runs.computeIfAbsent(header.getLong(RUN_ID_AT), _ -> new ArrayList<>()).add(n);
-            }
-        }
-        runs.values().removeIf(blocks -> blocks.size() < 3);
-        return runs.lastEntry().getValue();
-    }
+    private static final int CHECKSUM_AT = 4, RUN_ID_AT = 32;
 
     private static byte[] exchange(Path device, long block, byte[] bytes) throws IOException {
         try (var file = new RandomAccessFile(device.toFile(), "rw")) {
@@ -129,8 +110,7 @@ class DamagedVolumeTest {
             TestVolume.cairn("check", "--state", volume.state.toString()).orFail();
 
             var meta = volume.state.resolve("meta.img");
-            var run = newestRun(meta);
-            long block = run.get(run.size() / 2);
+            long block = RepairTest.blockOfItems(volume, blocks -> blocks / 2);
             var junk = new byte[MetadataBlock.BYTES];
             new SplittableRandom(1).nextBytes(junk);
             var whole = exchange(meta, block, junk);
@@ -138,17 +118,11 @@ class DamagedVolumeTest {
             exchange(meta, block, olderRun(whole));
             finds(meta, block, "belongs to run", "--state", volume.state.toString());
 
-            // Damaged all the time that the node runs, the run cannot be merged away.
-            exchange(meta, block, junk);
+            // A merge may replace the block at any time, but its items stay lost.
             volume.up();
-            finds(meta, block, "magic is", volume.mount.toString());
-            exchange(meta, block, olderRun(whole));
-            finds(meta, block, "belongs to run", volume.mount.toString());
             var json = TestVolume.cairn("check", "--json", volume.mount.toString());
             assertThat(json.code()).isEqualTo(1);
-            assertThat(ConfigFactory.parseString(json.out()).getStringList("problems").getFirst()).contains(meta + ": block " + block + " ");
-            exchange(meta, block, whole);
-            TestVolume.cairn("check", volume.mount.toString()).orFail();
+            assertThat(ConfigFactory.parseString(json.out()).getStringList("problems")).anyMatch(line -> line.contains("(/file-"));
         }
     }
 }

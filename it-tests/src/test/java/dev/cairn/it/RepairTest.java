@@ -42,13 +42,17 @@ class RepairTest {
         }
     }
 
-    /// Flips a bit in one block of items of the run that has most of them.
+    /// One block of items of the run that has most of them.
     ///
     /// @param which its ordinal, given the number of such blocks
-    private static void damage(TestVolume volume, IntUnaryOperator which) throws IOException {
+    static long blockOfItems(TestVolume volume, IntUnaryOperator which) throws IOException {
         RunRef run = stateOf(volume).manifest().getRunsList().stream().max(Comparator.comparingInt(RunRef::getDataBlocks)).orElseThrow();
-        long block = Runs.liveBlocks(run).stream().flatMapToLong(extent -> LongStream.range(extent.start(), extent.end()))
+        return Runs.liveBlocks(run).stream().flatMapToLong(extent -> LongStream.range(extent.start(), extent.end()))
                 .skip(which.applyAsInt(run.getDataBlocks() - run.getTrimmedBlocks())).findFirst().orElseThrow();
+    }
+
+    private static void damage(TestVolume volume, IntUnaryOperator which) throws IOException {
+        long block = blockOfItems(volume, which);
         try (var file = new RandomAccessFile(volume.state.resolve("meta.img").toFile(), "rw")) {
             file.seek(block * BLOCK + 100);
             int old = file.read();
