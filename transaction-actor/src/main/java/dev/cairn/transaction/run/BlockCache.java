@@ -379,12 +379,13 @@ public final class BlockCache {
             entry.used = false;
             entry = entry.newer == null ? oldest : entry.newer;
         }
+        hand = entry;
         remove(entry);
         evictions.increment();
     }
 
     private void remove(Entry entry) {
-        if (hand == entry || hand == null) hand = entry.newer;
+        if (hand == entry) hand = entry.newer;
         if (entry.older == null) oldest = entry.newer;
         else entry.older.newer = entry.newer;
         if (entry.newer == null) newest = entry.older;

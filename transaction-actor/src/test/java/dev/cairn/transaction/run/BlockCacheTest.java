@@ -56,6 +56,24 @@ class BlockCacheTest {
         assertThat(counter(volume, "hits")).isGreaterThan(items.size() * 2.0);
     }
 
+    /// A walk reads ahead, so it can leave the hand among the newest entries. The hand must go on to the old ones from there.
+    @Test
+    void a_few_blocks_that_are_used_after_a_walk_stay() {
+        for (int walked = 100; walked < 1500; walked += 50) {
+            for (int got = 0; got < 600; got += 50) {
+                var cache = volume.cache(1_000_000);
+                items.subList(2000, 2000 + got).forEach(item -> Volume.get(set, item.key(), cache));
+                Volume.scan(set, Key.MIN, items.get(walked).key(), cache);
+                var missing = new Needs();
+                for (int round = 0; round < 20; round++) {
+                    for (int i = 3000; i < 3600; i += 100) Volume.get(set, items.get(i).key(), cache);
+                }
+                for (int i = 3000; i < 3600; i += 100) set.want(items.get(i).key(), cache, missing);
+                assertThat(missing.size()).as("after %d lookups and a walk over %d items", got, walked).isZero();
+            }
+        }
+    }
+
     @Test
     void a_walk_asks_for_more_and_more_blocks_ahead() {
         var cache = volume.cache(1 << 26);
