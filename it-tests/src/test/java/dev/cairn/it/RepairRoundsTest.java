@@ -2,6 +2,7 @@ package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.BlockDevice;
@@ -143,7 +144,6 @@ class RepairRoundsTest {
     @Timeout(value = 2, unit = TimeUnit.HOURS)
     void no_call_returns_anything_wrong_and_a_repair_names_every_file_that_is_not_whole() throws IOException {
         List<Block> blocks = blocks(sound);
-        var lostToOneBlock = new ArrayList<long[]>();
         int first = Integer.getInteger("cairn.repair.first", 0);
         var failures = new TreeMap<Integer, Throwable>();
         int unmountable = 0;
@@ -169,12 +169,9 @@ class RepairRoundsTest {
                     unmountable++;
                 }
                 traceless = 0;
-                Map<Long, AffectedFile> named = repairAndCompare(state, metadata, seed % 4 == 0);
+                repairAndCompare(state, metadata, seed % 4 == 0);
                 withTraceless += traceless > 0 ? 1 : 0;
                 assertThat(traceless == 0 || hit.stream().anyMatch(Block::isSummary)).as("a file has left no trace").isTrue();
-                if (hit.size() == 1 && hit.getFirst().hasItems()) {
-                    lostToOneBlock.add(new long[] {count(named, Verdict.NAME_LOST), count(named, Verdict.CONTENTS_LOST)});
-                }
             } catch (AssertionError | RuntimeException | IOException e) {
                 System.out.printf("round %d with blocks %s fails: %s%n", seed, hit.stream().map(Block::address).toList(), e);
                 failures.put(seed, e);
@@ -183,13 +180,32 @@ class RepairRoundsTest {
                 System.out.printf("round %d done at %s%n", seed, Instant.now());
             }
         }
-        System.out.printf("%d names, %d blocks (%d written before), %d rounds without a root, %d with files that left no trace. "
-                + "One block of items, %d rounds: files that lose anything %s; that lose contents %s%n", files.size(), blocks.size(),
-                blocks.stream().filter(block -> used.overwritten().get(block.address) != null).count(), unmountable, withTraceless,
-                lostToOneBlock.size(), medianAndWorst(lostToOneBlock, 0), medianAndWorst(lostToOneBlock, 1));
+        System.out.printf("%d names, %d blocks (%d written before), %d rounds without a root, %d with files that left no trace%n",
+                files.size(), blocks.size(), blocks.stream().filter(block -> used.overwritten().get(block.address) != null).count(),
+                unmountable, withTraceless);
         if (!failures.isEmpty()) {
             throw new AssertionError("these rounds fail: " + failures.keySet(), failures.firstEntry().getValue());
         }
+    }
+
+    /// Prints the figures of docs/repair.md.
+    @Test
+    @Timeout(value = 30, unit = TimeUnit.MINUTES)
+    void one_block_costs_a_small_part_of_the_files() throws IOException {
+        assumeTrue(LONG_ROUNDS != null, "a measurement");
+        var costs = new ArrayList<long[]>();
+        for (Block block : blocks(sound).stream().filter(Block::hasItems).toList()) {
+            SimulatedDevice metadata = used.metadata().restart();
+            damage(metadata, block, new SplittableRandom(block.address));
+            var named = new HashMap<Long, AffectedFile>();
+            try (var repair = plan(sound, metadata)) {
+                repair.forEachAffected(file -> named.put(file.ino(), file));
+            }
+            costs.add(new long[] {named.size(), count(named, Verdict.NAME_LOST), count(named, Verdict.OUTDATED)});
+        }
+        System.out.printf("%d names, %d blocks of items. Files that are named: %s; that lose anything: %s; that lose contents: %s%n",
+                files.size(), costs.size(), medianAndWorst(costs, 0), medianAndWorst(costs, 1), medianAndWorst(costs, 2));
+        assertThat(costs).allMatch(cost -> cost[1] < files.size() / 10);
     }
 
     private static long count(Map<Long, AffectedFile> named, Verdict atLeast) {
