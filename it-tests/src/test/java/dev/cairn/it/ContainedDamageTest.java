@@ -86,6 +86,10 @@ class ContainedDamageTest {
 
             volume.up();
             assertThat(readable(volume)).isEqualTo(left);
+            var found = TestVolume.cairn("find", volume.mount.toString(), "-type", "f");
+            assertThat(found.out().lines().count()).isBetween((long) left, 4999L);
+            assertThat(found.code()).isEqualTo(1);
+            assertThat(found.err()).contains("damaged metadata");
             assertThat(status(volume)).contains("metadata-damaged", "cairn check --repair");
             assertThat(lines(volume, "rm -rf d{0..9} 2>/dev/null || true; ls -f d* | grep ^f").size()).isBetween(1, 5000 - left);
             assertThat(lines(volume, "mkdir new; echo text >new/file; sync new/file; cat new/file")).containsExactly("text");

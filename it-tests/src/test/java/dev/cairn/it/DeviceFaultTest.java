@@ -35,7 +35,7 @@ class DeviceFaultTest {
     @Test
     void a_damaged_block_of_a_run_is_an_error_for_those_who_need_it_and_for_nobody_else() {
         try (var volume = SimulatedVolume.fresh(8192, 16384)) {
-            // Many blocks, of which one with nothing but the root's entries will be hit.
+            // Many blocks, of which one with inodes will be hit.
             for (int n = 0; n < 5_000; n++) volume.create(ROOT, "old" + n);
             volume.commit();
             var run = volume.journal.stream().map(SimulatedVolume.Journalled::event)
@@ -46,7 +46,7 @@ class DeviceFaultTest {
             long dir = volume.mkdir(ROOT, "dir");
             fill(volume, dir, "new");
             var metadata = volume.metadata.restart();
-            metadata.corrupt(run.getExtents(0).getStart() * 65536 + 1000, 0x10);
+            metadata.corrupt((run.getExtents(0).getStart() + run.getDataBlocks() / 2) * 65536 + 1000, 0x10);
             try (var again = SimulatedVolume.after(metadata, volume.data.restart(), volume.journalAt(Long.MAX_VALUE))) {
                 int damaged = 0;
                 for (int n = 0; n < 5_000; n++)

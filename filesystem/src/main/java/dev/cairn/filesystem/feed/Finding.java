@@ -12,6 +12,8 @@ import dev.cairn.filesystem.values.Page;
 import dev.cairn.proto.Find;
 import dev.cairn.proto.FindReply;
 import dev.cairn.proto.FindTest;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.items.Cursor;
 import dev.cairn.transaction.items.Items;
 import dev.cairn.transaction.items.Key;
 import java.util.ArrayList;
@@ -59,6 +61,8 @@ public final class Finding {
     private int visitsLeft = VISITS_MAX;
     /// Where the next answer goes on.
     private List<Long> place;
+    /// Damage has kept a file from being tested.
+    private boolean incomplete;
 
     private Finding(Items items, Find asked, long top, int bytesMax) {
         this.items = items;
@@ -78,7 +82,8 @@ public final class Finding {
         var find = new Finding(items, asked, top, bytesMax);
         long since = asked.hasDepthMax() ? 0 : changedSince(asked.getTest());
         boolean done = since > 0 ? find.amongChanged(since) : top == Inode.ROOT_INO && !asked.hasDepthMax() ? find.amongAll() : find.fromDirectoryToDirectory();
-        return FindReply.newBuilder().addAllRows(find.page.rows()).addAllPlace(done ? List.of() : find.place).build();
+        return FindReply.newBuilder().addAllRows(find.page.rows()).addAllPlace(done ? List.of() : find.place)
+                .setIncomplete(find.incomplete).build();
     }
 
     /// What has not changed after this seq does not pass the test.
@@ -104,16 +109,18 @@ public final class Finding {
         var passed = place.isEmpty() ? Keys.inode(0) : new Key(Keys.ZONE_FS, place.get(0), place.get(1).byteValue(), place.get(2), place.get(3));
         Inode inode = null;
         boolean goesOn = true;
-        for (var all = items.scan(passed.next(), new Key(Keys.ZONE_FS, -1, (byte) -1, -1, -1)); goesOn && all.next(); ) {
+        var all = items.scan(passed.next(), new Key(Keys.ZONE_FS, -1, (byte) -1, -1, -1)).withLost();
+        while (goesOn && next(all)) {
             var key = all.key();
-            switch (key.type()) {
+            incomplete |= all.lost() && (key.type() == Keys.INODE || key.type() == Keys.BACKREF);
+            switch (all.lost() ? 0 : key.type()) {
                 case Keys.INODE -> {
                     inode = Inode.decode(key.first(), all.value());
                     goesOn = inode.ino != top || passes(inode, 0, null);
                 }
                 case Keys.BACKREF -> {
-                    if (inode == null) inode = Inode.decode(key.first(), items.get(Keys.inode(key.first())));
-                    goesOn = passes(inode, key.second(), Entry.decode(key.first(), all.value(), -1).name());
+                    if (inode == null || inode.ino != key.first()) inode = inodeUnlessLost(key.first());
+                    goesOn = inode == null || passes(inode, key.second(), Entry.decode(key.first(), all.value(), -1).name());
                 }
                 default -> goesOn = visitsLeft-- > 0;
             }
@@ -121,6 +128,25 @@ public final class Finding {
         }
         place = List.of(passed.first(), (long) passed.type(), passed.second(), passed.third());
         return goesOn;
+    }
+
+    private boolean next(Cursor cursor) {
+        boolean more = cursor.next();
+        incomplete |= cursor.gapBefore();
+        return more;
+    }
+
+    /// Of an inode that has a name.
+    private Inode inodeUnlessLost(long ino) {
+        Inode inode;
+        try {
+            inode = Inodes.stored(items, ino);
+        } catch (Errno.Failure lost) {
+            incomplete = true;
+            return null;
+        }
+        if (inode == null) throw Inode.damaged(ino, "has a name, and is not there");
+        return inode;
     }
 
     /// The place is the way down: how many directories it leads through, and of the last of them each one's number and the position in it
@@ -140,11 +166,10 @@ public final class Finding {
     private boolean directory(long depth, long dir) {
         for (var names = items.scan(Keys.readdir(dir, place.getLast() + 1), Keys.readdir(dir, -1)); names.next(); ) {
             var entry = Entry.decode(dir, names.value(), -1);
-            var inode = Inodes.stored(items, entry.ino());
-            if (inode == null) throw Inode.damaged(dir, "names inode %d, which is not there".formatted(entry.ino()));
-            if (!passes(inode, dir, entry.name())) return false;
+            var inode = inodeUnlessLost(entry.ino());
+            if (inode != null && !passes(inode, dir, entry.name())) return false;
             place.set(place.size() - 1, entry.pos());
-            if (!inode.isDirectory() || asked.hasDepthMax() && depth >= asked.getDepthMax()) continue;
+            if (inode == null || !inode.isDirectory() || asked.hasDepthMax() && depth >= asked.getDepthMax()) continue;
             place.set(0, depth + 1);
             if (place.size() > 2 * WAY_MAX) place.subList(1, 3).clear();
             place.addAll(List.of(inode.ino, 0L));

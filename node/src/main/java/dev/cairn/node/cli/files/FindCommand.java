@@ -2,6 +2,7 @@ package dev.cairn.node.cli.files;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.linux.FileNames;
+import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.Find;
 import dev.cairn.proto.FindReply;
@@ -9,6 +10,7 @@ import dev.cairn.proto.FoundFile;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicBoolean;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
@@ -49,9 +51,12 @@ final class FindCommand extends VolumeCommand.Printing {
         if (!unsent.isEmpty() && words.contains("-path")) throw usage("DIR is too long for -path: start at a directory further up");
         var question = Find.newBuilder().setStart(whole.substring(unsent.size())).setTest(expression.test());
         expression.depthMax().ifPresent(question::setDepthMax);
+        var incomplete = new AtomicBoolean();
         printPages(environment().absolute(FileNames.path(start)), request -> request.setFind(question), page -> {
             for (var row : page.getFind().getRowsList()) print(row.toBuilder().setPath(unsent.concat(row.getPath())).build(), expression.endsWithZero());
+            if (page.getFind().getIncomplete()) incomplete.set(true);
         });
+        if (incomplete.get()) throw new CommandFailure("damaged metadata has kept some files out of the search; 'cairn check DIR' names them");
     }
 
     // Names are bytes: what is not UTF-8 is printed as it is, and in JSON as base64.
