@@ -126,6 +126,14 @@ class RepairRulesTest {
     }
 
     @Test
+    void the_report_has_every_name_of_a_file() throws IOException {
+        volume.calling(tx -> Namespace.link(tx, file, Inode.ROOT_INO, bytes("link"), volume.now()));
+        repairWithout(this::isContents);
+        assertEquals("link", new String(named.get(file).path(), UTF_8));
+        assertTrue(named.get(file).details().contains("it is also /dir/file"), named.get(file).details().toString());
+    }
+
+    @Test
     void lost_extents_are_found_by_their_checksums() throws IOException {
         repairWithout(key -> isOfFile(key, Keys.EXTENT));
         assertEquals(Verdict.RESTORED, named.get(file).verdict());

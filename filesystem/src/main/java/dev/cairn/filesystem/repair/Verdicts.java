@@ -11,6 +11,8 @@ import dev.cairn.transaction.items.Items;
 import dev.cairn.transaction.items.Key;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
 import java.util.function.Consumer;
 
 /// Collects the report of a repair. A key has the inode, the verdict, a hash of the text, and the directory that the text names.
@@ -18,6 +20,7 @@ final class Verdicts {
     /// Stands for the path of a directory, which is known only when all names have been mended.
     static final String DIRECTORY = "\0";
 
+    private static final int LINKS_NAMED_MAX = 100;
     private static final byte TEXT = 1;
     private static final byte LAST_PATH = 2;
 
@@ -71,6 +74,7 @@ final class Verdicts {
                     details.addFirst(text(items, said));
                 }
             });
+            pathsOf(items, ino).stream().skip(1).forEach(link -> details.add("it is also /" + new String(link, StandardCharsets.UTF_8)));
             byte[] path = pathOf(items, ino);
             visitor.accept(new AffectedFile(ino, path != null ? path : store.get(new Key(LAST_PATH, ino, (byte) 0, 0, 0)), worst,
                     details));
@@ -88,16 +92,24 @@ final class Verdicts {
     }
 
     private static byte[] pathOf(Items items, long ino) {
+        return pathsOf(items, ino).stream().findFirst().orElse(null);
+    }
+
+    private static List<byte[]> pathsOf(Items items, long ino) {
         if (ino == Inode.ROOT_INO) {
-            return new byte[0];
+            return List.of(new byte[0]);
         }
+        var found = new ArrayList<byte[]>();
+        var paths = new Paths(items, Inode.ROOT_INO, _ -> {});
         Cursor names = Range.ofType(ino, Keys.BACKREF).in(items);
         try {
-            return names.next() ? new Paths(items, Inode.ROOT_INO, _ -> {}).of(names.key().second(),
-                    Entry.decode(ino, names.value(), -1).name()) : null;
+            while (found.size() < LINKS_NAMED_MAX && names.next()) {
+                Optional.ofNullable(paths.of(names.key().second(), Entry.decode(ino, names.value(), -1).name())).ifPresent(found::add);
+            }
+            return found;
         } catch (Errno.Failure _) {
             // A cycle that a later round cuts.
-            return null;
+            return found;
         }
     }
 }
