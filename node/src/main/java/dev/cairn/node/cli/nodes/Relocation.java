@@ -1,7 +1,9 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.DeviceInUseException;
+import dev.cairn.block.LocalDevice;
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.VolumeDevices;
 import dev.cairn.node.Advice;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
@@ -106,8 +108,9 @@ final class Relocation {
     }
 
     private static boolean isVolume(NodeConfig.Devices devices, long fsid) {
-        try {
-            return StoppedVolume.label(devices).fsid() == fsid;
+        // Each device needs a label of its own: the last command may have named a blank one by mistake.
+        try (var opened = VolumeDevices.open(devices.meta(), devices.data(), LocalDevice.Mode.READ_ONLY)) {
+            return opened.label().fsid() == fsid;
         } catch (DeviceInUseException running) {
             return true;
         } catch (IOException noVolume) {
