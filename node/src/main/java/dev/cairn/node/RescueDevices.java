@@ -11,12 +11,14 @@ import dev.cairn.node.repair.OverlayDevice;
 import dev.cairn.node.repair.RepairText;
 import dev.cairn.node.repair.VolumeRepair;
 import dev.cairn.quorum.journal.Format1Journal;
+import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.server.RecordedState;
 import dev.cairn.quorum.state.ServerState;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.util.List;
 import java.util.Optional;
 import org.apache.pekko.actor.typed.ActorSystem;
@@ -68,12 +70,25 @@ public final class RescueDevices extends NodeDevices {
             for (Path journal : files.label().format() == Formats.V1 ? volume.journals() : List.<Path>of()) {
                 Format1Journal.replayData(journal, files.label().fsid(), data);
             }
-            return new RescueDevices(files, repaired(recorded, files.metadata(), data, report(state)), data);
+            var repaired = repaired(recorded, files.metadata(), data, report(state));
+            noteLostCommits(files, volume.journals(), report(state));
+            return new RescueDevices(files, repaired, data);
         } catch (IOException | RuntimeException e) {
             files.close();
             throw e;
         } finally {
             progress = null;
+        }
+    }
+
+    private static void noteLostCommits(VolumeDevices files, List<Path> journals, Path report) throws IOException {
+        try {
+            if (files.label().format() > Formats.V1) {
+                RecordedState.read(files.label(), files.metadata(), files.data(), journals);
+            }
+        } catch (IOException | JournalException e) {
+            Files.writeString(report, "the mount shows an earlier state, in which any file may give EIO: " + e.getMessage() + "\n",
+                    StandardOpenOption.APPEND);
         }
     }
 

@@ -65,7 +65,8 @@ final class RecoverCommand extends StateCommand.Printing {
                         : "as it was at " + Instant.ofEpochSecond(recovered.getAsOfSeconds()));
         if (recovered.getLossAccepted()) {
             advise("later changes are lost, and their blocks may have replaced older ones: before you mount it, run %s",
-                    label.format() < Formats.V4 ? "'cairn check --state STATE'" : "'cairn check META DATA'");
+                    label.format() < Formats.V4 ? "'cairn check --state STATE'" : "'cairn check --repair META DATA'");
+            advise("only a scrub finds the files whose data was replaced: when the volume is mounted, run 'cairn scrub start DIR'");
         }
         if (label.slots().isShared()) {
             print("mount it on the slots' machines as before; each slot begins a new journal, whatever its state directory holds");
