@@ -89,12 +89,13 @@ for block in range(0, 256, 3): os.pwrite(fd, os.pread(fd, 4096, block * 4096), b
     sync "$mount/read"
     cairn snapshot create last "$mount"
     soon metadata_is_found
-    also '^metadata of snapshot last: '
+    also '^metadata of snapshot last: .*meta.img: block [0-9]+'
 }
 
 metadata_is_found() {
     flip meta "$work/value" 1000
-    says 1 '^metadata: .*meta.img: block [0-9]+' cairn scrub start --wait "$mount"
+    # A merge that meets the block first replaces it, and leaves its files lost.
+    says 1 '^metadata: .*(meta.img: block [0-9]+|were skipped: their metadata is lost)' cairn scrub start --wait "$mount"
 }
 
 repaired() {
