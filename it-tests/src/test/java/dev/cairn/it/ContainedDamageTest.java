@@ -73,6 +73,9 @@ class ContainedDamageTest {
             Scratch.await(PATIENCE, "the runs to be written anew",
                     () -> TestVolume.cairn("check", volume.mount.toString()).code() == 0);
             assertThat(status(volume)).doesNotContain("damaged");
+            // Reading has moved access times, and each commit log would lose a block of its own.
+            volume.sync();
+            Scratch.await(PATIENCE, "all commit logs to be merged", () -> metric(volume, "cairn_commit_logs") == 0);
             volume.down();
 
             flip(volume, Set.of(ITEMS));
