@@ -189,14 +189,14 @@ class FullAndFailingTest {
         // One bit of every third block that holds something: some of it must matter. The label's four blocks stay.
         damage(meta, 4, 3);
         var up = TestVolume.cairn("mount", "-o", "quorum_slot_nr=0,metadev_path=" + meta + ",state=" + state, data.toString(), mount.toString());
-        var log = Files.readString(state.resolve("node.log"));
-        assertThat(log).containsPattern(meta + ".*block \\d+");
         if (up.code() != 0) {
             Scratch.refused(up, meta.toString());
         } else {
-            TestVolume.shell("ls '%s' > /dev/null".formatted(mount));
-            assertThat(status().out()).contains("device-error");
+            TestVolume.shell("ls -l '%s' > /dev/null 2>&1".formatted(mount));
+            Scratch.await(Duration.ofSeconds(30), "the damage in status", () -> status().out().contains("device-error"));
+            assertThat(status().out()).contains("metadata-damaged");
         }
+        assertThat(Files.readString(state.resolve("node.log"))).containsPattern(meta + ".*block \\d+");
     }
 
     private long names() throws IOException {

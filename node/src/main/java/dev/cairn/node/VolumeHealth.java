@@ -16,6 +16,7 @@ import dev.cairn.quorum.QuorumStatus;
 import dev.cairn.quorum.server.Fencing;
 import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.transaction.mount.MountStatus;
+import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -91,6 +92,12 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
             boolean merges = volume.devices().label().format() >= Formats.V4;
             found.add(new Condition(Name.METADATA_DAMAGED, "a metadata block is damaged, and its files get EIO; the log names the block"
                     + (merges ? "" : ". Merging cannot pass it before 'cairn upgrade --state STATE'")));
+            // Scripts and alert rules for version 0.2 know the damage only by this name.
+            double damaged = meters.find("cairn.metadata.damaged").counters().stream().mapToDouble(Counter::count).sum();
+            if (damaged > 0) {
+                found.add(new Condition(Name.DEVICE_ERROR, "%.0f metadata blocks could not be trusted since the node started"
+                        .formatted(damaged)));
+            }
         }
         // A node that the slots refuse has no link to the devices, and no disk is to blame for that.
         if (volume.refusedSecret().isEmpty()) {
