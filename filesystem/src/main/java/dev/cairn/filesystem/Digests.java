@@ -4,6 +4,7 @@ import static dev.cairn.transaction.Errno.EINVAL;
 import static dev.cairn.transaction.Errno.ESTALE;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
+import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
 import java.nio.ByteBuffer;
@@ -20,6 +21,7 @@ import java.util.regex.Pattern;
 ///      9       SHA-256, 32 bytes
 public final class Digests {
     private static final byte VERSION = 1;
+    private static final byte[] LOST = {};
     private static final int SHA256_AT = 9;
     private static final int BYTES = SHA256_AT + 32;
     /// A tier's copy of one part and without holes is noted with its plain SHA-256.
@@ -29,8 +31,8 @@ public final class Digests {
 
     /// Null when the volume does not know the SHA-256 of the current contents. The caller has locked the inode.
     public static byte[] known(Tx tx, Inode inode) {
-        byte[] value = tx.get(Keys.digest(inode.ino));
-        if (value != null && dataVersion(inode.ino, value) == inode.dataVersion) return Arrays.copyOfRange(value, SHA256_AT, BYTES);
+        byte[] value = stored(tx, inode.ino);
+        if (value != null && value.length > 0 && dataVersion(inode.ino, value) == inode.dataVersion) return Arrays.copyOfRange(value, SHA256_AT, BYTES);
         if (inode.xattrs == 0) return null;
         for (var note : Xattrs.notes(tx, inode)) {
             if (!CopyNote.isNamed(note.name()) || !new CopyNote(inode.dataVersion, inode.size).equals(CopyNote.of(note.value()))) continue;
@@ -52,7 +54,16 @@ public final class Digests {
     }
 
     static void remove(Tx tx, long ino) {
-        if (tx.get(Keys.digest(ino)) != null) tx.delete(Keys.digest(ino));
+        if (stored(tx, ino) != null) tx.delete(Keys.digest(ino));
+    }
+
+    /// A digest can be computed again, so its loss must not keep a file from being scrubbed or deleted.
+    private static byte[] stored(Tx tx, long ino) {
+        try {
+            return tx.get(Keys.digest(ino));
+        } catch (Errno.Failure lost) {
+            return LOST;
+        }
     }
 
     public static long dataVersion(long ino, byte[] value) {

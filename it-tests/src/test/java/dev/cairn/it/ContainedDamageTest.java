@@ -114,6 +114,7 @@ class ContainedDamageTest {
             lines(volume, "dd if=/dev/zero of='%s' bs=256K count=1 conv=notrunc".formatted(volume.state.resolve("data.img")));
             assertThat(TestVolume.cairn("up", "--state", volume.state.toString(), volume.mount.toString()).orFail().err())
                     .contains("data.img had lost its label", "scrub start " + volume.mount);
+            // It records the files' SHA-256, which the next flip may hit as well.
             scrub(volume).orFail();
             volume.down();
 
