@@ -32,7 +32,9 @@ public final class Digests {
     /// Null when the volume does not know the SHA-256 of the current contents. The caller has locked the inode.
     public static byte[] known(Tx tx, Inode inode) {
         byte[] value = stored(tx, inode.ino);
-        if (value != null && value.length > 0 && dataVersion(inode.ino, value) == inode.dataVersion) return Arrays.copyOfRange(value, SHA256_AT, BYTES);
+        if (value != null && value.length > 0 && dataVersion(inode.ino, value) == inode.dataVersion) {
+            return Arrays.copyOfRange(value, SHA256_AT, BYTES);
+        }
         if (inode.xattrs == 0) return null;
         for (var note : Xattrs.notes(tx, inode)) {
             if (!CopyNote.isNamed(note.name()) || !new CopyNote(inode.dataVersion, inode.size).equals(CopyNote.of(note.value()))) continue;
