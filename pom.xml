@@ -19,6 +19,7 @@
     <module>filesystem</module>
     <module>fuse-bridge</module>
     <module>quorum-actor</module>
+    <module>tier</module>
     <module>node</module>
     <module>it-tests</module>
   </modules>
@@ -42,6 +43,8 @@
     <!-- Of protobuf-java-util, which names one that is too old for the tests' S3 server. -->
     <gson.version>2.12.1</gson.version>
     <awssdk.version>2.59.7</awssdk.version>
+    <tink.version>1.24.0</tink.version>
+    <zstd.version>1.6.0-2</zstd.version>
     <h2.version>2.5.252</h2.version>
     <slf4j.version>2.0.20</slf4j.version>
     <logback.version>1.6.8</logback.version>
@@ -69,6 +72,7 @@
       <dependency><groupId>dev.cairn</groupId><artifactId>filesystem</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.cairn</groupId><artifactId>fuse-bridge</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.cairn</groupId><artifactId>quorum-actor</artifactId><version>${project.version}</version></dependency>
+      <dependency><groupId>dev.cairn</groupId><artifactId>tier</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.cairn</groupId><artifactId>node</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>com.google.protobuf</groupId><artifactId>protobuf-java</artifactId><version>${protobuf.version}</version></dependency>
       <dependency><groupId>com.google.protobuf</groupId><artifactId>protobuf-java-util</artifactId><version>${protobuf.version}</version></dependency>
@@ -81,6 +85,8 @@
       <dependency><groupId>io.micrometer</groupId><artifactId>micrometer-registry-prometheus</artifactId><version>${micrometer.version}</version></dependency>
       <dependency><groupId>software.amazon.awssdk</groupId><artifactId>bom</artifactId><version>${awssdk.version}</version><type>pom</type><scope>import</scope></dependency>
       <dependency><groupId>com.h2database</groupId><artifactId>h2-mvstore</artifactId><version>${h2.version}</version></dependency>
+      <dependency><groupId>com.google.crypto.tink</groupId><artifactId>tink</artifactId><version>${tink.version}</version></dependency>
+      <dependency><groupId>com.github.luben</groupId><artifactId>zstd-jni</artifactId><version>${zstd.version}</version></dependency>
       <dependency><groupId>org.agrona</groupId><artifactId>agrona</artifactId><version>${agrona.version}</version></dependency>
       <dependency><groupId>at.yawk.lz4</groupId><artifactId>lz4-java</artifactId><version>${lz4.version}</version></dependency>
       <dependency><groupId>info.picocli</groupId><artifactId>picocli</artifactId><version>${picocli.version}</version></dependency>

@@ -1,0 +1,2 @@
+/// Tiers keep copies of files outside the volume. See docs/internals/tier.md.
+package dev.cairn.tier;
