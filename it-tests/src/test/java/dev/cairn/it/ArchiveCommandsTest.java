@@ -4,11 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.linux.FileNames;
-import dev.cairn.node.text.Json;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.ListWaits;
 import dev.cairn.proto.TierReport;
 import dev.cairn.proto.TiersReport;
+import dev.cairn.text.Json;
 import java.io.IOException;
 import java.lang.ProcessBuilder.Redirect;
 import java.nio.file.Files;

@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.tuple;
 
 import dev.cairn.node.Advice;
-import dev.cairn.node.text.Json;
 import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ClusterMount;
 import dev.cairn.proto.ClusterReport;
@@ -12,6 +11,7 @@ import dev.cairn.proto.ClusterSlot;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.RunningNode;
 import dev.cairn.proto.TierSummary;
+import dev.cairn.text.Json;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.URI;

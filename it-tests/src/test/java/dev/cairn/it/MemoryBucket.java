@@ -1,7 +1,7 @@
 package dev.cairn.it;
 
-import dev.cairn.node.tier.store.ObjectStore;
-import dev.cairn.node.tier.store.StoreException;
+import dev.cairn.tier.store.ObjectStore;
+import dev.cairn.tier.store.StoreException;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;

@@ -28,6 +28,8 @@ class ModuleMapTest {
                 .layer("filesystem").definedBy("dev.cairn.filesystem..")
                 .layer("fuse").definedBy("dev.cairn.fuse..")
                 .layer("quorum").definedBy("dev.cairn.quorum..")
+                .layer("text").definedBy("dev.cairn.text..")
+                .layer("tier").definedBy("dev.cairn.tier..")
                 .layer("node").definedBy("dev.cairn.node..")
                 .whereLayer("proto").mayNotAccessAnyLayer()
                 .whereLayer("linux").mayNotAccessAnyLayer()
@@ -37,6 +39,8 @@ class ModuleMapTest {
                 .whereLayer("transaction").mayOnlyAccessLayers("proto", "block", "allocator")
                 .whereLayer("filesystem").mayOnlyAccessLayers("proto", "block", "allocator", "transaction")
                 .whereLayer("fuse").mayOnlyAccessLayers("proto", "linux", "block", "allocator", "transaction", "filesystem")
+                .whereLayer("text").mayOnlyAccessLayers("proto", "linux", "block")
+                .whereLayer("tier").mayOnlyAccessLayers("proto", "linux", "block", "transaction", "filesystem", "fuse", "text")
                 .whereLayer("quorum").mayOnlyAccessLayers("proto", "block", "link", "allocator", "transaction")
                 .check(classes);
     }
@@ -128,21 +132,8 @@ class ModuleMapTest {
     }
 
     @Test
-    void packages_of_the_node_know_only_those_below_them() {
-        Architectures.layeredArchitecture().consideringOnlyDependenciesInLayers()
-                .layer("trust").definedBy("dev.cairn.node.trust")
-                .layer("text").definedBy("dev.cairn.node.text")
-                .layer("client").definedBy("dev.cairn.node.client")
-                .layer("store").definedBy("dev.cairn.node.tier.store")
-                .layer("tier").definedBy("dev.cairn.node.tier")
-                .layer("scrub").definedBy("dev.cairn.node.scrub")
-                .layer("node").definedBy("dev.cairn.node", "dev.cairn.node.cli..")
-                .whereLayer("trust").mayNotAccessAnyLayer()
-                .whereLayer("text").mayOnlyAccessLayers("trust")
-                .whereLayer("client").mayNotAccessAnyLayer()
-                .whereLayer("store").mayOnlyAccessLayers("trust", "text", "client")
-                .whereLayer("tier").mayOnlyAccessLayers("trust", "text", "client", "store")
-                .whereLayer("scrub").mayOnlyAccessLayers("trust", "text", "client", "store", "tier")
-                .check(classes);
+    void the_scrub_does_not_know_the_node() {
+        ArchRuleDefinition.noClasses().that().resideInAPackage("dev.cairn.node.scrub").should().dependOnClassesThat()
+                .resideInAnyPackage("dev.cairn.node", "dev.cairn.node.cli..").check(classes);
     }
 }

@@ -3,8 +3,8 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
-import dev.cairn.node.tier.TierDirectory;
-import dev.cairn.node.tier.store.Bucket;
+import dev.cairn.tier.TierDirectory;
+import dev.cairn.tier.store.Bucket;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

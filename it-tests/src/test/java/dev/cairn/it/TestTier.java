@@ -1,10 +1,10 @@
 package dev.cairn.it;
 
-import dev.cairn.node.tier.Agent;
-import dev.cairn.node.tier.Policy;
-import dev.cairn.node.tier.TierDirectory;
-import dev.cairn.node.tier.store.Bucket;
-import dev.cairn.node.tier.store.S3Store;
+import dev.cairn.tier.Agent;
+import dev.cairn.tier.Policy;
+import dev.cairn.tier.TierDirectory;
+import dev.cairn.tier.store.Bucket;
+import dev.cairn.tier.store.S3Store;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

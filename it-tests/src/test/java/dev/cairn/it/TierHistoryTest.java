@@ -2,9 +2,9 @@ package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.node.tier.TierCopy;
-import dev.cairn.node.tier.store.Catalogue;
-import dev.cairn.node.tier.store.CatalogueTree;
+import dev.cairn.tier.TierCopy;
+import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.CatalogueTree;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;

@@ -4,11 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.Extent;
 import dev.cairn.fuse.admin.AdminIoctl;
-import dev.cairn.node.tier.SteppedAgent;
-import dev.cairn.node.tier.store.S3Store;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.MapExtents;
 import dev.cairn.proto.StatMore;
+import dev.cairn.tier.SteppedAgent;
+import dev.cairn.tier.store.S3Store;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.file.Files;

@@ -3,7 +3,7 @@ package dev.cairn.it;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.cairn.linux.Libc;
-import dev.cairn.node.tier.SteppedAgent;
+import dev.cairn.tier.SteppedAgent;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -9,7 +9,7 @@ import ch.qos.logback.classic.spi.ThrowableProxyUtil;
 import ch.qos.logback.core.ConsoleAppender;
 import ch.qos.logback.core.encoder.LayoutWrappingEncoder;
 import ch.qos.logback.core.spi.ContextAwareBase;
-import dev.cairn.node.text.Printable;
+import dev.cairn.text.Printable;
 import org.slf4j.LoggerFactory;
 
 /// One readable line for each event, on standard error. The libraries below us speak only when something is wrong; Cairn

@@ -1,8 +1,8 @@
 package dev.cairn.node;
 
 import dev.cairn.block.Formats;
-import dev.cairn.node.text.Reason;
 import dev.cairn.proto.NodeReport;
+import dev.cairn.text.Reason;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import java.io.IOException;

@@ -1,6 +1,6 @@
 package dev.cairn.node;
 
-import dev.cairn.node.trust.TrustedPath;
+import dev.cairn.linux.TrustedPath;
 import java.io.IOException;
 import java.nio.channels.FileLock;
 import java.time.Duration;

@@ -5,7 +5,7 @@ import dev.cairn.node.NodeConfig.Devices;
 import dev.cairn.node.NodeConfig.Mount;
 import dev.cairn.node.NodeConfig.Rescue;
 import dev.cairn.node.NodeConfig.Served;
-import dev.cairn.node.text.Bytes;
+import dev.cairn.text.Bytes;
 import java.nio.file.Path;
 import java.util.Locale;
 import java.util.Optional;

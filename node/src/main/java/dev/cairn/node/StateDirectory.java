@@ -1,9 +1,9 @@
 package dev.cairn.node;
 
-import dev.cairn.node.text.Json;
-import dev.cairn.node.trust.TrustedPath;
+import dev.cairn.linux.TrustedPath;
 import dev.cairn.proto.RunningNode;
 import dev.cairn.quorum.journal.FileTree;
+import dev.cairn.text.Json;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.channels.FileChannel;

@@ -1,5 +1,5 @@
 /// The node JAR: configuration, wiring, metrics and the admin HTTP of one JVM. The command line is in
-/// [dev.cairn.node.cli]. [dev.cairn.node.text] and [dev.cairn.node.client] are below all other packages of the module.
+/// [dev.cairn.node.cli].
 ///
 /// Start at [Node], which opens devices, quorum slot, mounts and HTTP in that order and closes them in the reverse one.
 /// [LocalVolume] puts a volume together from what this node has of it: [LocalDevices], the quorum slot, a [LocalMount].

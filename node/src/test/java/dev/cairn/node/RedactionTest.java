@@ -3,13 +3,13 @@ package dev.cairn.node;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
-import dev.cairn.node.text.Json;
-import dev.cairn.node.text.Redaction;
 import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.ScrubReport;
+import dev.cairn.text.Json;
+import dev.cairn.text.Redaction;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 

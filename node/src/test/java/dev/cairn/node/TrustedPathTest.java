@@ -4,9 +4,9 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import dev.cairn.linux.TrustRules;
+import dev.cairn.linux.TrustedPath;
 import dev.cairn.node.cli.CommandRun;
-import dev.cairn.node.trust.TrustRules;
-import dev.cairn.node.trust.TrustedPath;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;

@@ -2,10 +2,10 @@ package dev.cairn.it.stress;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.node.text.Json;
 import dev.cairn.proto.ClusterMount;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.TierSummary;
+import dev.cairn.text.Json;
 import java.util.stream.IntStream;
 
 /// Looks at the cluster as an operator does.

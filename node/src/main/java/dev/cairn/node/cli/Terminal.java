@@ -1,7 +1,7 @@
 package dev.cairn.node.cli;
 
 import dev.cairn.linux.FileNames;
-import dev.cairn.node.text.Printable;
+import dev.cairn.text.Printable;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;

@@ -2,11 +2,11 @@ package dev.cairn.node.cli;
 
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
+import dev.cairn.fuse.admin.Pages;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.Advice;
-import dev.cairn.node.client.Pages;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.GetSnapshots;

@@ -2,7 +2,6 @@ package dev.cairn.node.cluster;
 
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.node.Condition.Name;
-import dev.cairn.node.text.Ages;
 import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ClusterMount;
 import dev.cairn.proto.ClusterNode;
@@ -15,6 +14,7 @@ import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.SlotReport;
 import dev.cairn.proto.TierSummary;
 import dev.cairn.quorum.access.NodeSummaries;
+import dev.cairn.text.Ages;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;

@@ -4,7 +4,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.feed.Listing;
-import dev.cairn.node.tier.TierDirectory;
+import dev.cairn.tier.TierDirectory;
 import dev.cairn.transaction.items.Items;
 import java.util.List;
 import java.util.Optional;

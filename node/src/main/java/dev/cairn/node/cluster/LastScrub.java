@@ -3,10 +3,10 @@ package dev.cairn.node.cluster;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import dev.cairn.node.scrub.Scrubber;
-import dev.cairn.node.text.Json;
 import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.ScrubSummary;
 import dev.cairn.quorum.journal.FileTree;
+import dev.cairn.text.Json;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

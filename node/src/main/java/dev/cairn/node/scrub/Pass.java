@@ -8,7 +8,7 @@ import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.filesystem.values.Sizes;
-import dev.cairn.node.client.FileDigest;
+import dev.cairn.fuse.admin.FileDigest;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.ScrubProgress;
 import dev.cairn.transaction.CommittedItems;

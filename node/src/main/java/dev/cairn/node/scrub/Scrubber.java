@@ -2,12 +2,12 @@ package dev.cairn.node.scrub;
 
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.linux.FileNames;
-import dev.cairn.node.text.Json;
-import dev.cairn.node.text.Redaction;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.ScrubProgress;
 import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.ScrubReport.State;
+import dev.cairn.text.Json;
+import dev.cairn.text.Redaction;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.client.MountClient;

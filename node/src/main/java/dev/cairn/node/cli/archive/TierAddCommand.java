@@ -2,11 +2,11 @@ package dev.cairn.node.cli.archive;
 
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
-import dev.cairn.node.tier.BucketUsers;
-import dev.cairn.node.tier.Tier;
-import dev.cairn.node.tier.TierDirectory;
-import dev.cairn.node.tier.store.Bucket;
-import dev.cairn.node.tier.store.S3Store;
+import dev.cairn.tier.BucketUsers;
+import dev.cairn.tier.Tier;
+import dev.cairn.tier.TierDirectory;
+import dev.cairn.tier.store.Bucket;
+import dev.cairn.tier.store.S3Store;
 import java.io.IOException;
 import java.nio.file.Path;
 import picocli.CommandLine.Command;

@@ -3,7 +3,7 @@ package dev.cairn.node.cli.archive;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
-import dev.cairn.node.tier.TierDirectory;
+import dev.cairn.tier.TierDirectory;
 import java.io.IOException;
 import java.nio.file.Path;
 import picocli.CommandLine.Command;

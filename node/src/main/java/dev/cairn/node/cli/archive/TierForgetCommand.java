@@ -1,6 +1,6 @@
 package dev.cairn.node.cli.archive;
 
-import dev.cairn.node.tier.store.S3Store;
+import dev.cairn.tier.store.S3Store;
 import java.io.IOException;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;

@@ -1,13 +1,13 @@
 package dev.cairn.node.cli.archive;
 
 import dev.cairn.node.cli.CommandFailure;
-import dev.cairn.node.text.Bytes;
-import dev.cairn.node.tier.BucketUsers;
-import dev.cairn.node.tier.TreeWriter;
-import dev.cairn.node.tier.store.Catalogue;
-import dev.cairn.node.tier.store.CatalogueTree;
-import dev.cairn.node.tier.store.S3Store;
-import dev.cairn.node.tier.store.StoreException;
+import dev.cairn.text.Bytes;
+import dev.cairn.tier.BucketUsers;
+import dev.cairn.tier.TreeWriter;
+import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.CatalogueTree;
+import dev.cairn.tier.store.S3Store;
+import dev.cairn.tier.store.StoreException;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;

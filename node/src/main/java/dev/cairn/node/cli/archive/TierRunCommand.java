@@ -2,8 +2,8 @@ package dev.cairn.node.cli.archive;
 
 import dev.cairn.node.LogSetup;
 import dev.cairn.node.NodeConfig;
-import dev.cairn.node.tier.Agent;
-import dev.cairn.node.tier.store.S3Store;
+import dev.cairn.tier.Agent;
+import dev.cairn.tier.store.S3Store;
 import java.io.IOException;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;

@@ -2,14 +2,14 @@ package dev.cairn.node.cli.archive;
 
 import dev.cairn.linux.FileNames;
 import dev.cairn.node.cli.VolumeCommand;
-import dev.cairn.node.text.Bytes;
-import dev.cairn.node.tier.TierDirectory;
-import dev.cairn.node.tier.TierHealth;
 import dev.cairn.proto.ListWaits;
 import dev.cairn.proto.TierReport;
 import dev.cairn.proto.TiersReport;
 import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.proto.WaitsListed;
+import dev.cairn.text.Bytes;
+import dev.cairn.tier.TierDirectory;
+import dev.cairn.tier.TierHealth;
 import dev.cairn.transaction.Total;
 import java.io.IOException;
 import java.nio.file.Path;

@@ -2,10 +2,10 @@ package dev.cairn.node.cli.archive;
 
 import static dev.cairn.node.cli.VolumeCommand.BLOCK;
 
+import dev.cairn.fuse.admin.FileDigest;
 import dev.cairn.fuse.admin.StagingFile;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
-import dev.cairn.node.client.FileDigest;
 import dev.cairn.proto.MapExtents;
 import dev.cairn.proto.MapExtentsReply;
 import dev.cairn.proto.StatMore;

@@ -2,9 +2,9 @@ package dev.cairn.node.cli.files;
 
 import com.google.gson.JsonArray;
 import dev.cairn.node.cli.VolumeCommand;
-import dev.cairn.node.text.Bytes;
-import dev.cairn.node.text.Json;
 import dev.cairn.proto.Space;
+import dev.cairn.text.Bytes;
+import dev.cairn.text.Json;
 import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;

@@ -1,9 +1,9 @@
 package dev.cairn.node.cli.files;
 
 import dev.cairn.node.cli.VolumeCommand;
-import dev.cairn.node.text.Json;
 import dev.cairn.proto.MapExtents;
 import dev.cairn.proto.MapExtentsReply;
+import dev.cairn.text.Json;
 import java.nio.file.Path;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;

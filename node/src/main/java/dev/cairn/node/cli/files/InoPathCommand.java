@@ -3,9 +3,9 @@ package dev.cairn.node.cli.files;
 import dev.cairn.linux.FileNames;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
-import dev.cairn.node.text.Numbers;
 import dev.cairn.proto.InoPath;
 import dev.cairn.proto.InodePaths;
+import dev.cairn.text.Numbers;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 

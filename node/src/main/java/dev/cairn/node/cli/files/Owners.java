@@ -2,7 +2,7 @@ package dev.cairn.node.cli.files;
 
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
-import dev.cairn.node.text.Numbers;
+import dev.cairn.text.Numbers;
 import java.io.IOException;
 import java.util.ArrayList;
 import java.util.Collection;

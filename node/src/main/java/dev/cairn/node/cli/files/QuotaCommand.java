@@ -2,11 +2,11 @@ package dev.cairn.node.cli.files;
 
 import dev.cairn.node.Advice;
 import dev.cairn.node.cli.CommandFailure;
-import dev.cairn.node.text.Numbers;
 import dev.cairn.proto.Limits;
 import dev.cairn.proto.SetLimits;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.proto.TotalCounts.Kind;
+import dev.cairn.text.Numbers;
 import dev.cairn.transaction.Total;
 import java.io.IOException;
 import java.nio.file.Path;

@@ -2,7 +2,7 @@ package dev.cairn.node.cli.files;
 
 import com.google.gson.JsonObject;
 import dev.cairn.node.cli.Cairn;
-import dev.cairn.node.text.Json;
+import dev.cairn.text.Json;
 import java.util.Set;
 import picocli.CommandLine.Option;
 

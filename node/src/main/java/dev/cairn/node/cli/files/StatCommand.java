@@ -2,8 +2,8 @@ package dev.cairn.node.cli.files;
 
 import com.google.gson.JsonObject;
 import dev.cairn.node.cli.VolumeCommand;
-import dev.cairn.node.text.Json;
 import dev.cairn.proto.StatMoreReply;
+import dev.cairn.text.Json;
 import java.nio.file.Path;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;

@@ -1,9 +1,9 @@
 package dev.cairn.node.cli.files;
 
 import dev.cairn.node.cli.VolumeCommand;
-import dev.cairn.node.text.Bytes;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.proto.TotalCounts.Kind;
+import dev.cairn.text.Bytes;
 import dev.cairn.transaction.Total;
 import java.nio.file.Path;
 import java.util.List;

@@ -1,11 +1,11 @@
 package dev.cairn.node.cli.files;
 
 import dev.cairn.node.cli.VolumeCommand;
-import dev.cairn.node.text.Json;
-import dev.cairn.node.text.Numbers;
 import dev.cairn.proto.InodeIndex;
 import dev.cairn.proto.WalkInodes;
 import dev.cairn.proto.WalkInodesReply;
+import dev.cairn.text.Json;
+import dev.cairn.text.Numbers;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 

@@ -2,9 +2,9 @@ package dev.cairn.node.cli.files;
 
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
-import dev.cairn.node.text.Numbers;
 import dev.cairn.proto.WalkXattrIndex;
 import dev.cairn.proto.XattrPosition;
+import dev.cairn.text.Numbers;
 import java.util.Arrays;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;

@@ -9,7 +9,7 @@ import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Environment;
-import dev.cairn.node.text.Bytes;
+import dev.cairn.text.Bytes;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.net.InetAddress;

@@ -1,9 +1,9 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.linux.TrustedPath;
 import dev.cairn.node.NodeRunner;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
-import dev.cairn.node.trust.TrustedPath;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Optional;

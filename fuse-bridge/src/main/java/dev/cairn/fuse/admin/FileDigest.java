@@ -1,0 +1,63 @@
+package dev.cairn.fuse.admin;
+
+import com.google.protobuf.ByteString;
+import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.linux.Libc;
+import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.WriteNotes;
+import dev.cairn.transaction.Errno;
+import java.io.IOException;
+import java.lang.foreign.Arena;
+import java.nio.file.Path;
+import java.security.MessageDigest;
+import java.security.NoSuchAlgorithmException;
+import java.util.Optional;
+
+/// Computes the SHA-256 of a file on a mount, and has the volume keep it for `cairn sum`.
+public final class FileDigest {
+    private static final int READ_BYTES = 1 << 20;
+    private static final long HOLE_BYTES_FREE = 64 << 20;
+
+    private FileDigest() {}
+
+    public static MessageDigest sha256() {
+        try {
+            return MessageDigest.getInstance("SHA-256");
+        } catch (NoSuchAlgorithmException e) {
+            throw new AssertionError("every JDK has SHA-256", e);
+        }
+    }
+
+    /// Whether background work should compute the digest. It recalls nothing, and does not spend hours on the holes of a sparse file.
+    public static boolean isWorthReading(long size, long onlineBlocks, long offlineBlocks) {
+        return offlineBlocks == 0 && size <= HOLE_BYTES_FREE + 4 * onlineBlocks * Sizes.BLOCK_BYTES;
+    }
+
+    /// Reads the first `size` bytes. Empty when the file ends earlier: it has become shorter, or a write that extends it has not returned.
+    ///
+    /// @param progress runs after each read
+    public static Optional<ByteString> compute(int fd, long size, Runnable progress) throws IOException {
+        var digest = sha256();
+        try (var arena = Arena.ofConfined()) {
+            var buffer = arena.allocate(Math.min(size, READ_BYTES), Sizes.BLOCK_BYTES);
+            long offset = 0;
+            while (offset < size) {
+                long count = Libc.pread(fd, buffer, Math.min(buffer.byteSize(), size - offset), offset);
+                if (count < 0) throw new IOException("cannot read from offset " + offset + " on: " + Libc.reason((int) -count));
+                if (count == 0) return Optional.empty();
+                digest.update(buffer.asSlice(0, count).asByteBuffer());
+                offset += count;
+                progress.run();
+            }
+        }
+        return Optional.of(ByteString.copyFrom(digest.digest()));
+    }
+
+    /// Does nothing when the file has changed, the volume is full or read-only, or the caller is an ordinary user, whose word the
+    /// volume does not take. The next reader computes the digest again.
+    public static void record(int fd, Path file, long dataVersion, ByteString sha256) throws IOException {
+        var notes = WriteNotes.newBuilder().setDataVersion(dataVersion).setSha256(sha256);
+        var reply = AdminIoctl.call(fd, file, AdminRequest.newBuilder().setWriteNotes(notes).build());
+        if (reply.getErrno() == Errno.EIO.number()) throw new IOException("cannot record its SHA-256: " + reply.getWhy());
+    }
+}

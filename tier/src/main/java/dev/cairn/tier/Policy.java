@@ -1,0 +1,179 @@
+package dev.cairn.tier;
+
+import static com.typesafe.config.ConfigUtil.quoteString;
+
+import com.typesafe.config.Config;
+import com.typesafe.config.ConfigException;
+import com.typesafe.config.ConfigFactory;
+import dev.cairn.text.ConfigText;
+import dev.cairn.tier.store.Bucket;
+import java.nio.file.FileSystems;
+import java.nio.file.Path;
+import java.nio.file.PathMatcher;
+import java.time.Duration;
+import java.util.List;
+import java.util.Set;
+import java.util.TreeSet;
+import java.util.regex.Pattern;
+
+/// What a tier copies and when, what it frees, and where its bucket is: `policy.conf` of the tier, which explains each setting. It checks
+/// itself: whoever holds one may use it.
+///
+/// @param index see [Tier]
+/// @param warnings about doubtful values that an older version accepted, and how they are read now
+public record Policy(int index, Bucket bucket, Copying copy, Releasing release, Duration keepDeleted, List<String> warnings) {
+    /// Longer than any archive lives, and short enough to calculate with.
+    public static final Duration FOREVER = Duration.ofDays(365_000);
+
+    /// @param after  for how long nothing has changed a file by then
+    /// @param only   empty: everything
+    /// @param projects empty: all
+    public record Copying(Duration after, List<PathPattern> only, List<PathPattern> except, long sizeMin, long sizeMax, Set<Long> projects) {
+        /// Another one means that files are wanted now which were passed over.
+        String fingerprint() {
+            return Integer.toHexString((only + "|" + except + "|" + sizeMin + "|" + sizeMax + "|" + new TreeSet<>(projects)).hashCode());
+        }
+
+        public boolean wants(String path, long size, long project) {
+            return size >= Math.max(1, sizeMin) && size <= sizeMax && covers(path, project);
+        }
+
+        boolean covers(String path, long project) {
+            return (projects.isEmpty() || projects.contains(project))
+                    && (only.isEmpty() || only.stream().anyMatch(pattern -> pattern.matches(path))) && except.stream().noneMatch(pattern -> pattern.matches(path));
+        }
+    }
+
+    /// @param after           null: files are released for room only
+    /// @param keepFreePercent of the data device
+    public record Releasing(Duration after, int keepFreePercent) {
+        /// How much has to be released, in bytes.
+        long wanted(long totalBytes, long freeBytes) {
+            return Math.max(0, totalBytes / 100 * keepFreePercent - freeBytes);
+        }
+
+        /// Files that were last used before this are released, whether room is needed or not.
+        long usedBefore(long nowSeconds) {
+            return after == null ? -1 : nowSeconds - after.toSeconds();
+        }
+    }
+
+    /// Means a file or directory and everything below it: by its path from the volume's root when there is a `/`, or by its name.
+    public static final class PathPattern {
+        private final String glob;
+        private final PathMatcher matcher;
+
+        PathPattern(String text) {
+            // Shells complete a directory's name with a slash, and find(1) begins its paths with a dot.
+            var rooted = text.startsWith("./") ? text.substring(1) : text;
+            glob = rooted.matches("/+") ? "*" : rooted.endsWith("/") ? "/" + rooted.replaceAll("^/+|/+$", "") : rooted;
+            matcher = FileSystems.getDefault().getPathMatcher("glob:" + (glob.startsWith("/") ? glob.substring(1) : glob));
+        }
+
+        boolean matches(String path) {
+            var whole = Path.of(path);
+            for (int names = 1; names <= whole.getNameCount(); names++)
+                if (matcher.matches(glob.contains("/") ? whole.subpath(0, names) : whole.getName(names - 1))) return true;
+            return false;
+        }
+
+        @Override
+        public String toString() {
+            return glob;
+        }
+    }
+
+    /// The message says what is wrong with which setting.
+    public static final class Invalid extends RuntimeException {
+        Invalid(String message, Throwable cause) {
+            super(message, cause);
+        }
+    }
+
+    private static final Pattern PERCENT = Pattern.compile("([0-9]{1,2})\\h*%");
+
+    public static Policy parse(String text) {
+        return parse(text, true);
+    }
+
+    /// @param strict false for a tier that an older version made: doubtful values get their safest meaning and a warning
+    public static Policy parse(String text, boolean strict) {
+        try {
+            var defaults = ConfigFactory.parseString(DEFAULTS);
+            var config = ConfigText.parse(text).withFallback(defaults).resolve();
+            for (var setting : config.entrySet()) if (!defaults.hasPath(setting.getKey())) throw new Invalid("there is no setting " + setting.getKey(), null);
+            var bucket = Bucket.of(config.getString("bucket.url"), config.getString("bucket.endpoint"), config.getString("bucket.region"),
+                    config.getString("bucket.storage-class"), config.getString("bucket.credentials"));
+            var values = new PolicyValues(config, strict);
+            var copy = new Copying(values.delay("copy.after"), values.patterns("copy.only"), values.patterns("copy.except"),
+                    values.size("copy.size-min", 0), values.size("copy.size-max", Long.MAX_VALUE), Set.copyOf(config.getLongList("copy.projects")));
+            var releaseAfter = values.lifetime("release.after", "never");
+            var release = new Releasing(releaseAfter.equals(FOREVER) ? null : releaseAfter, percent(config, "release.keep-free"));
+            return new Policy(config.getInt("index"), bucket, copy, release, values.lifetime("deleted.keep", "forever"), values.warnings());
+        } catch (ConfigException e) {
+            throw new Invalid(ConfigText.reason(e), e);
+        } catch (IllegalArgumentException e) {
+            throw new Invalid(e.getMessage(), e);
+        }
+    }
+
+    private static int percent(Config config, String name) {
+        var match = PERCENT.matcher(config.getString(name));
+        if (!match.matches()) throw new Invalid(name + " is '" + config.getString(name) + "': want a part of the data device, as in 10%", null);
+        return Integer.parseInt(match.group(1));
+    }
+
+    private static final String DEFAULTS = """
+            index = 0
+            bucket { url = "", endpoint = "", region = "us-east-1", storage-class = "", credentials = "" }
+            copy { after = 1 minute, only = [], except = [], size-min = 0, size-max = "", projects = [] }
+            release { after = never, keep-free = 10% }
+            deleted { keep = 30 days }
+            """;
+
+    /// The text of a new tier's policy.
+    public static String text(int index, Bucket bucket) {
+        return """
+                # What this tier copies and when, and what it frees. Agents follow a change within a minute.
+                # Times need a unit: seconds, minutes, hours, days, weeks, months or years.
+
+                bucket {
+                  url = %s
+                  # Empty: Amazon's of the region.
+                  endpoint = %s
+                  region = %s
+                  # For example STANDARD_IA, GLACIER_IR or DEEP_ARCHIVE. What has to thaw is asked for, and readers wait. Empty: the bucket's default.
+                  storage-class = %s
+                  # A file on the agents' machines, as ~/.aws/credentials. Empty: they look where Amazon's tools do, first in the environment.
+                  credentials = %s
+                }
+
+                copy {
+                  # A file is copied when nothing has changed it for so long.
+                  after = 1 minute
+                  # Files and directories with all that is below them: by their path from the volume's root ("/projects", "home/*/raw"), or by their
+                  # name ("*.tif"). Empty: everything.
+                  only = []
+                  except = []
+                  # With B, K, M, G or T. Empty: any.
+                  size-min = 0
+                  size-max = ""
+                  # Numbers, as "cairn project" has them. Empty: all.
+                  projects = []
+                }
+
+                # The blocks of files that have been copied are freed: those that have not been used for so long ("30 days", or never), and
+                # the longest unused ones while less than this part of the data device is free.
+                release {
+                  after = never
+                  keep-free = 10%%
+                }
+
+                # "cairn undelete" brings a file back for this long (or forever). Then its copy goes, too.
+                deleted.keep = 30 days
+
+                # The tier's number on this volume. It stays as it is.
+                index = %d
+                """.formatted(quoteString(bucket.url()), quoteString(bucket.endpoint()), quoteString(bucket.region()), quoteString(bucket.storageClass()), quoteString(bucket.credentials()), index);
+    }
+}

@@ -1,0 +1,266 @@
+package dev.cairn.tier;
+
+import dev.cairn.fuse.calls.RootNames;
+import dev.cairn.linux.TrustedPath;
+import dev.cairn.proto.BatchLine;
+import dev.cairn.proto.Note;
+import dev.cairn.proto.StatMoreReply;
+import dev.cairn.text.ConfigText;
+import dev.cairn.text.Reason;
+import dev.cairn.tier.store.Bucket;
+import dev.cairn.tier.store.ObjectStore;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.Path;
+import java.nio.file.attribute.FileAttribute;
+import java.nio.file.attribute.PosixFilePermission;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.time.Instant;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Set;
+import java.util.regex.Matcher;
+import java.util.regex.Pattern;
+import java.util.stream.IntStream;
+
+/// Where a tier has its policy and its state: `.cairn/tiers/TIER` below the volume's root, for root only.
+public record TierDirectory(Path path) {
+    private static final FileAttribute<Set<PosixFilePermission>> FOR_ROOT = PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------"));
+    static final int INDEX_MAX = 255;
+    /// An empty file that tiers of older versions lack: see [PolicyValues]. Older agents would refuse a new setting in the policy.
+    private static final String STRICT = "strict-policy";
+    /// The name of the file that has a tier's name and number.
+    public static final Pattern IDENTITY = Pattern.compile("identity\\.([a-z0-9-]+)\\.([0-9]{1,3})");
+
+    /// @param dir any directory of a mounted volume
+    public static TierDirectory of(Path dir, String name) throws IOException {
+        return new TierDirectory(tiers(dir).resolve(name));
+    }
+
+    private static Path tiers(Path dir) throws IOException {
+        return MountedVolume.rootOf(dir).resolve(RootNames.TIERS_HOME).resolve("tiers");
+    }
+
+    public static List<TierDirectory> all(Path dir) throws IOException {
+        var tiers = tiers(dir);
+        if (!Files.isDirectory(tiers, LinkOption.NOFOLLOW_LINKS)) return List.of();
+        try (var found = Files.list(tiers)) {
+            return found.map(TierDirectory::new).filter(TierDirectory::exists).sorted((a, b) -> a.name().compareTo(b.name())).toList();
+        }
+    }
+
+    public String name() {
+        return path.getFileName().toString();
+    }
+
+    public Path policyFile() {
+        return path.resolve("policy.conf");
+    }
+
+    public boolean exists() {
+        return Files.exists(policyFile());
+    }
+
+    /// Refuses a policy that somebody else could have written: it says where files go, and which credentials file may run a command.
+    public Policy policy() throws IOException {
+        try {
+            return Policy.parse(TrustedPath.requireBelow(home(), policyFile(), ConfigText::read), Files.exists(path.resolve(STRICT)));
+        } catch (Policy.Invalid e) {
+            throw new IOException(policyFile() + ": " + e.getMessage(), e);
+        }
+    }
+
+    private Path home() {
+        return path.getParent().getParent();
+    }
+
+    /// Refuses a policy that contradicts the tier's identity.
+    public Tier tier() throws IOException {
+        var tier = identity();
+        requireIndex(policy(), tier);
+        return tier;
+    }
+
+    void requireIndex(Policy policy, Tier tier) throws IOException {
+        if (policy.index() != 0 && policy.index() != tier.index())
+            throw new IOException("%s: index is %d, but this tier has the number %d for good: set index = %3$d".formatted(policyFile(), policy.index(), tier.index()));
+    }
+
+    /// Name and number are in every note, so no edit may change them. They are the name of an empty file, `identity.NAME.INDEX`.
+    Tier identity() throws IOException {
+        var pinned = pinned();
+        if (pinned == null) return identityOfFormat2();
+        if (!pinned.name().equals(name()))
+            throw new IOException(path + " is the directory of tier " + pinned.name() + ", renamed or copied: undo that; 'cairn tier add --help' says how to make a new tier");
+        return pinned;
+    }
+
+    private Tier pinned() throws IOException {
+        try (var files = Files.list(path)) {
+            return files.map(file -> IDENTITY.matcher(file.getFileName().toString())).filter(Matcher::matches)
+                    .map(match -> new Tier(match.group(1), Integer.parseInt(match.group(2)))).findFirst().orElse(null);
+        }
+    }
+
+    /// What the oldest copy says; null if there is none.
+    private Tier identityInNotes() throws IOException {
+        try (var volume = MountedVolume.of(path)) {
+            // The walk is long only when there are copies that no other tier explains.
+            if (!Files.exists(path.resolve("place")) && indexesOfOthers().containsAll(volume.indexesWithCopies())) return null;
+            var file = volume.findFile(found -> Tier.holders(found).contains(name()));
+            for (int index = INDEX_MAX; file != null && index > 0; index--) if (new Tier(name(), index).isReferredToBy(file)) return new Tier(name(), index);
+        }
+        return null;
+    }
+
+    /// Older versions kept the number only in the policy, which may have been edited since.
+    private Tier identityOfFormat2() throws IOException {
+        var noted = identityInNotes();
+        if (noted != null) return noted;
+        int index = policy().index();
+        if (index < 1 || index > INDEX_MAX || indexesOfOthers().contains(index))
+            throw new IOException("%s: index is %d: want a number from 1 to %d that no other tier has".formatted(policyFile(), index, INDEX_MAX));
+        return new Tier(name(), index);
+    }
+
+    private List<Integer> indexesOfOthers() throws IOException {
+        var used = new ArrayList<Integer>();
+        try (var dirs = Files.list(path.getParent())) {
+            for (var other : dirs.filter(dir -> Files.isDirectory(dir) && !dir.equals(path)).map(TierDirectory::new).toList()) {
+                var pinned = other.pinned();
+                try {
+                    used.add(pinned != null ? pinned.index() : other.policy().index());
+                } catch (IOException unreadable) {
+                    // That tier reports its own policy. Its copies still show its number.
+                }
+            }
+        }
+        return used;
+    }
+
+    void pin(Tier tier) throws IOException {
+        new StateFile(path.resolve("identity." + tier.name() + "." + tier.index())).create();
+    }
+
+    /// How many batches of changed files agents have before them.
+    public int batches() throws IOException {
+        int count = 0;
+        var dir = path.resolve("batches");
+        for (long nr : Batches.numbers(dir)) if (Batches.lines(dir, nr).stream().anyMatch(BatchLine::hasChange)) count++;
+        return count;
+    }
+
+    boolean hasBatches() throws IOException {
+        return !Batches.numbers(path.resolve("batches")).isEmpty();
+    }
+
+    boolean hasBatch(long nr) {
+        return !Files.notExists(path.resolve("batches").resolve(Long.toString(nr)));
+    }
+
+    /// The other volumes in the bucket, as an agent saw them last. While there are any, nothing is deleted there.
+    public List<String> sharedWith() throws IOException {
+        var file = path.resolve("shared");
+        var line = Files.exists(file) ? new StateFile(file).line() : "";
+        return line.isEmpty() ? List.of() : List.of(line.split(" "));
+    }
+
+    public void sharedWith(List<String> volumes) throws IOException {
+        if (!volumes.equals(sharedWith())) new StateFile(path.resolve("shared")).create().replace(String.join(" ", volumes), true);
+    }
+
+    /// Says that another volume is gone. If it was the last one, agents get the objects that no file here needs to delete.
+    public void forget(ObjectStore store, String other, boolean force) throws IOException {
+        if (isRestoring()) throw new IOException("the restore is not complete: run 'cairn tier restore " + name() + " DIR' again first");
+        var tier = tier();
+        try (var volume = MountedVolume.of(path)) {
+            new BucketUsers(store, volume.id()).forget(other, force);
+            new BucketSweep(volume, this, tier, store, new Batches(volume, path)).look(Instant.MAX);
+        }
+    }
+
+    /// Takes a tier away that no file needs. What is in the bucket stays there.
+    public void remove() throws IOException {
+        var tier = tier();
+        try (var volume = MountedVolume.of(path)) {
+            MountedVolume.RowTest<StatMoreReply> needsTier = file -> file.getOfflineBlocks() > 0 && tier.copy(file) != null;
+            var offline = volume.findFile(needsTier);
+            if (offline == null) offline = volume.findFile(file -> {
+                if (file.getOfflineBlocks() == 0) volume.note(file, tier.forgotten(file), 0);
+                return needsTier.holds(file);
+            });
+            if (offline != null) throw new IOException(volume.path(offline.getIno()) + " is offline and needs this tier: 'cairn stage -r DIR' brings it back");
+            volume.having(KeptInodes.NOTE + name(), ino -> {
+                var inode = volume.look(ino);
+                if (inode != null) volume.note(inode, tier.forgotten(inode), 0);
+            });
+            // Nothing would bring them back any more.
+            volume.deleted(row -> {
+                var notes = tier.forgotten(StatMoreReply.newBuilder().addAllNotes(row.getNotesList()).build()).stream().map(Note::getName).toList();
+                if (!notes.isEmpty()) volume.forgetDeleted(row.getIno(), notes);
+                return true;
+            });
+        }
+        // The policy goes last: what is half removed can be removed again.
+        try (var files = Files.walk(path)) {
+            for (var file : files.sorted(Comparator.reverseOrder()).toList()) if (!file.equals(path) && !file.equals(policyFile())) Files.delete(file);
+        }
+        Files.delete(policyFile());
+        Files.delete(path);
+    }
+
+    /// A tree is rebuilt on an empty volume only, or where that has been begun: what somebody has there would be overwritten.
+    ///
+    /// @param volume which one it is
+    public void beginRestore(String volume) throws IOException {
+        var root = path.getParent().getParent().getParent();
+        if (Files.exists(restoring())) {
+            var begun = Files.readString(restoring()).strip();
+            if (!begun.equals(volume)) throw new IOException("volume " + begun + " has been half restored here: finish that restore, or make a new volume");
+            return;
+        }
+        try (var found = Files.list(root)) {
+            var other = found.filter(file -> !path.startsWith(file)).findFirst();
+            if (other.isPresent()) throw new IOException(root + " is not empty, there is " + other.get() + ": restore to a new volume");
+        }
+        Files.writeString(restoring(), volume + "\n");
+    }
+
+    public void endRestore() throws IOException {
+        Files.deleteIfExists(restoring());
+    }
+
+    boolean isRestoring() {
+        return Files.exists(restoring());
+    }
+
+    private Path restoring() {
+        return path.resolve("restoring");
+    }
+
+    /// Makes a tier with a policy that explains itself.
+    public void make(Bucket bucket) throws IOException {
+        if (Files.notExists(home(), LinkOption.NOFOLLOW_LINKS)) Files.createDirectory(home(), FOR_ROOT);
+        TrustedPath.requireBelow(home(), policyFile(), held -> Files.createDirectories(held.getParent(), FOR_ROOT));
+        var used = indexesOfOthers();
+        try (var volume = MountedVolume.of(path)) {
+            used.addAll(volume.indexesWithCopies());
+        }
+        // A tier whose policy or directory was deleted gets its number back. Programs of the volume's owner that use the index begin with small numbers.
+        var known = pinned() != null ? identity() : identityInNotes();
+        int index = known != null ? known.index() : IntStream.iterate(INDEX_MAX, free -> free > 0, free -> free - 1).filter(free -> !used.contains(free)).findFirst()
+                .orElseThrow(() -> new IOException("the volume has the maximum number of tiers"));
+        pin(new Tier(name(), index));
+        new StateFile(path.resolve(STRICT)).create();
+        var fresh = path.resolve("policy.conf.new");
+        try {
+            Files.writeString(fresh, Policy.text(index, bucket));
+            Files.setPosixFilePermissions(fresh, PosixFilePermissions.fromString("rw-------"));
+        } catch (IOException e) {
+            throw new IOException("cannot write " + policyFile() + " (" + Reason.of(e) + "): on a full volume, free one MiB and try again", e);
+        }
+        Files.move(fresh, policyFile());
+    }
+}

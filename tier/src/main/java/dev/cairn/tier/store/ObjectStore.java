@@ -1,0 +1,75 @@
+package dev.cairn.tier.store;
+
+import java.io.IOException;
+import java.lang.foreign.MemorySegment;
+import java.time.Instant;
+import java.util.List;
+import java.util.function.Consumer;
+
+/// Where the copies of a tier are: objects, each stored whole under its key. Keys are relative to the tier's place in its bucket.
+/// All calls may come from several threads, and each of them may be repeated. None takes longer than its deadlines allow.
+public interface ObjectStore extends AutoCloseable {
+    /// Stores an object whole or not at all, in place of one that had the key. The store has confirmed its sum when this returns.
+    ///
+    /// @throws StoreException when the store is why it did not work; what `contents` throws comes through as it is
+    void put(String key, Contents contents) throws IOException;
+
+    /// Fills `into` with the object's bytes from `offset` on, or throws. What comes is what the store has: who knows a sum compares it.
+    void read(String key, long offset, MemorySegment into) throws StoreException;
+
+    /// @return in bytes; -1 when there is no such object
+    long size(String key) throws StoreException;
+
+    /// Those that are not there are gone already.
+    void delete(List<String> keys) throws StoreException;
+
+    /// All objects whose keys begin with `prefix`, in the order of their keys as bytes of UTF-8.
+    void list(String prefix, Consumer<StoredObject> each) throws StoreException;
+
+    /// Whether the object can be read now. What lies in a cold storage class is asked for, once: call again until it is there.
+    Thaw thaw(String key) throws StoreException;
+
+    /// How the store is called in messages: `s3://BUCKET/PREFIX`.
+    @Override
+    String toString();
+
+    @Override
+    void close();
+
+    /// The shortest stretch that is stored by itself.
+    int PART_BYTES = 16 << 20;
+
+    /// What an object will be. Several threads read stretches of it, whose ends are multiples of [#PART_BYTES], or that of the contents.
+    interface Contents {
+        long size();
+
+        /// Fills `into`, which is native memory, with the bytes from `offset` on, or throws.
+        void read(long offset, MemorySegment into) throws IOException;
+
+        static Contents of(byte[] bytes) {
+            return of(MemorySegment.ofArray(bytes));
+        }
+
+        static Contents of(MemorySegment bytes) {
+            return new Contents() {
+                @Override
+                public long size() {
+                    return bytes.byteSize();
+                }
+
+                @Override
+                public void read(long offset, MemorySegment into) {
+                    into.copyFrom(bytes.asSlice(offset, into.byteSize()));
+                }
+            };
+        }
+    }
+
+    record StoredObject(String key, long size, Instant stored) {}
+
+    enum Thaw {
+        READY,
+        /// Takes hours, depending on the storage class.
+        COMING
+    }
+}

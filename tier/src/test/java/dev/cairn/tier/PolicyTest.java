@@ -1,0 +1,79 @@
+package dev.cairn.tier;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import dev.cairn.tier.store.Bucket;
+import java.time.Duration;
+import org.junit.jupiter.api.Test;
+
+class PolicyTest {
+    private static final Bucket BUCKET = Bucket.of("s3://archive/v", "http://127.0.0.1:9000", "eu-central-1", "", "");
+
+    @Test
+    void the_text_of_a_new_tier_says_what_holds_without_it() {
+        var policy = Policy.parse(Policy.text(7, BUCKET));
+        assertThat(policy.bucket()).isEqualTo(BUCKET);
+        assertThat(policy.index()).isEqualTo(7);
+        assertThat(policy.copy().after()).isEqualTo(Duration.ofMinutes(1));
+        assertThat(policy.release()).isEqualTo(new Policy.Releasing(null, 10));
+        assertThat(policy.keepDeleted()).isEqualTo(Duration.ofDays(30));
+        var bare = Policy.parse("index = 7, bucket.url = \"s3://archive/v\"");
+        assertThat(bare.copy()).isEqualTo(policy.copy());
+        assertThat(bare.release()).isEqualTo(policy.release());
+    }
+
+    @Test
+    void names_may_have_any_characters() {
+        var odd = Bucket.of("s3://archive/a \"b\" ${c}\\", "", "us-east-1", "", "/root/my \"keys\"");
+        assertThat(Policy.parse(Policy.text(7, odd)).bucket()).isEqualTo(odd);
+    }
+
+    private static Policy parse(String settings) {
+        return Policy.parse("bucket.url = \"s3://archive\"\n" + settings);
+    }
+
+    private static boolean wants(String copy, String path, long size) {
+        return parse("copy { " + copy + " }").copy().wants(path, size, 5);
+    }
+
+    @Test
+    void a_pattern_means_a_name_or_a_path_and_all_below_it() {
+        for (var path : new String[] {"scratch", "scratch/a/b", "home/scratch/a"}) assertThat(wants("except = [scratch]", path, 1)).as(path).isFalse();
+        assertThat(wants("except = [\"/scratch\"]", "home/scratch/a", 1)).isTrue();
+        assertThat(wants("except = [\"/scratch\"]", "scratch/a", 1)).isFalse();
+        assertThat(wants("except = [\"home/*/raw\"]", "home/x/raw/a", 1)).isFalse();
+        assertThat(wants("except = [\"home/*/raw\"]", "home/x/y/raw/a", 1)).isTrue();
+        assertThat(wants("only = [\"*.tif\"], except = [\"old*\"]", "a/b.tif", 1)).isTrue();
+        assertThat(wants("only = [\"*.tif\"], except = [\"old*\"]", "old-ones/b.tif", 1)).isFalse();
+        assertThat(wants("only = [\"*.tif\"]", "a/b.txt", 1)).isFalse();
+    }
+
+    @Test
+    void sizes_and_projects_choose_as_well() {
+        assertThat(wants("size-min = 1K, size-max = 2K", "f", 1023)).isFalse();
+        assertThat(wants("size-min = 1K, size-max = 2K", "f", 2048)).isTrue();
+        assertThat(wants("size-min = 1K, size-max = 2K", "f", 2049)).isFalse();
+        assertThat(wants("projects = [5, 6]", "f", 1)).isTrue();
+        assertThat(wants("projects = [6]", "f", 1)).isFalse();
+        assertThat(wants("", "f", 0)).as("there is nothing to copy").isFalse();
+    }
+
+    @Test
+    void room_is_made_up_to_the_part_that_is_to_be_free() {
+        var release = parse("release.keep-free = 20%").release();
+        assertThat(release.wanted(1000, 150)).isEqualTo(50);
+        assertThat(release.wanted(1000, 300)).isZero();
+        assertThat(release.usedBefore(5000)).isNegative();
+        assertThat(parse("release.after = 1 hour").release().usedBefore(5000)).isEqualTo(1400);
+    }
+
+    @Test
+    void what_is_wrong_is_said() {
+        assertThatThrownBy(() -> parse("coppy.after = 1")).hasMessageContaining("coppy");
+        assertThatThrownBy(() -> parse("copy.affter = 1")).hasMessageContaining("copy.affter");
+        assertThatThrownBy(() -> parse("copy.after = soon")).hasMessageContaining("copy.after");
+        assertThatThrownBy(() -> parse("release.keep-free = 10")).hasMessageContaining("release.keep-free");
+        assertThatThrownBy(() -> parse("copy.size-min = many")).hasMessageContaining("many");
+    }
+}

@@ -1,0 +1,238 @@
+package dev.cairn.tier.store;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import dev.cairn.proto.CatalogueInode;
+import dev.cairn.tier.store.ObjectStore.Contents;
+import dev.cairn.tier.store.ObjectStore.Thaw;
+import dev.cairn.tier.store.StoreException.Kind;
+import dev.cairn.tier.store.StrictS3.Answer;
+import dev.cairn.tier.store.StrictS3.Stored;
+import java.io.IOException;
+import java.lang.foreign.MemorySegment;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/// The S3 client against a server that refuses what real ones refuse. Credentials come from a file, never from the default chain.
+@Timeout(120)
+@Tag("slow")
+class AnyStoreTest {
+    private static final Contents SMALL = Contents.of(new byte[] {1, 2, 3});
+    private static final String KEYS = "aws_access_key_id = test\naws_secret_access_key = test\n";
+
+    @TempDir
+    Path dir;
+    private StrictS3 server;
+    private S3Store store;
+
+    @BeforeEach
+    void begin() throws IOException {
+        System.setProperty("aws.disableEc2Metadata", "true");
+        server = new StrictS3();
+        System.setProperty("aws.endpointUrlSts", server.endpoint());
+        open("", KEYS);
+    }
+
+    private void open(String storageClass, String profile) throws IOException {
+        if (store != null) {
+            store.close();
+        }
+        var credentials = Files.writeString(dir.resolve("credentials"), "[default]\n" + profile);
+        store = new S3Store(Bucket.of("s3://archive", server.endpoint(), "us-east-1", storageClass, credentials.toString()));
+    }
+
+    @AfterEach
+    void end() {
+        server.close();
+        store.close();
+        System.clearProperty("aws.endpointUrlSts");
+    }
+
+    private static Contents large() {
+        return Contents.of(new byte[ObjectStore.PART_BYTES + 1]);
+    }
+
+    private byte[] tail(String key) throws StoreException {
+        var bytes = new byte[2];
+        store.read(key, 1, MemorySegment.ofArray(bytes));
+        return bytes;
+    }
+
+    private void refuse(String action, int status, String code) {
+        server.odd.put(action, _ -> Answer.error(status, code));
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"DELETE", "POST delete"})
+    void one_way_to_delete_is_enough_and_the_probe_leaves_nothing(String unknown) throws IOException {
+        refuse(unknown, 501, "NotImplemented");
+        assertThat(store.probe().works()).containsExactly("list", "write", "read", "overwrite", "upload in parts", "delete");
+        assertThat(server.objects).isEmpty();
+        assertThat(server.uploads).isEmpty();
+    }
+
+    @Test
+    void the_probe_says_what_costs_money() throws IOException {
+        open("DEEP_ARCHIVE", KEYS);
+        server.versioned = true;
+        assertThat(store.probe().warnings().toString()).contains("NoncurrentVersionExpiration", "180 days", "AbortIncomplete", "thaw");
+        assertThat(server.oldVersions).extracting(Stored::storageClass).containsOnly("STANDARD");
+    }
+
+    @Test
+    void the_probe_reads_lifecycle_rules() throws IOException {
+        server.versioned = true;
+        server.odd.put("GET lifecycle", _ -> Answer.ok("""
+                <Rules><Rule><ID>good</ID><Status>Enabled</Status><Filter/>
+                  <NoncurrentVersionExpiration><NoncurrentDays>9</NoncurrentDays></NoncurrentVersionExpiration>
+                  <AbortIncompleteMultipartUpload><DaysAfterInitiation>7</DaysAfterInitiation></AbortIncompleteMultipartUpload></Rule>
+                <Rule><ID>logs</ID><Status>Enabled</Status><Prefix>logs/</Prefix><Expiration><Days>1</Days></Expiration></Rule>
+                <Rule><ID>bad</ID><Status>Enabled</Status><Filter><Prefix>pa</Prefix></Filter><Expiration><Days>1</Days></Expiration></Rule>
+                </Rules>"""));
+        assertThat(store.probe().warnings()).singleElement().asString().contains("'bad' DELETES");
+    }
+
+    @Test
+    void the_probe_says_what_does_not_work() throws IOException {
+        refuse("POST delete", 403, "AccessDenied");
+        assertThat(store.probe().warnings().getFirst()).startsWith("cannot delete");
+        open("GLAZIER", KEYS);
+        assertThatThrownBy(store::probe).hasMessageContaining("no storage class GLAZIER");
+        server.odd.put("GET", request -> Answer.ok(server.objects.get(request.key()).contents()));
+        assertThatThrownBy(store::probe).hasMessageContainingAll("cannot read", "Range");
+        refuse("PUT", 403, "AccessDenied");
+        assertThatThrownBy(store::probe).hasMessageStartingWith("cannot write");
+        server.objects.put("catalogue/1/1", new Stored("", "STANDARD"));
+        assertThat(store.probe().warnings()).singleElement().asString().contains("You can restore");
+    }
+
+    @Test
+    void only_contents_are_cold_whatever_the_class_is_called() throws IOException {
+        open("TAPE", KEYS);
+        store.put("catalogue/1/large", large());
+        store.put("files/2/1.1.sums", SMALL);
+        store.put("files/2/1.1", SMALL);
+        assertThat(server.objects.values()).extracting(Stored::storageClass).containsExactly("STANDARD", "TAPE", "STANDARD");
+        assertThatThrownBy(() -> tail("files/2/1.1")).hasFieldOrPropertyWithValue("kind", Kind.COLD);
+        server.odd.put("POST restore", request -> {
+            // Another agent was faster.
+            server.usual(request);
+            return server.usual(request);
+        });
+        assertThat(List.of(store.thaw("files/2/1.1"), store.thaw("files/2/1.1"))).containsOnly(Thaw.COMING);
+        server.thaws.replaceAll((_, _) -> true);
+        assertThat(store.thaw("files/2/1.1")).isEqualTo(Thaw.READY);
+        assertThat(tail("files/2/1.1")).containsExactly(2, 3);
+    }
+
+    @Test
+    void a_cold_catalogue_thaws_all_at_once() throws IOException {
+        var catalogue = new Catalogue(store, "1");
+        for (int ino = 1; ino <= 3; ino++) {
+            catalogue.write(List.of(CatalogueInode.newBuilder().setIno(ino).setMode(0100600).build()));
+        }
+        server.objects.replaceAll((_, object) -> new Stored(object.contents(), "GLACIER"));
+        assertThatThrownBy(() -> CatalogueTree.read(catalogue, dir, (_, _) -> {})).hasMessageContaining("3 objects");
+        server.thaws.replaceAll((_, _) -> true);
+        try (var tree = CatalogueTree.read(catalogue, dir, (_, _) -> {})) {
+            assertThat(tree.size()).isEqualTo(3);
+            assertThat(dir).as("a kill leaves no scratch file").isDirectoryNotContaining("glob:**.tree");
+        }
+    }
+
+    @Test
+    void an_upload_survives_a_lost_answer_and_leaves_those_of_other_programs_alone() throws IOException {
+        server.uploads.put("files/holiday.mp4", new StrictS3.Upload("STANDARD", Map.of()));
+        server.uploads.put("files/7/1.1", new StrictS3.Upload("STANDARD", Map.of()));
+        server.odd.put("POST uploadId", request -> {
+            server.odd.clear();
+            server.usual(request);
+            return Answer.LOST;
+        });
+        store.put("files/2/1.1", large());
+        assertThat(store.size("files/2/1.1")).isEqualTo(ObjectStore.PART_BYTES + 1);
+        assertThat(server.uploads).containsOnlyKeys("files/holiday.mp4");
+        refuse("POST uploadId", 404, "NoSuchUpload");
+        assertThatThrownBy(() -> store.put("files/2/1.2", large())).hasMessageContaining("dropped an unfinished upload");
+    }
+
+    @Test
+    void a_key_that_the_server_was_too_busy_for_is_deleted_again() throws IOException {
+        store.put("a", SMALL);
+        server.odd.put("POST delete", _ -> {
+            server.odd.clear();
+            return Answer.ok("<DeleteResult><Error><Key>a</Key><Code>SlowDown</Code></Error></DeleteResult>");
+        });
+        store.delete(List.of("a"));
+        assertThat(server.objects).isEmpty();
+    }
+
+    @ParameterizedTest
+    @CsvSource({"301,PermanentRedirect,but in eu-west-1", "400,AuthorizationHeaderMalformed,but in eu-west-1", "507,Full,is full",
+        "404,XAdminUserNotFound,refuses the credentials", "404,NoSuchBucket,there is no bucket", "404,,check the endpoint"})
+    void trouble_of_the_bucket_is_named_and_is_never_a_lost_object(int status, String code, String message) {
+        var body = code == null ? "<html/>" : Answer.error(status, code).body();
+        for (var action : List.of("HEAD", "GET", "GET list-type")) {
+            server.odd.put(action, _ -> new Answer(status, body, Map.of("x-amz-bucket-region", "eu-west-1")));
+        }
+        assertThatThrownBy(() -> store.size("a")).hasMessageContaining(message);
+        assertThatThrownBy(() -> tail("a")).hasMessageContaining(message).matches(e -> ((StoreException) e).mayWorkLater());
+    }
+
+    @Test
+    void a_file_that_is_too_large_is_refused_before_it_is_read() {
+        assertThatThrownBy(() -> store.put("files/2/1.1", new Contents() {
+            @Override
+            public long size() {
+                return 20L << 40;
+            }
+
+            @Override
+            public void read(long offset, MemorySegment into) {
+                throw new AssertionError("read");
+            }
+        })).hasFieldOrPropertyWithValue("kind", Kind.TOO_LARGE);
+    }
+
+    @Test
+    void credentials_that_others_could_have_written_run_no_command() throws IOException {
+        var ran = dir.resolve("ran");
+        var helper = Files.writeString(dir.resolve("helper"), "touch " + ran);
+        for (var loose : new Path[] {dir.resolve("credentials"), helper}) {
+            open("", "credential_process = sh " + helper + "\n");
+            Files.setAttribute(loose, "unix:mode", 0666);
+            assertThatThrownBy(() -> store.size("a")).hasMessageContaining(loose + " is not trusted");
+            assertThat(ran).doesNotExist();
+            Files.setAttribute(loose, "unix:mode", 0600);
+        }
+        assertThatThrownBy(() -> store.size("a")).hasMessageContaining("without credentials");
+        assertThat(ran).exists();
+    }
+
+    @Test
+    void a_profile_may_assume_a_role() throws IOException {
+        open("", "role_arn = arn:aws:iam::123456789012:role/r\nregion = us-east-1\nsource_profile = base\n[base]\n" + KEYS);
+        refuse("POST", 403, "AccessDenied");
+        assertThatThrownBy(() -> store.size("a")).hasMessageContainingAll("without credentials", "403");
+        server.odd.put("POST", _ -> Answer.ok("""
+                <AssumeRoleResponse><AssumeRoleResult><Credentials><AccessKeyId>role</AccessKeyId><SecretAccessKey>s</SecretAccessKey>
+                <SessionToken>of-the-role</SessionToken><Expiration>2200-01-01T00:00:00Z</Expiration></Credentials>
+                </AssumeRoleResult></AssumeRoleResponse>"""));
+        server.odd.put("PUT", request ->
+                "of-the-role".equals(request.headers().get("x-amz-security-token")) ? server.usual(request) : Answer.error(403, "Denied"));
+        store.put("a", SMALL);
+        assertThat(tail("a")).containsExactly(2, 3);
+    }
+}
