@@ -12,6 +12,7 @@ import dev.cairn.filesystem.values.Time;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Tx;
 import java.util.Arrays;
@@ -28,15 +29,15 @@ public final class Attributes {
     private static final long BLOCK = Sizes.BLOCK_BYTES;
 
     /// As [#get], for a caller that is told the data_version: the operation is answered only when that version is committed.
-    public static Inode getWithVersion(Tx tx, long ino) {
+    public static Inode getWithVersion(ReadTx tx, long ino) {
         var inode = get(tx, ino);
         Inodes.publishVersion(tx, inode);
         return inode;
     }
 
     /// ESTALE when there is no such inode (any more): numbers are never used again.
-    public static Inode get(Tx tx, long ino) {
-        tx.lockInode(ino, LockMode.READ);
+    public static Inode get(ReadTx tx, long ino) {
+        tx.lockToRead(ino);
         return Inodes.load(tx, ino);
     }
 
@@ -108,11 +109,11 @@ public final class Attributes {
     }
 
     /// As seen from a file: where its project has a limit, that is all there is.
-    public static SpaceReport space(Tx tx, long ino) {
+    public static SpaceReport space(ReadTx tx, long ino) {
         var space = tx.space();
         // The inode's lock may be another machine's.
         if (!tx.hasLimits()) return space;
-        tx.lockInode(ino, LockMode.READ);
+        tx.lockToRead(ino);
         var inode = Inodes.loadOrNull(tx, ino);
         var limited = inode == null ? null : tx.limited(new Total(Kind.PROJECT, inode.project));
         if (limited == null || limited.getLimits().getHardBlocks() == 0) return space;
@@ -131,7 +132,7 @@ public final class Attributes {
     ///
     /// Reading from the kernel's cache is not seen: access times tell when something was last asked for, not each use.
     public static boolean accessDue(Tx tx, long ino, long nowSeconds) {
-        tx.lockInode(ino, LockMode.READ);
+        tx.lockToRead(ino);
         var inode = Inodes.loadOrNull(tx, ino);
         return inode != null && accessDue(inode, nowSeconds)
                 && (tx.holdsToWrite(ino) || nowSeconds - inode.atimeSec >= ACCESS_SHARED_SECONDS)

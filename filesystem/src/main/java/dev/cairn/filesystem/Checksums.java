@@ -3,6 +3,7 @@ package dev.cairn.filesystem;
 import dev.cairn.block.Formats;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Items;
 import java.lang.invoke.MethodHandles;
@@ -54,16 +55,16 @@ public final class Checksums {
         return sum == NONE ? BLOCK : (int) (sum >>> 32);
     }
 
-    public static boolean areKept(Tx tx) {
+    public static boolean areKept(ReadTx tx) {
         return tx.format() >= Formats.V3;
     }
 
-    public static long get(Tx tx, long ino, long block) {
+    public static long get(ReadTx tx, long ino, long block) {
         return get(tx, ino, block, block + 1)[0];
     }
 
     /// The sums of the blocks from `first` up to `end`.
-    public static long[] get(Tx tx, long ino, long first, long end) {
+    public static long[] get(ReadTx tx, long ino, long first, long end) {
         var sums = new long[Math.toIntExact(end - first)];
         for (long group = first / GROUP_BLOCKS; areKept(tx) && group * GROUP_BLOCKS < end; group++) {
             byte[] value = tx.get(Keys.checksums(ino, group));

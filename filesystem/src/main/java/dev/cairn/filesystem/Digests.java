@@ -6,6 +6,7 @@ import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
@@ -30,7 +31,7 @@ public final class Digests {
     private Digests() {}
 
     /// Null when the volume does not know the SHA-256 of the current contents. The caller has locked the inode.
-    public static byte[] known(Tx tx, Inode inode) {
+    public static byte[] known(ReadTx tx, Inode inode) {
         byte[] value = stored(tx, inode.ino);
         if (value != null && value.length > 0 && dataVersion(inode.ino, value) == inode.dataVersion) {
             return Arrays.copyOfRange(value, SHA256_AT, BYTES);
@@ -60,7 +61,7 @@ public final class Digests {
     }
 
     /// A digest can be computed again, so its loss must not keep a file from being scrubbed or deleted.
-    private static byte[] stored(Tx tx, long ino) {
+    private static byte[] stored(ReadTx tx, long ino) {
         try {
             return tx.get(Keys.digest(ino));
         } catch (Errno.Failure lost) {

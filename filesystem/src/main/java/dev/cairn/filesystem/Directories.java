@@ -7,7 +7,7 @@ import static dev.cairn.transaction.Errno.ENOENT;
 
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Items;
 import dev.cairn.transaction.items.Key;
@@ -141,9 +141,9 @@ public final class Directories {
     /// within the directory, or replaced, keeps its place.
     /// @param plus  with inodes
     /// @param limit about how many entries the sink has room for: how many are fetched together
-    public static void readdir(Tx tx, long dir, long after, boolean plus, int limit, DirectorySink sink) {
+    public static void readdir(ReadTx tx, long dir, long after, boolean plus, int limit, DirectorySink sink) {
         if (after < 0) throw EINVAL.failure();
-        tx.lockInode(dir, LockMode.READ);
+        tx.lockToRead(dir);
         Inodes.requireDirectory(tx, dir);
         if (after < 1 && !sink.entry(dir, DT_DIR, 1, DOT, null)) return;
         if (after < 2) {
@@ -155,7 +155,7 @@ public final class Directories {
         if (names.mayLackNames()) sink.namesLost();
     }
 
-    private static void deliver(Tx tx, Names names, boolean plus, int limit, DirectorySink sink) {
+    private static void deliver(ReadTx tx, Names names, boolean plus, int limit, DirectorySink sink) {
         if (!plus) {
             for (Entry entry; (entry = names.next()) != null; )
                 if (!sink.entry(entry.ino(), entry.type(), entry.pos(), entry.name(), null)) return;
@@ -169,7 +169,7 @@ public final class Directories {
             for (Entry entry; batch.size() < batchMax && (entry = names.next()) != null; ) batch.add(entry);
             more = batch.size() == batchMax;
             for (var entry : batch) {
-                tx.lockInode(entry.ino(), LockMode.READ);
+                tx.lockToRead(entry.ino());
                 tx.want(Keys.inode(entry.ino()));
             }
             for (var entry : batch) {

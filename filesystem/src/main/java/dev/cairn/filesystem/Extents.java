@@ -1,6 +1,7 @@
 package dev.cairn.filesystem;
 
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Cursor;
 import dev.cairn.transaction.items.Key;
@@ -67,7 +68,7 @@ public final class Extents {
         private final Cursor cursor;
         private long seen = -1;
 
-        public Walk(Tx tx, Inode inode, long block) {
+        public Walk(ReadTx tx, Inode inode, long block) {
             cursor = inode.extents == 0 || block >= inode.extentsEnd ? null
                     : tx.scan(Keys.extent(inode.ino, block), Keys.extent(inode.ino, inode.extentsEnd - 1));
         }
@@ -90,7 +91,7 @@ public final class Extents {
     }
 
     /// The first extent that ends at `block` or after it, or null.
-    public static Mapping atOrAfter(Tx tx, Inode inode, long block) {
+    public static Mapping atOrAfter(ReadTx tx, Inode inode, long block) {
         return new Walk(tx, inode, block).next();
     }
 
@@ -102,7 +103,7 @@ public final class Extents {
     }
 
     /// The extent that covers `block`, or null in a hole.
-    public static Mapping at(Tx tx, Inode inode, long block) {
+    public static Mapping at(ReadTx tx, Inode inode, long block) {
         var mapping = atOrAfter(tx, inode, block);
         return mapping != null && mapping.first() <= block ? mapping : null;
     }

@@ -9,6 +9,7 @@ import static dev.cairn.transaction.Errno.ESTALE;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Items;
 
@@ -37,7 +38,7 @@ public final class Inodes {
         return value == null ? null : Inode.decode(ino, value);
     }
 
-    public static Inode loadRegular(Tx tx, long ino) {
+    public static Inode loadRegular(ReadTx tx, long ino) {
         var inode = load(tx, ino);
         if (inode.isDirectory()) throw EISDIR.failure();
         if (!inode.isRegular()) throw EINVAL.failure();
@@ -51,7 +52,7 @@ public final class Inodes {
     }
 
     /// That there is such a directory, for who needs nothing of its inode.
-    public static void requireDirectory(Tx tx, long ino) {
+    public static void requireDirectory(ReadTx tx, long ino) {
         byte[] value = tx.get(Keys.inode(ino));
         if (value == null) throw ESTALE.failure();
         if (!Inode.isDirectory(ino, value)) throw ENOTDIR.failure();
@@ -148,7 +149,7 @@ public final class Inodes {
 
     /// The operation tells its caller the file's data_version, so it is answered only when that version is committed. After a crash the
     /// count goes on from the committed version, and would give an uncommitted one to other contents. Version 0 is always an empty file.
-    public static void publishVersion(Tx tx, Inode inode) {
+    public static void publishVersion(ReadTx tx, Inode inode) {
         if (inode.dataVersion > 0) tx.answerAfterCommit(inode.dataSeq);
     }
 

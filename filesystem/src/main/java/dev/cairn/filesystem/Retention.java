@@ -4,6 +4,7 @@ import static dev.cairn.transaction.Errno.EPERM;
 import static dev.cairn.transaction.Errno.EXDEV;
 
 import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import java.util.Arrays;
 
@@ -19,7 +20,7 @@ public final class Retention {
     public static final long WITHOUT_END = Long.MAX_VALUE;
     static final long SETTLES_SECONDS = 3600;
 
-    public static boolean holds(Tx tx, Inode inode) {
+    public static boolean holds(ReadTx tx, Inode inode) {
         if (inode.retainedUntil == 0) return false;
         long now = tx.volumeSeconds();
         return now < inode.retainedUntil && ((inode.flags & Inode.SETTLING) == 0

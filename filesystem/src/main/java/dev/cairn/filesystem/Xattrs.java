@@ -14,6 +14,7 @@ import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Cursor;
 import dev.cairn.transaction.items.Item;
@@ -84,7 +85,7 @@ public final class Xattrs {
         return name.length >= prefix.length && Arrays.mismatch(name, 0, prefix.length, prefix, 0, prefix.length) < 0;
     }
 
-    private static Location find(Tx tx, Inode inode, byte[] name) {
+    private static Location find(ReadTx tx, Inode inode, byte[] name) {
         if (inode.xattrs == 0) return null;
         long ino = inode.ino;
         long hash = NameHash.of(name);
@@ -112,7 +113,7 @@ public final class Xattrs {
         return (bytes + PART_BYTES - 1) / PART_BYTES;
     }
 
-    private static byte[] whole(Tx tx, long ino, Location place) {
+    private static byte[] whole(ReadTx tx, long ino, Location place) {
         int total = bytes(place.head);
         for (int part = 1; part < parts(total); part++) tx.want(Keys.xattr(ino, place.hash, place.n, part));
         byte[] all = Arrays.copyOf(place.head, total);
@@ -140,9 +141,9 @@ public final class Xattrs {
     }
 
     /// ENODATA; the size check against the caller's buffer (ERANGE) is the bridge's.
-    public static byte[] get(Tx tx, long ino, byte[] name) {
+    public static byte[] get(ReadTx tx, long ino, byte[] name) {
         check(name);
-        tx.lockInode(ino, LockMode.READ);
+        tx.lockToRead(ino);
         byte[] value = valueOrNull(tx, Inodes.load(tx, ino), name);
         if (value == null) throw ENODATA.failure();
         return value;
@@ -271,14 +272,14 @@ public final class Xattrs {
     }
 
     /// The value of an attribute, or null when there is none.
-    public static byte[] valueOrNull(Tx tx, Inode inode, byte[] name) {
+    public static byte[] valueOrNull(ReadTx tx, Inode inode, byte[] name) {
         var place = find(tx, inode, name);
         if (place == null) return null;
         byte[] all = whole(tx, inode.ino, place);
         return Arrays.copyOfRange(all, NAME_AT + name.length, all.length);
     }
 
-    public static boolean hasCapability(Tx tx, Inode inode) {
+    public static boolean hasCapability(ReadTx tx, Inode inode) {
         return find(tx, inode, CAPABILITY) != null;
     }
 
@@ -348,8 +349,8 @@ public final class Xattrs {
     }
 
     /// The names, each followed by a NUL: those that are tagged `hide.`, or the others.
-    public static byte[] list(Tx tx, long ino, boolean hidden) {
-        tx.lockInode(ino, LockMode.READ);
+    public static byte[] list(ReadTx tx, long ino, boolean hidden) {
+        tx.lockToRead(ino);
         var names = new ByteArrayOutputStream();
         for (var row : select(tx, Inodes.load(tx, ino), 0, NAMES_MAX, hidden ? HIDDEN_NAMES : VISIBLE_NAMES)) {
             names.writeBytes(row.picked());

@@ -35,6 +35,7 @@ import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Totals;
 import dev.cairn.transaction.Tx;
@@ -43,6 +44,7 @@ import dev.cairn.transaction.items.Item;
 import dev.cairn.transaction.items.Key;
 import dev.cairn.transaction.items.NotReady;
 import dev.cairn.transaction.run.InlineRun;
+import dev.cairn.transaction.run.RunSet;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;
@@ -612,6 +614,46 @@ public final class MemoryVolume {
                 }
             }
             throw Errno.ENOSPC.failure();
+        }
+
+        @Override
+        public Extent reserveData(long count, long goal, long lead, long room) {
+            return reserveData(count, goal);
+        }
+
+        /// There is no overwrite reserve here, and so there are no scratch blocks.
+        @Override
+        public Extent reserveReplacement(long count, long goal) {
+            try {
+                return reserveData(count, goal);
+            } catch (Errno.Failure full) {
+                return null;
+            }
+        }
+
+        @Override
+        public void useScratchBlocks() {}
+
+        @Override
+        public RuntimeException lackOfData() {
+            return Errno.ENOSPC.failure();
+        }
+
+        @Override
+        public boolean maySplitExtent() {
+            return !metadataScarce;
+        }
+
+        /// Nobody waits here, for contents or for a commit.
+        @Override
+        public void contentsCame(long ino, long block, long count) {}
+
+        @Override
+        public void answerAfterCommit(long transactionSeq) {}
+
+        @Override
+        public ReadTx snapshot(RunSet runs, long snapshotSeq) {
+            throw Errno.EOPNOTSUPP.failure();
         }
 
         private boolean taken(int block) {

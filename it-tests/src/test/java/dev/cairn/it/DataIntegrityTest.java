@@ -9,6 +9,7 @@ import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.Logger;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.Formats;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.filesystem.Attributes;
@@ -23,21 +24,19 @@ import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.SetAttr;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.proto.Manifest;
+import dev.cairn.proto.SpaceReport;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.CommittedItems;
-import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.ReadTx;
+import dev.cairn.transaction.SnapshotTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Item;
-import dev.cairn.transaction.items.Items;
 import dev.cairn.transaction.items.Key;
 import dev.cairn.transaction.mount.Operation.Hold;
 import dev.cairn.transaction.run.BlockCache;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
-import java.lang.reflect.InvocationHandler;
-import java.lang.reflect.InvocationTargetException;
-import java.lang.reflect.Proxy;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -92,27 +91,13 @@ class DataIntegrityTest {
         return state.manifest();
     }
 
-    private record Pinned(BlockDevice device) implements DataPin {
-        @Override
-        public void release() {}
-    }
-
     /// What a new mount of these devices reads, without the second that it takes to start one.
-    private static Tx reader(Manifest manifest, BlockDevice metadata, BlockDevice data) {
+    private static ReadTx reader(Manifest manifest, BlockDevice metadata, BlockDevice data) {
         var items = new CommittedItems(manifest, metadata, SimulatedVolume.FSID, 4 << 20);
-        return (Tx) Proxy.newProxyInstance(Tx.class.getClassLoader(), new Class<?>[] {Tx.class}, (tx, method, arguments) -> {
-            if (method.getName().equals("lockInode")) return null;
-            if (method.getName().equals("pinData")) return new Pinned(data);
-            if (method.getDeclaringClass() != Items.class) return InvocationHandler.invokeDefault(tx, method, arguments);
-            try {
-                return method.invoke(items, arguments);
-            } catch (InvocationTargetException e) {
-                throw e.getCause();
-            }
-        });
+        return new SnapshotTx(items, 0, data, SpaceReport.getDefaultInstance(), 0, Formats.NEWEST);
     }
 
-    private byte[] read(Tx tx) throws DeviceException {
+    private byte[] read(ReadTx tx) throws DeviceException {
         var plan = new DataPlan();
         FileData.planRead(tx, file, 0, buffer.byteSize(), plan);
         DataIo.read(plan, buffer);

@@ -16,7 +16,7 @@ import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Offline;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.ReadTx;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
@@ -42,7 +42,7 @@ record FileView(long dir, String name, long ino, int type, String attributes, St
     private static final int BLOCK = Sizes.BLOCK_BYTES;
 
     /// Every name of a directory that its listing shows, in a form that is the same in every attempt.
-    static List<FileView> list(Tx tx, long dir) {
+    static List<FileView> list(ReadTx tx, long dir) {
         var listed = new ArrayList<FileView>();
         orNull(() -> {
             Directories.readdir(tx, dir, 2, false, 1000,
@@ -70,7 +70,7 @@ record FileView(long dir, String name, long ino, int type, String attributes, St
         return dir + "/" + name;
     }
 
-    private FileView look(Tx tx) {
+    private FileView look(ReadTx tx) {
         Inode inode = orNull(() -> Namespace.lookup(tx, dir, name.getBytes(UTF_8)));
         if (inode == null) {
             return this;
@@ -81,7 +81,7 @@ record FileView(long dir, String name, long ino, int type, String attributes, St
         return new FileView(dir, name, ino, type, stat, orNull(() -> xattrs(tx, inode)), orNull(() -> blocks(tx, inode)));
     }
 
-    private static String xattrs(Tx tx, Inode inode) {
+    private static String xattrs(ReadTx tx, Inode inode) {
         var all = new TreeMap<String, Integer>();
         for (boolean hidden : inode.xattrs == 0 ? new boolean[0] : new boolean[] {false, true}) {
             for (String each : new String(Xattrs.list(tx, inode.ino, hidden), ISO_8859_1).split("\0")) {
@@ -93,7 +93,7 @@ record FileView(long dir, String name, long ino, int type, String attributes, St
         return all.toString();
     }
 
-    private static String blocks(Tx tx, Inode inode) {
+    private static String blocks(ReadTx tx, Inode inode) {
         if (!inode.isRegular()) {
             return inode.isSymlink() ? new String(Namespace.readlink(tx, inode.ino), UTF_8) : "";
         }
@@ -107,7 +107,7 @@ record FileView(long dir, String name, long ino, int type, String attributes, St
     }
 
     /// A file's bytes, with [#EIO] and [#OFFLINE] where there are none.
-    static int[] bytes(Tx tx, long ino) {
+    static int[] bytes(ReadTx tx, long ino) {
         int[] bytes = new int[(int) Attributes.get(tx, ino).size];
         try (Arena arena = Arena.ofConfined()) {
             MemorySegment block = arena.allocate(BLOCK, BLOCK);

@@ -25,8 +25,8 @@ import dev.cairn.quorum.server.RecordedState;
 import dev.cairn.quorum.state.Runs;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.SnapshotTx;
-import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation.Hold;
 import java.io.IOException;
 import java.lang.foreign.Arena;
@@ -61,7 +61,7 @@ class RepairRoundsTest {
 
     private static UsedVolume used;
     private static ServerState sound;
-    private static Tx before;
+    private static ReadTx before;
     private static int traceless;
     private static Map<String, FileView> files;
     private static Map<String, FileView> filesOfSnapshot;
@@ -95,11 +95,11 @@ class RepairRoundsTest {
         files = filesOfSnapshot = null;
     }
 
-    private static Tx view(ServerState state, Manifest manifest, BlockDevice metadata) {
-        return new SnapshotTx(new StoredRuns(metadata, FSID).items(manifest), 0, used.data(), state.report(), 0);
+    private static ReadTx view(ServerState state, Manifest manifest, BlockDevice metadata) {
+        return new SnapshotTx(new StoredRuns(metadata, FSID).items(manifest), 0, used.data(), state.report(), 0, state.format());
     }
 
-    private static Map<String, FileView> walk(Tx tx) {
+    private static Map<String, FileView> walk(ReadTx tx) {
         return FileView.walk(dir -> FileView.list(tx, dir), Inode.ROOT_INO);
     }
 
@@ -257,7 +257,7 @@ class RepairRoundsTest {
         }
         assertRepaired(repaired, metadata, named);
         if (withSnapshot) {
-            Tx snapshot = view(repaired, repaired.snapshots().manifest(2), metadata);
+            ReadTx snapshot = view(repaired, repaired.snapshots().manifest(2), metadata);
             Map<String, FileView> found = walk(snapshot);
             assertNothingWrong(found, filesOfSnapshot);
             for (FileView file : found.values()) {
@@ -274,7 +274,7 @@ class RepairRoundsTest {
 
     private static void assertRepaired(ServerState repaired, BlockDevice metadata, Map<Long, AffectedFile> named) {
         assertThat(CheckedVolume.of(repaired, metadata).getProblemsList()).isEmpty();
-        Tx after = view(repaired, repaired.manifest(), metadata);
+        ReadTx after = view(repaired, repaired.manifest(), metadata);
         Map<String, FileView> found = walk(after);
         files.forEach((key, was) -> {
             AffectedFile report = named.get(was.ino());
@@ -308,7 +308,7 @@ class RepairRoundsTest {
     }
 
     /// Of a file that has lost something.
-    private static void assertNothingWrong(long ino, Tx after, AffectedFile report) {
+    private static void assertNothingWrong(long ino, ReadTx after, AffectedFile report) {
         Inode was = Attributes.get(before, ino);
         Inode now = Attributes.get(after, ino);
         assertThat(now.uid == was.uid ? now.mode & ~was.mode : now.isSymlink() ? 0 : now.mode & 077).as("opened: %s", report).isZero();

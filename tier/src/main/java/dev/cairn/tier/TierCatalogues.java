@@ -20,7 +20,7 @@ import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.S3Store;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.ReadTx;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -42,7 +42,7 @@ public final class TierCatalogues implements AutoCloseable {
     private static final int POLICY_BYTES_MAX = 1 << 20;
     private static final Pattern IDENTITY = Pattern.compile("identity\\.([a-z0-9-]+)\\.([0-9]{1,3})");
 
-    private final Tx volume;
+    private final ReadTx volume;
     private final long fsid;
     private final Path scratch;
     private final Consumer<String> progress;
@@ -52,7 +52,7 @@ public final class TierCatalogues implements AutoCloseable {
 
     /// @param volume      has the tiers' policies
     /// @param unreachable hears of each tier whose catalogue cannot be read, and may throw
-    public TierCatalogues(Tx volume, long fsid, Path scratch, Consumer<String> progress, BiConsumer<String, IOException> unreachable) {
+    public TierCatalogues(ReadTx volume, long fsid, Path scratch, Consumer<String> progress, BiConsumer<String, IOException> unreachable) {
         this.volume = volume;
         this.fsid = fsid;
         this.scratch = scratch;

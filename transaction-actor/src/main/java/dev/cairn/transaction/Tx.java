@@ -1,11 +1,8 @@
 package dev.cairn.transaction;
 
 import dev.cairn.block.Extent;
-import dev.cairn.block.Formats;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
-import dev.cairn.proto.TotalCounts;
-import dev.cairn.transaction.items.Items;
 import dev.cairn.transaction.items.Key;
 import dev.cairn.transaction.run.RunSet;
 
@@ -13,26 +10,25 @@ import dev.cairn.transaction.run.RunSet;
 /// One thread, one attempt. Any method may throw [NotReady]; then the attempt leaves no trace and is made again later.
 ///
 /// Locks come first: an operation takes the locks it needs, in ascending order of inode group, before it reads.
-public interface Tx extends Items {
+public interface Tx extends ReadTx {
     // ---- locks
 
     /// The lock on the inode group of `ino`: everything that is keyed by the inode or names it, its data, its index items and its
     /// place among the orphans included.
     void lockInode(long ino, LockMode mode);
 
-    /// Whether [#lockInode] for writing would ask nobody. Always so where there is one mount alone.
-    default boolean holdsToWrite(long ino) {
-        return true;
+    @Override
+    default void lockToRead(long ino) {
+        lockInode(ino, LockMode.READ);
     }
+
+    /// Whether [#lockInode] for writing would ask nobody. Always so where there is one mount alone.
+    boolean holdsToWrite(long ino);
 
     /// The right to move directories, of which only one in the volume moves at a time.
     void lockRename();
 
     // ---- items
-
-    /// Says that `key` will be asked for: what is missing for it is fetched together with whatever else the attempt turns
-    /// out to lack, instead of one restart for each. Never throws, never waits, and costs nothing while nothing is missing.
-    void want(Key key);
 
     /// The array becomes the item's; the caller does not change it any more. At most [Item#VALUE_BYTES_MAX] bytes.
     void put(Key key, byte[] value);
@@ -49,22 +45,8 @@ public interface Tx extends Items {
     /// The seq of the open transaction. meta_seq and data_seq of what is changed now.
     long seq();
 
-    /// Holds the operation's answer back until the transaction with this seq is committed; the answer is EIO if that fails. It is for
-    /// results that a crash must not take back. A view without uncommitted changes has nothing to wait for.
-    default void answerAfterCommit(long seq) {}
-
-    /// The horizon of walk-inodes: whatever was done before the operation began has at most this seq and is committed, on every
-    /// mount, and nothing will be written at or below it any more.
-    long horizon();
-
-    /// All that is committed, on every mount up to the [#horizon] when that has been asked before: for a long look at the volume by a thread
-    /// that may wait, after the attempt. It takes no locks and holds up nobody, and what it shows is not lost with any mount.
-    CommittedItems committed();
-
     /// The volume as a snapshot with this manifest has it, for use after the attempt: see [SnapshotTx].
-    default Tx snapshot(RunSet runs, long seq) {
-        throw Errno.EOPNOTSUPP.failure();
-    }
+    ReadTx snapshot(RunSet runs, long seq);
 
     /// The first number of a fresh group of 1024 inode numbers. This mount holds the group's lock to write, and nobody has to be
     /// asked for it.
@@ -81,27 +63,8 @@ public interface Tx extends Items {
     /// EDQUOT when so many blocks more would go beyond a hard limit.
     void requireRoom(Total total, long blocks);
 
-    /// Whether any total has limits.
-    boolean hasLimits();
-
-    /// A total with its limits, as it is now; null when it has none.
-    TotalCounts limited(Total total);
-
-    /// The time that the server goes by, in seconds since 1970: the same on all mounts, to some seconds.
-    default long volumeSeconds() {
-        return 0;
-    }
-
-    /// The volume's format, see [Formats]. It can rise between two operations, and never falls. A mount learns of a rise before it
-    /// gets a lock under which another mount has used the new format.
-    default int format() {
-        return Formats.NEWEST;
-    }
-
     /// Whether not even root may shorten a retention.
-    default boolean compliance() {
-        return false;
-    }
+    boolean compliance();
 
     /// What the server answers. One question in an operation.
     ServerReply ask(ServerRequest.Builder question);
@@ -114,9 +77,7 @@ public interface Tx extends Items {
     boolean metadataScarce();
 
     /// Whether an overwrite or a punch may split one more extent. While metadata is scarce only a limited number may.
-    default boolean maySplitExtent() {
-        return !metadataScarce();
-    }
+    boolean maySplitExtent();
 
     // ---- data blocks (4 KiB)
 
@@ -129,37 +90,24 @@ public interface Tx extends Items {
 
     /// The same, for a file that has more to come: if possible, `room` blocks behind these, and `lead` before them when they
     /// are in a new place, are kept from other files for a while. Nothing has to be given back.
-    default Extent reserveData(long count, long goal, long lead, long room) {
-        return reserveData(count, goal);
-    }
+    Extent reserveData(long count, long goal, long lead, long room);
 
     /// As [#reserveData], for blocks that take the place of as many others. These may come from the overwrite reserve, so a full volume
     /// has them too. Null instead of ENOSPC.
-    default Extent reserveReplacement(long count, long goal) {
-        try {
-            return reserveData(count, goal);
-        } catch (Errno.Failure failure) {
-            if (failure.errno() != Errno.ENOSPC) throw failure;
-            return null;
-        }
-    }
+    Extent reserveReplacement(long count, long goal);
 
     /// From here on this attempt's replacements may take the last blocks of the reserve, which are held back while there are snapshots.
     /// The caller knows that no snapshot needs the replaced blocks, so that the reserve gets as many again.
-    default void useScratchBlocks() {}
+    void useScratchBlocks();
 
     /// What an attempt throws when it cannot get on with the blocks that it got: [NotReady] when more will come, else ENOSPC.
-    default RuntimeException lackOfData() {
-        return Errno.ENOSPC.failure();
-    }
+    RuntimeException lackOfData();
 
     /// Notes that a file has become shorter, for [#hasUncommittedCut].
-    default void cut(long ino) {}
+    void cut(long ino);
 
     /// Whether a crash could bring back bytes behind the end of a file. Format 2 has no checksums that would tell.
-    default boolean hasUncommittedCut(long ino) {
-        return true;
-    }
+    boolean hasUncommittedCut(long ino);
 
     /// Reserved blocks are referred to by items of this transaction from now on.
     void referData(Extent reserved);
@@ -173,7 +121,7 @@ public interface Tx extends Items {
 
     /// Blocks of a file are no longer offline, whatever has become of them: who waits for their contents looks again when the
     /// operation has ended.
-    default void contentsCame(long ino, long block, long count) {}
+    void contentsCame(long ino, long block, long count);
 
     /// Keeps all that the operation has looked up as it is until released, for the I/O that follows: blocks that are freed from
     /// now on stay out of other hands, and the locks stay with this mount. Take it as the last step of an attempt, when nothing
@@ -183,6 +131,8 @@ public interface Tx extends Items {
     ///                      always let in ([Operation#pin]); 0 for a read, which has none
     DataPin pinData(int itemsOfFinish);
 
-    /// What statfs answers: totals, free (reserve subtracted), inode count; as of the last grant and what was used since.
-    dev.cairn.proto.SpaceReport space();
+    @Override
+    default DataPin pinToRead() {
+        return pinData(0);
+    }
 }

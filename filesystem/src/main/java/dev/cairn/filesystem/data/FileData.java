@@ -12,7 +12,7 @@ import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 
 /// Finds the contents of a file on the device: for reads, copies and lseek. [Writes] changes them.
@@ -24,9 +24,9 @@ public final class FileData {
     // ---- reading
 
     /// Resolves a read: clipped at the end of the file, zeros for holes. EISDIR, EINVAL for what has no data.
-    public static void planRead(Tx tx, long ino, long offset, long length, DataPlan plan) {
+    public static void planRead(ReadTx tx, long ino, long offset, long length, DataPlan plan) {
         if (offset < 0 || length < 0) throw EINVAL.failure();
-        tx.lockInode(ino, LockMode.READ);
+        tx.lockToRead(ino);
         var inode = Inodes.loadRegular(tx, ino);
         plan.reset(DataPlan.Kind.READ, inode, offset);
         if (offset >= inode.size || length == 0) return;
@@ -40,7 +40,7 @@ public final class FileData {
         }
         if (plan.stored.isEmpty()) return;
         plan.sums = Checksums.get(tx, ino, first, end);
-        plan.pin(tx.pinData(0));
+        plan.pin(tx.pinToRead());
     }
 
     /// Null when the volume is full.
@@ -61,9 +61,9 @@ public final class FileData {
     /// The next stretch of a copy from `offset` on: a plan to read up to `bytesMax` bytes of data; or, without segments, a
     /// hole of [DataPlan#bytes] bytes, for [Allocation#planZero] and [Allocation#copyHole] at the other end; or no bytes at the end of the
     /// file.
-    public static void planCopy(Tx tx, long ino, long offset, long length, long bytesMax, DataPlan plan) {
+    public static void planCopy(ReadTx tx, long ino, long offset, long length, long bytesMax, DataPlan plan) {
         if (offset < 0 || length < 0) throw EINVAL.failure();
-        tx.lockInode(ino, LockMode.READ);
+        tx.lockToRead(ino);
         var inode = Inodes.loadRegular(tx, ino);
         plan.reset(DataPlan.Kind.READ, inode, offset);
         if (offset >= inode.size || length == 0) return;
@@ -85,9 +85,9 @@ public final class FileData {
     // ---- lseek
 
     /// @param whence [Flags#SEEK_DATA] or [Flags#SEEK_HOLE]. ENXIO beyond the end.
-    public static long lseek(Tx tx, long ino, long offset, int whence) {
+    public static long lseek(ReadTx tx, long ino, long offset, int whence) {
         if (whence != Flags.SEEK_DATA && whence != Flags.SEEK_HOLE) throw EINVAL.failure();
-        tx.lockInode(ino, LockMode.READ);
+        tx.lockToRead(ino);
         var inode = Inodes.loadRegular(tx, ino);
         if (offset < 0 || offset >= inode.size) throw ENXIO.failure();
         var walk = new Extents.Walk(tx, inode, offset / BLOCK);
@@ -116,8 +116,8 @@ public final class FileData {
     }
 
     /// Delivers a file's extents, in blocks, from the one that covers or follows `firstBlock`.
-    public static void mapExtents(Tx tx, long ino, long firstBlock, ExtentSink sink) {
-        tx.lockInode(ino, LockMode.READ);
+    public static void mapExtents(ReadTx tx, long ino, long firstBlock, ExtentSink sink) {
+        tx.lockToRead(ino);
         var inode = Inodes.loadRegular(tx, ino);
         if (firstBlock < 0 || firstBlock > Extents.BLOCKS_MAX) throw EINVAL.failure();
         var walk = new Extents.Walk(tx, inode, firstBlock);

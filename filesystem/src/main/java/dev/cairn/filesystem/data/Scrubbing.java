@@ -11,6 +11,7 @@ import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Items;
 import java.lang.foreign.MemorySegment;
@@ -47,8 +48,8 @@ public final class Scrubbing {
     }
 
     /// Plans a read past the page cache of the next consecutive online blocks from `offset` on. No bytes when there are none.
-    public static Inode planNext(Tx tx, long ino, long offset, int bytesMax, DataPlan plan) {
-        tx.lockInode(ino, LockMode.READ);
+    public static Inode planNext(ReadTx tx, long ino, long offset, int bytesMax, DataPlan plan) {
+        tx.lockToRead(ino);
         var inode = Inodes.loadRegular(tx, ino);
         var walk = new Extents.Walk(tx, inode, Extents.blocks(offset));
         var mapping = walk.next();
@@ -65,8 +66,8 @@ public final class Scrubbing {
     }
 
     /// Whether `other` has the blocks of a read in the same place of the same file.
-    public static boolean shares(Tx other, DataPlan read) {
-        other.lockInode(read.ino, LockMode.READ);
+    public static boolean shares(ReadTx other, DataPlan read) {
+        other.lockToRead(read.ino);
         var inode = Inodes.loadOrNull(other, read.ino);
         return inode != null && inode.size >= read.end() && read.stored.stream().allMatch(part -> {
             var there = Extents.at(other, inode, part.first());
@@ -128,8 +129,8 @@ public final class Scrubbing {
     }
 
     /// The attributes `cairn.hide.copy.TIER` of a file, the newest copy first.
-    public static List<Xattrs.Note> copies(Tx tx, Inode inode) {
-        tx.lockInode(inode.ino, LockMode.READ);
+    public static List<Xattrs.Note> copies(ReadTx tx, Inode inode) {
+        tx.lockToRead(inode.ino);
         return Xattrs.notes(tx, inode).stream().filter(note -> CopyNote.isNamed(note.name()) && CopyNote.of(note.value()) != null)
                 .sorted(Comparator.comparingLong(note -> -CopyNote.of(note.value()).version()))
                 .map(note -> new Xattrs.Note(note.name(), note.value())).toList();

@@ -3,7 +3,7 @@ package dev.cairn.filesystem.data;
 import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Mapping;
-import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.ReadTx;
 import java.util.ArrayList;
 import java.util.List;
 
@@ -12,7 +12,7 @@ public final class SharedBlocks {
     private SharedBlocks() {}
 
     /// The parts of a live extent that the snapshot has in the same place, with the flags that they have there.
-    public static List<Mapping> of(Tx snapshot, long ino, Mapping live) {
+    public static List<Mapping> of(ReadTx snapshot, long ino, Mapping live) {
         var shared = new ArrayList<Mapping>();
         var inode = Inodes.loadOrNull(snapshot, ino);
         if (inode == null) return shared;

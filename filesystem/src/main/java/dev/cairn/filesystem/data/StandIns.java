@@ -10,7 +10,6 @@ import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Restored;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Items;
 import java.util.List;
@@ -21,7 +20,7 @@ public final class StandIns {
 
     /// Whether the live volume still has this file of a snapshot under some name, with the same contents in these blocks.
     public static boolean isUnchanged(Tx live, Inode then, long first, long end) {
-        live.lockInode(then.ino, LockMode.READ);
+        live.lockToRead(then.ino);
         var now = Inodes.loadOrNull(live, then.ino);
         return now != null && now.nlink > 0 && hasContents(live, now, then, first, end);
     }

@@ -9,8 +9,7 @@ import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.NameHash;
 import dev.cairn.filesystem.Paths;
 import dev.cairn.filesystem.Tags;
-import dev.cairn.transaction.LockMode;
-import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.items.Items;
 import dev.cairn.transaction.items.Key;
 import java.util.Arrays;
@@ -27,7 +26,7 @@ public final class Indexes {
     /// Walks meta_seq (all inodes) or data_seq (regular files), both ends included, but not beyond the committed seq.
     ///
     /// @param sink answers false when there is no room for it
-    public static void walk(Tx tx, boolean data, Change from, Change to, Predicate<Change> sink) {
+    public static void walk(ReadTx tx, boolean data, Change from, Change to, Predicate<Change> sink) {
         // Newer ones may still be joined by others from transactions that are not committed: not a stable answer yet. Up to the
         // horizon items only go away, so the index needs no lock.
         long horizon = tx.horizon();
@@ -44,7 +43,7 @@ public final class Indexes {
     /// Delivers the inodes that have an attribute of this name, from one on, in their order. EINVAL when it is not tagged `srch.`.
     ///
     /// @param sink answers false when there is no room for it
-    public static void search(Tx tx, byte[] name, long fromIno, LongPredicate sink) {
+    public static void search(ReadTx tx, byte[] name, long fromIno, LongPredicate sink) {
         var tags = Tags.of(name);
         if (tags == null || !tags.searched()) throw EINVAL.failure();
         tx.horizon();
@@ -58,7 +57,7 @@ public final class Indexes {
     /// Both ends included.
     ///
     /// @param sink answers false when there is no room for it
-    public static void positions(Tx tx, Position from, Position to, Predicate<Position> sink) {
+    public static void positions(ReadTx tx, Position from, Position to, Predicate<Position> sink) {
         Key first = Keys.position(from.major(), from.minor(), from.ino()), last = Keys.position(to.major(), to.minor(), to.ino());
         if (first.compareTo(last) > 0) throw EINVAL.failure();
         tx.horizon();
@@ -101,8 +100,8 @@ public final class Indexes {
     public record Path(byte[] bytes, long dir, long pos) {}
 
     /// The first path after the entry (afterDir, afterPos), (0, 0) for the first of all; null when there are no more.
-    public static Path path(Tx tx, long ino, long afterDir, long afterPos) {
-        tx.lockInode(ino, LockMode.READ);
+    public static Path path(ReadTx tx, long ino, long afterDir, long afterPos) {
+        tx.lockToRead(ino);
         if (ino == Inode.ROOT_INO)
             return afterDir == 0 ? new Path(new byte[0], Inode.ROOT_INO, 0) : null;
         Inodes.load(tx, ino);
@@ -111,7 +110,7 @@ public final class Indexes {
         if (!cursor.next()) return null;
         long dir = cursor.key().second(), pos = cursor.key().third();
         byte[] name = Entry.decode(ino, cursor.value(), -1).name();
-        byte[] path = new Paths(tx, Inode.ROOT_INO, at -> tx.lockInode(at, LockMode.READ)).of(dir, name);
+        byte[] path = new Paths(tx, Inode.ROOT_INO, at -> tx.lockToRead(at)).of(dir, name);
         if (path == null) throw Inode.damaged(dir, "names inode %d but has no name itself".formatted(ino));
         return new Path(path, dir, pos);
     }

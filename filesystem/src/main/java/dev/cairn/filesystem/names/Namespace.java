@@ -25,6 +25,7 @@ import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 
 /// The calls that make, find, move and remove names. A name is the raw bytes between two slashes.
@@ -50,15 +51,15 @@ public final class Namespace {
     }
 
     /// The inode behind a name of a directory, `.` and `..` included. ENOENT, ENOTDIR, ENAMETOOLONG.
-    public static Inode lookup(Tx tx, long dir, byte[] name) {
+    public static Inode lookup(ReadTx tx, long dir, byte[] name) {
         var inode = find(tx, dir, name);
         if (inode == null) throw ENOENT.failure();
         return inode;
     }
 
     /// As [#lookup], but null when there is no such name. That is no surprise: the kernel asks before it makes one.
-    public static Inode find(Tx tx, long dir, byte[] name) {
-        tx.lockInode(dir, LockMode.READ);
+    public static Inode find(ReadTx tx, long dir, byte[] name) {
+        tx.lockToRead(dir);
         if (Directories.isDot(name)) {
             var inode = Inodes.load(tx, dir);
             // By export handle: what was deleted is not to be opened again.
@@ -69,7 +70,7 @@ public final class Namespace {
             Inodes.requireDirectory(tx, dir);
             long parent = Directories.parent(tx, dir);
             if (parent == 0) return null;
-            tx.lockInode(parent, LockMode.READ);
+            tx.lockToRead(parent);
             return Inodes.load(tx, parent);
         }
         Directories.check(name);
@@ -79,11 +80,11 @@ public final class Namespace {
             Inodes.requireDirectory(tx, dir);
             return null;
         }
-        tx.lockInode(entry.ino(), LockMode.READ);
+        tx.lockToRead(entry.ino());
         return target(tx, dir, entry);
     }
 
-    private static Inode target(Tx tx, long dir, Entry entry) {
+    private static Inode target(ReadTx tx, long dir, Entry entry) {
         var inode = Inodes.loadOrNull(tx, entry.ino());
         if (inode == null)
             throw Inode.damaged(dir, "names inode %d at position %d, which is not there".formatted(entry.ino(), entry.pos()));
@@ -143,7 +144,7 @@ public final class Namespace {
     /// A regular file without a name (O_TMPFILE) in the file system of `dir`: an orphan, as after [#unlink], which [#link]
     /// may give a name.
     public static Inode tmpfile(Tx tx, long dirIno, int mode, Creator caller, Time now) {
-        tx.lockInode(dirIno, LockMode.READ);
+        tx.lockToRead(dirIno);
         var dir = Inodes.loadLiveDirectory(tx, dirIno);
         // The directory does not change, so it cannot remember a number.
         long ino = tx.newInodeGroup();
@@ -171,8 +172,8 @@ public final class Namespace {
         return inode;
     }
 
-    public static byte[] readlink(Tx tx, long ino) {
-        tx.lockInode(ino, LockMode.READ);
+    public static byte[] readlink(ReadTx tx, long ino) {
+        tx.lockToRead(ino);
         tx.want(Keys.symlink(ino));
         var inode = Inodes.load(tx, ino);
         if (!inode.isSymlink()) throw EINVAL.failure();
@@ -382,7 +383,7 @@ public final class Namespace {
         for (int depth = 0; depth < Directories.DEPTH_MAX; depth++) {
             if (dir == ancestor) return true;
             if (dir == Inode.ROOT_INO || dir == 0) return false;
-            tx.lockInode(dir, LockMode.READ);
+            tx.lockToRead(dir);
             dir = Directories.parent(tx, dir);
         }
         throw Inode.damaged(dir, "is its own ancestor");

@@ -11,6 +11,7 @@ import dev.cairn.linux.Libc;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation;
 import java.util.function.Consumer;
@@ -121,6 +122,11 @@ public final class AdminCall implements Call {
     /// The inode that is meant.
     long ino() {
         return asked.getIno() != 0 ? asked.getIno() : request.buffer.node();
+    }
+
+    /// Looks at the live volume, or at the snapshot that the request is about.
+    <T> T read(OperationKind kind, Function<ReadTx, T> attempt) {
+        return request.read(kind, attempt, _ -> {});
     }
 
     <T> T run(OperationKind kind, Function<Tx, T> attempt) {

@@ -22,6 +22,7 @@ import dev.cairn.proto.Note;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import java.util.List;
 
@@ -68,14 +69,14 @@ final class AdminOrders {
         var set = call.asked.getSetLimits();
         boolean ofXattrs = set.getTotal().getKind() == TotalCounts.Kind.XATTR;
         if (!ofXattrs && set.getTotal().getId() == 0) throw new AdminCall.Refusal(Errno.EINVAL, "root and project 0 cannot have limits");
-        if (ofXattrs && call.run(OperationKind.STATFS, Tx::format) < Formats.V3)
+        if (ofXattrs && call.read(OperationKind.STATFS, ReadTx::format) < Formats.V3)
             throw new AdminCall.Refusal(Errno.EINVAL, "limits of totl. sums need format 3; run 'cairn upgrade DIR'");
         call.apply(OperationKind.SETATTR, tx -> tx.ask(ServerRequest.newBuilder().setSetLimits(set)));
     }
 
     static void forgetNames(AdminCall call, AdminReply.Builder reply) {
         long given = call.asked.getForgetNames().getThrough();
-        long through = given != 0 ? given : call.run(OperationKind.STATFS, Tx::horizon);
+        long through = given != 0 ? given : call.read(OperationKind.STATFS, ReadTx::horizon);
         boolean more = call.run(OperationKind.FORGET_NAMES, tx -> RemovedNames.forget(tx, through));
         reply.getForgetNamesBuilder().setThrough(through).setMore(more);
     }

@@ -28,8 +28,8 @@ import dev.cairn.proto.StatMoreReply;
 import dev.cairn.proto.WalkInodesReply;
 import dev.cairn.proto.XattrPosition;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.SnapshotNodes;
-import dev.cairn.transaction.Tx;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.List;
@@ -47,8 +47,8 @@ final class AdminQueries {
     private AdminQueries() {}
 
     /// Each attempt fills a page of its own.
-    private static <R> Page<R> list(AdminCall call, BiConsumer<Tx, Page<R>> fill) {
-        return call.run(OperationKind.WALK_INODES, tx -> {
+    private static <R> Page<R> list(AdminCall call, BiConsumer<ReadTx, Page<R>> fill) {
+        return call.read(OperationKind.WALK_INODES, tx -> {
             var page = new Page<R>(AdminIoctl.MESSAGE_BYTES_MAX - 64);
             fill.accept(tx, page);
             return page;
@@ -90,7 +90,7 @@ final class AdminQueries {
         }
     }
 
-    private static void splitAtSnapshot(Tx snapshot, long ino, MapExtentsReply.Row row, MapExtentsReply.Builder into) {
+    private static void splitAtSnapshot(ReadTx snapshot, long ino, MapExtentsReply.Row row, MapExtentsReply.Builder into) {
         var live = new Mapping(row.getLogical(), row.getCount(), row.getPhysical(), 0);
         long at = live.first();
         for (var shared : SharedBlocks.of(snapshot, ino, live)) {
@@ -132,7 +132,7 @@ final class AdminQueries {
         reply.getHiddenXattrsBuilder().addAllNames(page.rows()).setMore(page.more());
     }
 
-    private static List<ByteString> hiddenNames(AdminCall call, Tx tx) {
+    private static List<ByteString> hiddenNames(AdminCall call, ReadTx tx) {
         return Arrays.stream(new String(Xattrs.list(tx, call.ino(), true), StandardCharsets.ISO_8859_1).split("\0"))
                 .filter(name -> !name.isEmpty()).map(name -> ByteString.copyFrom(name, StandardCharsets.ISO_8859_1)).toList();
     }
@@ -141,9 +141,9 @@ final class AdminQueries {
         var asked = call.asked.getInoPath();
         var snapshot = snapshotOf(call, asked.getIno());
         long ino = snapshot.isPresent() ? SnapshotNodes.ino(asked.getIno()) : asked.getIno();
-        Function<Tx, Indexes.Path> find = tx -> Indexes.path(tx, ino, asked.getAfterDir(), asked.getAfterPos());
+        Function<ReadTx, Indexes.Path> find = tx -> Indexes.path(tx, ino, asked.getAfterDir(), asked.getAfterPos());
         var path = snapshot.isPresent() ? find.apply(call.request.calls.snapshots.open(snapshot.get().getNr()))
-                : call.run(OperationKind.INO_PATH, find);
+                : call.read(OperationKind.INO_PATH, find);
         var found = reply.getInoPathBuilder();
         if (path == null) return;
         byte[] bytes = path.bytes();
@@ -168,7 +168,7 @@ final class AdminQueries {
 
     static void statVolume(AdminCall call, AdminReply.Builder reply) {
         var settings = call.request.calls.settings;
-        call.apply(OperationKind.STATFS, tx -> reply.getStatVolumeBuilder().setFsid(settings.fsid()).setRid(settings.rid().getAsLong())
+        call.read(OperationKind.STATFS, tx -> reply.getStatVolumeBuilder().setFsid(settings.fsid()).setRid(settings.rid().getAsLong())
                 .setFormat(tx.format()).setCommittedSeq(tx.horizon()).setSpace(Attributes.space(tx, call.ino())));
     }
 
@@ -196,11 +196,11 @@ final class AdminQueries {
 
     static void statMore(AdminCall call, AdminReply.Builder reply) {
         if (!call.asked.getStatMore().getNotes().isEmpty()) call.requireOperator();
-        StatMoreReply stat = call.run(OperationKind.GETATTR, tx -> stat(call, tx));
+        StatMoreReply stat = call.read(OperationKind.GETATTR, tx -> stat(call, tx));
         reply.setStatMore(stat);
     }
 
-    private static StatMoreReply stat(AdminCall call, Tx tx) {
+    private static StatMoreReply stat(AdminCall call, ReadTx tx) {
         var inode = Attributes.getWithVersion(tx, call.ino());
         // The caller may have read the lost contents, and the version would not show that.
         if (inode.isRegular() && call.asked.getIno() == 0 && call.request.hasUntoldLoss()) throw Errno.EIO.failure();

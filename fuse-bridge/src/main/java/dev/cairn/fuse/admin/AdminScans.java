@@ -32,7 +32,7 @@ final class AdminScans {
         var failures = new ArrayList<String>();
         for (int retries = 0; ; retries++) {
             boolean commits = complete || retries > 0;
-            var view = call.run(kind, tx -> new View(commits ? tx.horizon() : 0, tx.committed()));
+            var view = call.read(kind, tx -> new View(commits ? tx.horizon() : 0, tx.committed()));
             boolean damaged = retries > 0 && Collections.frequency(failures, failures.getLast()) >= Needs.FAILURES_THAT_PROVE_DAMAGE;
             try {
                 return reader.apply(damaged ? new View(view.horizon, view.items.salvaging()) : view);
@@ -47,7 +47,7 @@ final class AdminScans {
         var asked = call.asked.getListChanges();
         var changes = reply.getListChangesBuilder();
         // Polling must not make all mounts of an idle volume commit.
-        if (asked.getManifest() != 0 && asked.getManifest() == call.run(OperationKind.LIST_CHANGES, tx -> tx.committed().version())) {
+        if (asked.getManifest() != 0 && asked.getManifest() == call.read(OperationKind.LIST_CHANGES, tx -> tx.committed().version())) {
             changes.setNextSince(asked.getSince()).setNextFrom(asked.getFrom()).setManifest(asked.getManifest());
             return;
         }
@@ -70,7 +70,7 @@ final class AdminScans {
 
     static void sumTree(AdminCall call, AdminReply.Builder reply) {
         int uid = call.request.buffer.uid();
-        if (!call.isOperator() && uid != call.run(OperationKind.GETATTR, tx -> Attributes.get(tx, call.ino())).uid)
+        if (!call.isOperator() && uid != call.read(OperationKind.GETATTR, tx -> Attributes.get(tx, call.ino())).uid)
             throw call.notPermitted("root and the directory's owner");
         scan(call, OperationKind.SUM_TREE, true, view -> reply.setSumTree(TreeUsage.sum(view.items, call.ino())));
     }

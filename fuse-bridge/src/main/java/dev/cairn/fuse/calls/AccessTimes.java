@@ -6,7 +6,7 @@ import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.ReadTx;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Set;
@@ -41,8 +41,8 @@ final class AccessTimes {
     /// Runs the operation by which a request reads its inode. If the access time is due, it is moved first: a stat after the read sees it.
     ///
     /// @param attempt does not return null
-    <T> T read(Request request, OperationKind kind, Function<Tx, T> attempt, Consumer<T> done) {
-        if (!moves(request)) return request.run(kind, attempt, done);
+    <T> T read(Request request, OperationKind kind, Function<ReadTx, T> attempt, Consumer<T> done) {
+        if (!moves(request)) return request.read(kind, attempt, done);
         long ino = request.buffer.node();
         T result = request.run(kind, tx -> Attributes.accessDue(tx, ino, System.currentTimeMillis() / 1000) ? null : attempt.apply(tx),
                 read -> {

@@ -10,7 +10,7 @@ import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.ReadTx;
 import java.util.function.Function;
 
 /// COPY_FILE_RANGE goes stretch by stretch: data through the payload as a write, holes as holes.
@@ -60,13 +60,13 @@ final class CopyCall implements Call {
 
     private void copy() {
         var plan = request.plan;
-        Function<Tx, DataPlan> planning = tx -> {
+        Function<ReadTx, DataPlan> planning = tx -> {
             FileData.planCopy(tx, fromNode, fromOffset + copied, bytes - copied, request.buffer.payload().byteSize(), plan);
             return plan;
         };
         while (copied < bytes) {
             if (copied == 0) calls.accessTimes.read(request, OperationKind.PLAN_COPY, planning, _ -> {});
-            else request.run(OperationKind.PLAN_COPY, planning);
+            else request.read(OperationKind.PLAN_COPY, planning, _ -> {});
             if (plan.bytes() == 0) return;
             if (plan.segments() > 0) copyData(plan);
             else copyHole(copied + plan.bytes());

@@ -6,6 +6,7 @@ import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import java.lang.foreign.ValueLayout;
 
@@ -36,7 +37,7 @@ public final class Ioctls {
         return command >= QUESTION && command <= LOOK || command == SNAPSHOTS;
     }
 
-    static void answer(RequestBuffer r, Calls calls, Tx tx) {
+    static void answer(RequestBuffer r, ReadTx tx) {
         r.need(IOCTL_BYTES);
         switch (r.argU32(IOCTL_COMMAND)) {
             case GET_FLAGS -> reply(r, 4, flags(Attributes.get(tx, r.node())), 0);
@@ -51,18 +52,19 @@ public final class Ioctls {
                 if (inode.project >>> 32 != 0) throw Errno.EOVERFLOW.failure();
                 reply(r, FSXATTR_BYTES, inode.isDirectory() ? INHERITS_X : 0, (int) inode.project);
             }
-            case SET_PROJECT -> {
-                r.need(IOCTL_BYTES + FSXATTR_BYTES);
-                var inode = Attributes.get(tx, r.node());
-                if (r.argU32(IOCTL_BYTES + FLAGS_AT) != (inode.isDirectory() ? INHERITS_X : 0)) throw Errno.EOPNOTSUPP.failure();
-                long project = Integer.toUnsignedLong(r.argU32(IOCTL_BYTES + PROJECT_AT));
-                if (project != inode.project && !Privileges.isRoot(r)) throw Errno.EPERM.failure();
-                Attributes.setProject(tx, new long[] {r.node()}, project);
-                reply(r, 0, 0, 0);
-            }
             // An unknown ioctl is ENOTTY to the caller; ENOSYS would make the kernel stop asking for good.
             default -> throw Errno.ENOTTY.failure();
         }
+    }
+
+    static void setProject(RequestBuffer r, Tx tx) {
+        r.need(IOCTL_BYTES + FSXATTR_BYTES);
+        var inode = Attributes.get(tx, r.node());
+        if (r.argU32(IOCTL_BYTES + FLAGS_AT) != (inode.isDirectory() ? INHERITS_X : 0)) throw Errno.EOPNOTSUPP.failure();
+        long project = Integer.toUnsignedLong(r.argU32(IOCTL_BYTES + PROJECT_AT));
+        if (project != inode.project && !Privileges.isRoot(r)) throw Errno.EPERM.failure();
+        Attributes.setProject(tx, new long[] {r.node()}, project);
+        reply(r, 0, 0, 0);
     }
 
     private static int flags(Inode inode) {

@@ -22,8 +22,8 @@ import dev.cairn.filesystem.OperationKind;
 import dev.cairn.fuse.cache.Listings;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.SnapshotNodes;
-import dev.cairn.transaction.Tx;
 
 /// Serves READDIR and READDIRPLUS, and opens and releases directories. [Listings] has the rules.
 final class ListingCall implements Call, DirectorySink {
@@ -88,7 +88,7 @@ final class ListingCall implements Call, DirectorySink {
         if (atEnd) calls.listings.end(handle);
     }
 
-    private Listings.Listing attempt(Tx tx) {
+    private Listings.Listing attempt(ReadTx tx) {
         listing = calls.listings.resume(handle, Attributes.get(tx, buffer.node()), afterCookie);
         atEnd = true;
         buffer.beginListing(plus, bytesMax);

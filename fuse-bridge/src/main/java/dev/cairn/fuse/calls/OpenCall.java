@@ -25,7 +25,7 @@ import dev.cairn.filesystem.Retention;
 import dev.cairn.filesystem.Xattrs;
 import dev.cairn.fuse.cache.FileHandles.OpenFile;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.ReadTx;
 
 /// Serves OPEN, FLUSH and RELEASE. It decides for OPEN, CREATE and TMPFILE whether a file may be opened, and how the kernel caches it.
 ///
@@ -45,11 +45,11 @@ final class OpenCall implements Call {
 
     @Override
     public void serve() {
-        if (request.isInSnapshot()) opened(request.run(OperationKind.GETATTR, this::attempt));
-        else request.run(OperationKind.GETATTR, this::attempt, this::opened);
+        var file = request.read(OperationKind.GETATTR, this::attempt, this::opened);
+        if (request.isInSnapshot()) opened(file);
     }
 
-    private OpenFile attempt(Tx tx) {
+    private OpenFile attempt(ReadTx tx) {
         request.buffer.clearReply();
         return reply(request, tx, node, Attributes.get(tx, request.buffer.node()), flags);
     }
@@ -64,7 +64,7 @@ final class OpenCall implements Call {
     }
 
     /// Adds the handle to the reply, or throws the reason why the file cannot be opened with these flags.
-    static OpenFile reply(Request request, Tx tx, long node, Inode inode, int flags) {
+    static OpenFile reply(Request request, ReadTx tx, long node, Inode inode, int flags) {
         Calls calls = request.calls;
         boolean writes = (flags & O_ACCMODE) != O_RDONLY;
         if (writes && request.isInSnapshot()) throw Errno.EROFS.failure();
@@ -82,7 +82,7 @@ final class OpenCall implements Call {
         return new OpenFile(node, flags, openedAs);
     }
 
-    private static boolean givesPrivileges(Tx tx, Inode inode) {
+    private static boolean givesPrivileges(ReadTx tx, Inode inode) {
         int setgid = Inode.S_ISGID | Inode.S_IXGRP;
         return (inode.mode & Inode.S_ISUID) != 0 || (inode.mode & setgid) == setgid || Xattrs.hasCapability(tx, inode);
     }

@@ -16,10 +16,11 @@ import dev.cairn.fuse.cache.FileHandles.OpenFile;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation.Hold;
 
-/// What one call of the file system answers: names and attributes. The table from opcode to that call is [#kindOf] and [#attempt].
+/// What one call of the file system answers: names and attributes. The table from opcode to that call is [#kindOf], [#look] and [#change].
 final class PlainCall implements Call {
     private static final int O_EXCL = 0200, O_TRUNC = 01000, MAY_READ = 4, MAY_WRITE = 2;
 
@@ -58,7 +59,8 @@ final class PlainCall implements Call {
     public void serve() {
         boolean durable = calls.durability.wants(buffer.opcode(), kind.hold() != Hold.READ);
         if (durable) request.mayWait();
-        if (kind == OperationKind.READLINK) calls.accessTimes.read(request, kind, this::attempt, _ -> done());
+        if (kind == OperationKind.READLINK) calls.accessTimes.read(request, kind, this::look, _ -> done());
+        else if (kind.hold() == Hold.READ) request.read(kind, this::look, _ -> done());
         else runToEnd();
         if (moved != 0) calls.kernelCache.listingChanged(moved);
         if (movedBack != 0) calls.kernelCache.listingChanged(movedBack);
@@ -73,7 +75,7 @@ final class PlainCall implements Call {
 
     private void runToEnd() {
         try {
-            do request.run(kind, this::attempt, _ -> done());
+            do request.run(kind, this::change, _ -> done());
             while (outcome == Outcome.AGAIN);
         } catch (Errno.Failure e) {
             if (doubtful != null && e.errno() == Errno.ESTALE) calls.stickyBit.sendBack(doubtful);
@@ -120,17 +122,10 @@ final class PlainCall implements Call {
         };
     }
 
-    private Outcome attempt(Tx tx) {
+    private Outcome look(ReadTx tx) {
         outcome = Outcome.DONE;
-        linked = unlinked = truncated = moved = movedBack = 0;
-        absent = created = false;
-        doubtful = null;
         buffer.clearReply();
-        RootNames.requireMayChange(buffer);
         long node = buffer.node();
-        // Not when it was asked for: since then it may have waited long. Whoever reads what was there before, and later looks for
-        // what has changed since, must find it.
-        if (kind.hold() != Hold.READ) now = Time.now();
         switch (buffer.opcode()) {
             case LOOKUP -> {
                 var inode = Namespace.find(tx, node, buffer.name(0));
@@ -139,8 +134,29 @@ final class PlainCall implements Call {
             }
             case GETATTR -> buffer.replyAttributes(Attributes.get(tx, node), false);
             case STATX -> buffer.replyStatx(Attributes.get(tx, node));
-            case SETATTR -> setattr(tx);
             case READLINK -> buffer.replyBytes(Namespace.readlink(tx, node));
+            case STATFS -> buffer.replyStatfs(Attributes.space(tx, node));
+            case GETXATTR -> XattrCalls.get(buffer, calls, tx);
+            case LISTXATTR -> XattrCalls.list(buffer, calls, tx);
+            case IOCTL -> Ioctls.answer(buffer, tx);
+            default -> throw new IllegalStateException("opcode " + buffer.opcode() + " has a kind but no call");
+        }
+        return outcome;
+    }
+
+    private Outcome change(Tx tx) {
+        outcome = Outcome.DONE;
+        linked = unlinked = truncated = moved = movedBack = 0;
+        created = false;
+        doubtful = null;
+        buffer.clearReply();
+        RootNames.requireMayChange(buffer);
+        long node = buffer.node();
+        // Not when it was asked for: since then it may have waited long. Whoever reads what was there before, and later looks for
+        // what has changed since, must find it.
+        now = Time.now();
+        switch (buffer.opcode()) {
+            case SETATTR -> setattr(tx);
             case SYMLINK -> {
                 var name = buffer.name(0);
                 buffer.replyEntry(Namespace.symlink(tx, node, name, buffer.name(name.length + 1),
@@ -178,12 +194,9 @@ final class PlainCall implements Call {
                 buffer.need(RENAME2_BYTES);
                 rename(tx, RENAME2_BYTES, buffer.argU32(RENAME2_FLAGS), calls.has(POSIX_ACL));
             }
-            case STATFS -> buffer.replyStatfs(Attributes.space(tx, node));
             case SETXATTR -> XattrCalls.set(buffer, calls, tx, now);
-            case GETXATTR -> XattrCalls.get(buffer, calls, tx);
-            case LISTXATTR -> XattrCalls.list(buffer, calls, tx);
             case REMOVEXATTR -> Xattrs.remove(tx, node, XattrCalls.nameToChange(buffer, calls, 0), now);
-            case IOCTL -> Ioctls.answer(buffer, calls, tx);
+            case IOCTL -> Ioctls.setProject(buffer, tx);
             default -> throw new IllegalStateException("opcode " + buffer.opcode() + " has a kind but no call");
         }
         return outcome;

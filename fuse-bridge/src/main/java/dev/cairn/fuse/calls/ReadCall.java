@@ -10,7 +10,7 @@ import dev.cairn.filesystem.data.FileData;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.linux.Libc;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.ReadTx;
 
 /// READ.
 final class ReadCall implements Call {
@@ -73,7 +73,7 @@ final class ReadCall implements Call {
         }
     }
 
-    private DataPlan plan(Tx tx) {
+    private DataPlan plan(ReadTx tx) {
         FileData.planRead(tx, ino, offset, size, plan);
         return plan;
     }

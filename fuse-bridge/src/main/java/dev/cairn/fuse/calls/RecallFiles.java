@@ -3,7 +3,7 @@ package dev.cairn.fuse.calls;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.data.StandIns;
 import dev.cairn.filesystem.values.Time;
-import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.mount.Operation.Hold;
 import java.util.LinkedHashMap;
 import java.util.concurrent.CompletableFuture;
@@ -44,7 +44,7 @@ final class RecallFiles {
     }
 
     /// `file` is of the snapshot `view`, and its blocks from `first` up to `end` have contents of `version`. [#close] must follow.
-    synchronized Source open(Tx view, Inode file, long version, long first, long end) {
+    synchronized Source open(ReadTx view, Inode file, long version, long first, long end) {
         if (snapshots.operate(Hold.READ, tx -> StandIns.isUnchanged(tx, file, first, end))) return new Source(file.ino, file.dataVersion);
         var contents = StandIns.contents(view, file, version);
         for (var standIn : standIns.values())

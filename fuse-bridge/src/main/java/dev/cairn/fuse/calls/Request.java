@@ -26,6 +26,7 @@ import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockHold;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation.Hold;
 import java.time.Duration;
@@ -59,7 +60,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     private boolean onReader;
     private Call call;
     /// Not null: operations look at this snapshot instead of the live volume.
-    private Tx snapshot;
+    private ReadTx snapshot;
     private WriteGate.Turn turn;
     /// Not null: the turn that [#yieldTurn] has given up.
     private WriteGate.Turn yieldedTurn;
@@ -199,14 +200,20 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     }
 
     /// @param done runs on the mount's thread while the operation still has its locks: it notes what the kernel will cache under them
-    <T> T run(OperationKind kind, Function<Tx, T> attempt, Consumer<T> done) {
+    <T> T run(OperationKind kind, Function<? super Tx, T> attempt, Consumer<T> done) {
+        if (snapshot != null) throw (kind.hold() == Hold.READ ? Errno.EOPNOTSUPP : Errno.EROFS).failure();
+        return runLive(kind, null, attempt, done);
+    }
+
+    /// As [#run], for what a snapshot can answer too. `done` does not run there, because a snapshot has no locks and never changes.
+    public <T> T read(OperationKind kind, Function<ReadTx, T> attempt, Consumer<T> done) {
         return snapshot != null ? attempt.apply(snapshot) : runLive(kind, null, attempt, done);
     }
 
-    /// As [#run], never in a snapshot.
+    /// As [#run], also for a request about a snapshot.
     ///
     /// @param pin see [Operation#pin]
-    <T> T runLive(OperationKind kind, DataPin pin, Function<Tx, T> attempt, Consumer<T> done) {
+    <T> T runLive(OperationKind kind, DataPin pin, Function<? super Tx, T> attempt, Consumer<T> done) {
         while (true) {
             try {
                 return operation.perform(kind, pin, onReader, attempt, done);
@@ -233,8 +240,8 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         if (left != null) enter(calls.gate.enterAgain(left));
     }
 
-    /// From now on [#run] looks at this snapshot.
-    void lookAt(Tx view) {
+    /// From now on [#read] looks at this snapshot, and [#run] fails.
+    void lookAt(ReadTx view) {
         snapshot = view;
     }
 

@@ -25,7 +25,7 @@ final class RequestOperation extends Operation {
     private OperationKind kind;
     private DataPin pin;
     private boolean nonBlocking;
-    private Function<Tx, ?> attempt;
+    private Function<? super Tx, ?> attempt;
     private Consumer<Object> done;
     private Object result;
     private Offline offline;
@@ -42,7 +42,7 @@ final class RequestOperation extends Operation {
 
     /// Throws [Errno.Failure], [Offline], or [WouldBlock] if it is non-blocking. In all three cases the operation has changed nothing.
     @SuppressWarnings("unchecked")
-    <T> T perform(OperationKind kind, DataPin pin, boolean nonBlocking, Function<Tx, T> attempt, Consumer<T> done) {
+    <T> T perform(OperationKind kind, DataPin pin, boolean nonBlocking, Function<? super Tx, T> attempt, Consumer<T> done) {
         this.kind = kind;
         this.pin = pin;
         this.nonBlocking = nonBlocking;

@@ -16,8 +16,8 @@ import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.filesystem.values.Offline;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.SnapshotNodes;
-import dev.cairn.transaction.Tx;
 import java.lang.foreign.MemorySegment;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -35,7 +35,7 @@ final class SnapshotRead {
     private final DataPlan plan;
     private final MemorySegment into;
     private final int nr;
-    private final Tx view;
+    private final ReadTx view;
     private final Inode inode;
     private final long offset;
     private final long end;
@@ -44,7 +44,7 @@ final class SnapshotRead {
     /// After a failed transfer the blocks are read one by one.
     private boolean damaged;
 
-    SnapshotRead(Request request, int nr, Tx view) {
+    SnapshotRead(Request request, int nr, ReadTx view) {
         var buffer = request.buffer;
         buffer.need(IO_BYTES);
         this.request = request;

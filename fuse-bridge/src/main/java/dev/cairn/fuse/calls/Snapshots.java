@@ -3,7 +3,6 @@ package dev.cairn.fuse.calls;
 import dev.cairn.block.Formats;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.names.Namespace;
-import dev.cairn.transaction.mount.Submitter;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.ServerRequest;
@@ -11,8 +10,10 @@ import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.SnapshotsChanged;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation;
+import dev.cairn.transaction.mount.Submitter;
 import dev.cairn.transaction.run.RunSet;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -79,11 +80,11 @@ public final class Snapshots {
     }
 
     /// The volume as the snapshot has it, for the calling thread.
-    public Tx open(int nr) {
+    public ReadTx open(int nr) {
         return openWithInfo(nr).view;
     }
 
-    record Opened(Tx view, SnapshotInfo info) {}
+    record Opened(ReadTx view, SnapshotInfo info) {}
 
     Opened openWithInfo(int nr) {
         var cached = operate(Operation.Hold.READ, _ -> manifests.get(nr));
@@ -97,7 +98,7 @@ public final class Snapshots {
     }
 
     /// As [#open], of the newest snapshot. Null when there is none.
-    public Tx openNewest() {
+    public ReadTx openNewest() {
         for (var all = all(); !all.isEmpty(); all = all()) {
             try {
                 return open(all.getLast().getNr());

@@ -8,6 +8,7 @@ import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.linux.Capability;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
@@ -32,12 +33,12 @@ final class XattrCalls {
                 killSgid, now);
     }
 
-    static void get(RequestBuffer buffer, Calls calls, Tx tx) {
+    static void get(RequestBuffer buffer, Calls calls, ReadTx tx) {
         buffer.need(GETXATTR_BYTES);
         sized(buffer, Xattrs.get(tx, buffer.node(), name(buffer, calls, GETXATTR_BYTES)));
     }
 
-    static void list(RequestBuffer buffer, Calls calls, Tx tx) {
+    static void list(RequestBuffer buffer, Calls calls, ReadTx tx) {
         buffer.need(GETXATTR_BYTES);
         var names = Xattrs.list(tx, buffer.node(), false);
         var untrusted = without(TRUSTED_PREFIX, names);

@@ -21,6 +21,7 @@ import dev.cairn.quorum.server.Incarnations;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.CommitWriter;
 import dev.cairn.transaction.mount.CoordinatorMeters;
@@ -526,7 +527,7 @@ final class Machine extends Cluster.Process implements MountListener {
         });
     }
 
-    static void walk(Tx tx, String path, long ino, TreeMap<String, String> tree) {
+    static void walk(ReadTx tx, String path, long ino, TreeMap<String, String> tree) {
         var inode = Attributes.get(tx, ino);
         if (!inode.isDirectory()) {
             tree.put(path + "/", "file of %d blocks".formatted(inode.size / Sizes.BLOCK_BYTES));

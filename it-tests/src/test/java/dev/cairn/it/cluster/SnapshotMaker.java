@@ -2,6 +2,7 @@ package dev.cairn.it.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.block.Formats;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.ServerRequest;
@@ -108,7 +109,8 @@ final class SnapshotMaker extends Cluster.Process {
         }
         var items = new CommittedItems(state.snapshots().manifest(info.getNr()), cluster.metadata, Cluster.FSID, 1 << 20);
         var found = new TreeMap<String, String>();
-        Machine.walk(new SnapshotTx(items, info.getSeq(), cluster.data, SpaceReport.getDefaultInstance(), 0), "", Inode.ROOT_INO, found);
+        var snapshot = new SnapshotTx(items, info.getSeq(), cluster.data, SpaceReport.getDefaultInstance(), 0, Formats.NEWEST);
+        Machine.walk(snapshot, "", Inode.ROOT_INO, found);
         assertThat(found).as("snapshot %s", info.getName()).isEqualTo(expected);
     }
 }

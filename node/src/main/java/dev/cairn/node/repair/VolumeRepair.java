@@ -95,8 +95,8 @@ public final class VolumeRepair implements AutoCloseable {
         List<Repair.Snapshot> snapshots = state.snapshots().all().map(info -> new Repair.Snapshot(info.getName(), info.getCreatedSeconds(),
                 info.getSeq(), stored.items(state.snapshots().manifest(info.getNr())))).toList();
         warnings.clear();
-        try (var catalogues = new TierCatalogues(new SnapshotTx(policies, 0, data, state.report(), 0), state.geometry().getFsid(),
-                options.scratch, options.progress, this::unreachable)) {
+        try (var catalogues = new TierCatalogues(new SnapshotTx(policies, 0, data, state.report(), 0, state.format()),
+                state.geometry().getFsid(), options.scratch, options.progress, this::unreachable)) {
             var sources = new Repair.Sources(data, snapshots, ino -> options.tiers == Tiers.LEFT_OUT ? List.of() : catalogues.find(ino));
             plan = Repair.plan(stored.items(state.manifest()), new ServerAccount(state), sources, scratch,
                     new Repair.Settings(state.seqEnd(), state.nextInodeGroup(), Time.now(), options.uid, options.gid, options.trustsOlder),

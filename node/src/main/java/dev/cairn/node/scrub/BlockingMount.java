@@ -18,6 +18,7 @@ import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.client.MountClient;
 import dev.cairn.transaction.mount.Operation.Hold;
@@ -38,7 +39,7 @@ final class BlockingMount {
     final Snapshots snapshots;
     private final MountClient mount;
     private final AtomicBoolean closed;
-    private final Tx snapshot;
+    private final ReadTx snapshot;
     private final long openedByRid;
 
     BlockingMount(MountClient mount, BooleanSupplier readOnly) {
@@ -119,9 +120,9 @@ final class BlockingMount {
         if (failure != null) throw new IllegalStateException(failure);
     }
 
-    <T> T get(Function<Tx, T> body) {
+    <T> T get(Function<ReadTx, T> body) {
         try {
-            return snapshot == null ? call(Hold.READ, null, body) : body.apply(snapshot);
+            return snapshot == null ? call(Hold.READ, null, body::apply) : body.apply(snapshot);
         } catch (CommittedItems.Unreadable e) {
             // The block cache has logged which block it is.
             throw Errno.EIO.failure();

@@ -13,7 +13,7 @@ import dev.cairn.proto.Damage;
 import dev.cairn.proto.ScrubProgress;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
-import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.run.RunScrub;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -116,9 +116,9 @@ final class Pass {
 
     private void begin() {
         progress.setLastSnapshot(newestSnapshot(Integer.MAX_VALUE));
-        long horizon = mount.get(Tx::horizon);
-        var space = mount.get(Tx::space);
-        progress.setLastRun(mount.get(Tx::committed).scrub().lastRun()).setHorizon(horizon)
+        long horizon = mount.get(ReadTx::horizon);
+        var space = mount.get(ReadTx::space);
+        progress.setLastRun(mount.get(ReadTx::committed).scrub().lastRun()).setHorizon(horizon)
                 .setTotalBytes(space.getMetadata().getUsed() * RunScrub.BLOCK_BYTES + space.getData().getUsed() * BLOCK);
     }
 
@@ -130,8 +130,8 @@ final class Pass {
     }
 
     private void verifyMetadata() {
-        var runs = mount.get(Tx::committed).scrub();
-        if (!isLive() && newer != null) runs = runs.without(newer.get(Tx::committed).scrub());
+        var runs = mount.get(ReadTx::committed).scrub();
+        if (!isLive() && newer != null) runs = runs.without(newer.get(ReadTx::committed).scrub());
         for (int i = 0; i < STEP_BYTES / RunScrub.BLOCK_BYTES; i++) {
             var block = runs.verifyNext(progress.getRun(), progress.getRunBlock(), buffer);
             if (block == null || block.run() > progress.getLastRun()) {
@@ -181,7 +181,7 @@ final class Pass {
     private Inode nextInode() {
         LongConsumer skipped = ino -> reportSkipped(ino, "their metadata is lost");
         try {
-            return Scrubbing.nextInode(mount.get(Tx::committed), progress.getIno(), skipped);
+            return Scrubbing.nextInode(mount.get(ReadTx::committed), progress.getIno(), skipped);
         } catch (CommittedItems.Unreadable e) {
             return Scrubbing.nextInode(newest().salvaging(), progress.getIno(), skipped);
         }
@@ -240,13 +240,13 @@ final class Pass {
     /// Gives the blocks that were just read the checksums that they lack, and brings them together.
     private void improve() throws DeviceException {
         int bare = Scrubbing.blocksWithoutChecksum(plan);
-        if (bare > 0 && mount.get(Tx::format) >= Formats.V3 && mount.tryChange(tx -> Scrubbing.addChecksums(tx, plan))) {
+        if (bare > 0 && mount.get(ReadTx::format) >= Formats.V3 && mount.tryChange(tx -> Scrubbing.addChecksums(tx, plan))) {
             progress.setChecksummedBlocks(progress.getChecksummedBlocks() + bare);
         } else {
             progress.setUnverifiedBlocks(progress.getUnverifiedBlocks() + bare);
         }
         // A snapshot would keep the old blocks, and the data would take twice the space.
-        if (plan.segments() >= FRAGMENTED_EXTENTS && mount.get(Tx::space).getSnapshotCount() == 0
+        if (plan.segments() >= FRAGMENTED_EXTENTS && mount.get(ReadTx::space).getSnapshotCount() == 0
                 && mount.rewrite(plan, buffer, plan.segments() / 4)) {
             progress.setDefragmentedBytes(progress.getDefragmentedBytes() + plan.bytes());
         }
@@ -275,7 +275,7 @@ final class Pass {
     }
 
     /// The pass reads shared blocks once, so it names here every snapshot that has the damaged ones.
-    private void reportInSnapshots(Damage.Kind kind, Inode of, String what, Predicate<Tx> shares) {
+    private void reportInSnapshots(Damage.Kind kind, Inode of, String what, Predicate<ReadTx> shares) {
         for (int nr : live.snapshotNrs()) {
             var view = live.inOrNull(nr);
             try {
