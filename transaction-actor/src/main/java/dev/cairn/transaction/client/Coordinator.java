@@ -1,7 +1,7 @@
 package dev.cairn.transaction.client;
 
+import dev.cairn.block.CallingThread;
 import dev.cairn.block.DeviceUser;
-import dev.cairn.transaction.CallingThread;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.mount.CommitWriter;
 import dev.cairn.transaction.mount.MergeWorker;

@@ -1,8 +1,8 @@
 package dev.cairn.transaction.client;
 
+import dev.cairn.block.CallingThread;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceUser;
-import dev.cairn.transaction.CallingThread;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.mount.CoordinatorMeters;
 import dev.cairn.transaction.mount.MountEvent;

@@ -1,4 +1,4 @@
-package dev.cairn.transaction;
+package dev.cairn.block;
 
 import com.typesafe.config.Config;
 import java.util.ArrayDeque;
