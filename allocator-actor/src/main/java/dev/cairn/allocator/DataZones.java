@@ -51,7 +51,7 @@ final class DataZones {
         for (var extent : here) {
             if (took == count || chosen.size() == extentsMax) break;
             // Fragments are no reason to stay in a zone either, while long extents are free elsewhere.
-            if (extent.count() < Math.min(MountShare.LONG_BLOCKS, zoneBlocks / 16) && free.hasRun(MountShare.LONG_BLOCKS)) break;
+            if (extent.count() < Math.min(MountShare.LONG_BLOCKS, zoneBlocks / 16) && free.longestRun() >= MountShare.LONG_BLOCKS) break;
             var part = new Extent(extent.start(), Math.min(extent.count(), count - took));
             free.remove(part);
             chosen.add(part);

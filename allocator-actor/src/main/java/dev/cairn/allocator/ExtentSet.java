@@ -46,9 +46,9 @@ public final class ExtentSet {
         return tree.extents();
     }
 
-    /// Whether there are so many consecutive blocks.
-    public boolean hasRun(long count) {
-        return blocks > 0 && tree.largest() >= count;
+    /// The length of the longest extent.
+    public long longestRun() {
+        return blocks == 0 ? 0 : tree.largest();
     }
 
     public boolean isEmpty() {

@@ -52,10 +52,6 @@ final class RoomAhead {
         }
     }
 
-    void forEach(Consumer<Extent> visitor) {
-        rooms.forEach(visitor);
-    }
-
     void giveAll(Consumer<Extent> free) {
         rooms.forEach(free);
         rooms.clear();

@@ -1,10 +1,9 @@
-/// Space: which blocks are free, who holds which, and how many have to stay in reserve. Pure classes, no actor and no
-/// I/O: the server's side runs inside the server entity, the mount's side inside the transaction coordinator, and every
-/// one of them is used by one thread.
+/// Space: which blocks are free, who holds which, and how many have to stay in reserve. Section 6 of docs/architecture.md is the contract.
 ///
-/// [ExtentSet] is a set of blocks and stands under everything else, on an [ExtentTree]. [SpacePools] is the server's account of a volume:
-/// pools, shares of mounts and merge jobs, what is used; [ReservePolicy] computes from the volume's size and the mounts what it must
-/// keep back. [DataZones] keeps mounts apart on the data device. [MountShare] is the other end of a grant: the blocks that one
-/// mount has in hand, with [RoomAhead] for files that grow. Section 6 of docs/architecture.md is the contract; `SpacePoolsTest` and `ReservePolicyTest` play random
-/// histories against it, `ServerHistoryTest` in quorum-actor whole volumes.
+/// Each mount has an [Allocator] actor. Its [AllocatorCore] asks the server for refills, turns their low flags into the [SpaceTerms] that
+/// say what is reserved and when ENOSPC comes, and takes freed blocks through discard and back to the server. It supplies a
+/// [MountShare], which lives in the transaction coordinator, so that operations allocate without a message.
+///
+/// [SpacePools] is the server's account of a volume. It runs inside the server, which journals space together with the commit.
+/// [ReservePolicy] has the sizes of reserves and refills for both sides, and [ExtentSet] is the set of blocks under everything.
 package dev.cairn.allocator;

@@ -13,6 +13,39 @@ public record Extent(long start, long count) {
             throw new IllegalArgumentException("extent of %d blocks at block %d".formatted(count, start));
     }
 
+    public static Extent of(dev.cairn.proto.Extent message) {
+        return new Extent(message.getStart(), message.getCount());
+    }
+
+    public static List<Extent> of(List<dev.cairn.proto.Extent> messages) {
+        return messages.stream().map(Extent::of).toList();
+    }
+
+    public static List<dev.cairn.proto.Extent> messages(List<Extent> extents) {
+        return extents.stream().map(each -> dev.cairn.proto.Extent.newBuilder().setStart(each.start).setCount(each.count).build()).toList();
+    }
+
+    public static long blocks(List<Extent> extents) {
+        return extents.stream().mapToLong(Extent::count).sum();
+    }
+
+    /// The same blocks in order, at most so many in each list.
+    public static List<List<Extent>> batches(List<Extent> extents, long blocksMax) {
+        var batches = new ArrayList<List<Extent>>();
+        long blocks = blocksMax;
+        for (var extent : extents) {
+            for (var piece : extent.pieces(blocksMax)) {
+                if (blocks + piece.count > blocksMax) {
+                    batches.add(new ArrayList<>());
+                    blocks = 0;
+                }
+                batches.getLast().add(piece);
+                blocks += piece.count;
+            }
+        }
+        return batches;
+    }
+
     /// The block after the last one.
     public long end() {
         return start + count;

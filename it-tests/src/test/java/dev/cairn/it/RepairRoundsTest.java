@@ -418,7 +418,7 @@ class RepairRoundsTest {
         SpacePools pools = state.pools();
         List<Extent> taken = pools.chooseMetadataOfBoth(pools.metadataFreeBlocks() - count, Integer.MAX_VALUE);
         state.apply(ServerEvent.newBuilder().setNr(state.eventNr() + 1).setJournalResized(
-                ServerEvent.JournalResized.newBuilder().addAllAdded(Runs.messages(taken)).addHeads(taken.getFirst().start())).build());
+                ServerEvent.JournalResized.newBuilder().addAllAdded(Extent.messages(taken)).addHeads(taken.getFirst().start())).build());
         return state;
     }
 

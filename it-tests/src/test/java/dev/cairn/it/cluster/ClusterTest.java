@@ -80,6 +80,7 @@ class ClusterTest {
             cluster.run(Duration.ofSeconds(10));
             cluster.server.state.verify();
             check(cluster);
+            cluster.machines.forEach(Machine::checkShare);
             if (!cluster.hasFaults) assertThat(cluster.snapshots.checked).as("snapshots").isPositive();
             if (seed % 8 == 0) staysThroughSilence(cluster);
         } catch (AssertionError | RuntimeException e) {

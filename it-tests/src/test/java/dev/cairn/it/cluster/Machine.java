@@ -1,5 +1,11 @@
 package dev.cairn.it.cluster;
 
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.allocator.AllocatorCore;
+import dev.cairn.allocator.AllocatorEffect;
+import dev.cairn.allocator.AllocatorEvent;
+import dev.cairn.allocator.HolderId;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.FencedException;
 import dev.cairn.block.ForwardingDevice;
@@ -61,6 +67,7 @@ final class Machine extends Cluster.Process implements MountListener {
     private long incarnation, place;
     private long leaseEndNanos;
     private Mount mount;
+    private SimpleMeterRegistry meters;
     /// That the last call was part of.
     long transaction;
     private boolean failed;
@@ -112,11 +119,12 @@ final class Machine extends Cluster.Process implements MountListener {
     private void mount() {
         cluster.mounts.put(rid, this);
         var of = process;
+        meters = new SimpleMeterRegistry();
         var metadata = new Fenced(cluster.metadata, rid);
         mount = new Mount(new MountSettings(Cluster.FSID, rid, "node" + nr, incarnation(), metadata,
                 new TrackedDevice(new Fenced(cluster.data, rid), task -> onIo(of, task)), until -> leaseEndNanos = until, () -> {},
                 new BlockCache(new Fenced(cluster.metadata, 0), Cluster.FSID, 1 << 20, new SimpleMeterRegistry(), Tags.empty()), SummaryRule.INSTANCE,
-                task -> onIo(of, task), task -> onIo(of, task), 1 << 20, Duration.ofSeconds(5), 3, new CoordinatorMeters(new SimpleMeterRegistry()), this));
+                task -> onIo(of, task), task -> onIo(of, task), 1 << 20, Duration.ofSeconds(5), 3, new CoordinatorMeters(meters), this));
     }
 
     void take(MountEvent event) {
@@ -125,6 +133,10 @@ final class Machine extends Cluster.Process implements MountListener {
 
     MountStatus status() {
         return mount.core.status(cluster.now);
+    }
+
+    void checkShare() {
+        mount.checkShare();
     }
 
     void onIo(Cluster.Process of, Runnable task) {
@@ -226,6 +238,8 @@ final class Machine extends Cluster.Process implements MountListener {
         private final Cluster.Process its = process;
         private final MountSettings settings;
         private final MountCore core;
+        private final AllocatorCore allocator = new AllocatorCore();
+        private long toAllocatorUntil, fromAllocatorUntil;
 
         Mount(MountSettings settings) {
             this.settings = settings;
@@ -240,6 +254,39 @@ final class Machine extends Cluster.Process implements MountListener {
             cluster.soon(its, 20 * MICRO, () -> take(event));
         }
 
+        /// A mailbox keeps the order. Now and then its thread is away for longer than a commit takes.
+        private long deliver(long notBefore, Runnable message) {
+            long at = Math.max(notBefore, cluster.now + cluster.random.nextLong(cluster.random.nextInt(50) == 0 ? 5 * MILLI : 20 * MICRO));
+            cluster.at(at, its, message);
+            return at;
+        }
+
+        private void toAllocator(AllocatorEvent event) {
+            toAllocatorUntil = deliver(toAllocatorUntil, () -> allocator.on(event, cluster.now).forEach(this::fromAllocator));
+        }
+
+        private void fromAllocator(AllocatorEffect effect) {
+            switch (effect) {
+                case AllocatorEffect.ToCoordinator message ->
+                        fromAllocatorUntil = deliver(fromAllocatorUntil, () -> take(new MountEvent.FromAllocator(message)));
+                case AllocatorEffect.Discard(var blocks) -> onIo(its, () -> toAllocator(new AllocatorEvent.Discarded(blocks)));
+                case AllocatorEffect.ForgoDiscard _, AllocatorEffect.DeferDiscards _ -> {}
+                case AllocatorEffect.EndDiscards(var then) -> then.run();
+            }
+        }
+
+        /// With nothing under way, the mount has exactly the blocks that the server has journalled as its share.
+        void checkShare() {
+            var pools = cluster.server.state.pools();
+            var holder = HolderId.mount(settings.rid());
+            assertThat(new AllocatorEvent.Level(gauge("metadata"), gauge("data"))).as("the share of %x", settings.rid())
+                    .isEqualTo(new AllocatorEvent.Level(pools.metadataShare(holder).blocks(), pools.dataShare(holder).blocks()));
+        }
+
+        private long gauge(String kind) {
+            return (long) meters.get("cairn.share.blocks").tag("kind", kind).gauge().value();
+        }
+
         private void carryOut(MountEffect effect) {
             switch (effect) {
                 case MountEffect.Send(var request) -> send(request);
@@ -247,9 +294,7 @@ final class Machine extends Cluster.Process implements MountListener {
                 case MountEffect.Load(var needs, var then) -> settings.cache().load(needs, settings.io(), result -> later(then.apply(result)));
                 case MountEffect.WriteCommit commit -> CommitWriter.start(settings, commit, this::later);
                 case MountEffect.Merge(var job) -> MergeWorker.start(settings, job, this::later);
-                case MountEffect.Discard(var blocks) -> onIo(its, () -> later(new MountEvent.Discarded(blocks)));
-                case MountEffect.ForgoDiscard _, MountEffect.DeferDiscards _ -> {}
-                case MountEffect.EndDiscards(var then) -> later(then);
+                case MountEffect.ToAllocator(var event) -> toAllocator(event);
                 case MountEffect.MountAgain(var operations, var leaseLeft) -> {
                     cluster.say("mount %x was given up".formatted(rid));
                     cluster.fenced.add(rid);

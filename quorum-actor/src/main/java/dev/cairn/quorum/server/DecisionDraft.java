@@ -12,7 +12,6 @@ import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SpaceGrant;
 import dev.cairn.proto.VolumeGrew;
-import dev.cairn.quorum.state.Runs;
 import dev.cairn.quorum.state.ServerState;
 import java.util.ArrayList;
 import java.util.List;
@@ -145,14 +144,14 @@ final class DecisionDraft {
                 .formatted(pools.metadataFreeBlocks(), policy.reserve(mounts), mounts, mounts == 1 ? "" : "s"));
         if (dataLow) why.add("%d data blocks in the mount's share and %d free are below the low mark of %d"
                 .formatted(pools.dataShare(holder).blocks(), pools.dataFree().blocks(), policy.dataLowMark()));
-        return SpaceGrant.newBuilder().addAllMetadata(Runs.messages(grantedMetadata)).addAllData(Runs.messages(grantedData))
+        return SpaceGrant.newBuilder().addAllMetadata(Extent.messages(grantedMetadata)).addAllData(Extent.messages(grantedData))
                 .setMetadataLow(metadataLow).setDataLow(dataLow).setWhy(String.join("; ", why))
                 .setReport(state.report());
     }
 
     private void grant(long rid, List<Extent> metadata, List<Extent> data) {
         emit(ServerEvent.newBuilder().setSpaceGranted(ServerEvent.SpaceGranted.newBuilder().setRid(rid)
-                .addAllMetadata(Runs.messages(metadata)).addAllData(Runs.messages(data))));
+                .addAllMetadata(Extent.messages(metadata)).addAllData(Extent.messages(data))));
     }
 
     /// One mount is short: the others are told to give back what they have above their low marks.

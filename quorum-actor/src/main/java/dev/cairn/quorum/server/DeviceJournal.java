@@ -14,7 +14,6 @@ import dev.cairn.quorum.journal.DeviceLog;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.journal.JournalNotes;
 import dev.cairn.quorum.journal.LogScan;
-import dev.cairn.quorum.state.Runs;
 import dev.cairn.quorum.state.ServerState;
 import java.lang.foreign.Arena;
 import java.util.ArrayList;
@@ -151,7 +150,7 @@ final class DeviceJournal {
     /// Makes the state durable. It must have applied exactly the events that were added.
     void sync(ServerState state) throws DeviceException {
         for (var event : pending) {
-            fillWithZeros(Runs.extents(event.getJournalResized().getAddedList()));
+            fillWithZeros(Extent.of(event.getJournalResized().getAddedList()));
         }
         if (log == null || (!pending.isEmpty() && !log.hasRoomFor(pendingBytes))) {
             beginGeneration(state);

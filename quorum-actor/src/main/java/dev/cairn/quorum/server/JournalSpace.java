@@ -5,7 +5,6 @@ import dev.cairn.block.Extent;
 import dev.cairn.proto.ServerEvent.JournalResized;
 import dev.cairn.quorum.journal.BlockPair;
 import dev.cairn.quorum.journal.DeviceLog;
-import dev.cairn.quorum.state.Runs;
 import dev.cairn.quorum.state.ServerState;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -158,6 +157,6 @@ record JournalSpace(ServerState state, List<BlockPair> current) {
     private static List<dev.cairn.proto.Extent> extents(Stream<Long> blocks) {
         var set = new ExtentSet();
         blocks.forEach(block -> set.add(block, 1));
-        return Runs.messages(set.toList());
+        return Extent.messages(set.toList());
     }
 }

@@ -110,7 +110,7 @@ final class MergeDesk {
         var task = MergeTask.newBuilder().setJobId(state.nextJobId()).setRid(rid)
                 .addAllInputRunIds(job.inputs().stream().map(RunRef::getRunId).toList())
                 .setTargetLevel(job.targetLevel()).setFromKey(job.from()).setThroughKey(job.through())
-                .setOutputRunId(draft.seq()).addAllSpace(Runs.messages(space)).build();
+                .setOutputRunId(draft.seq()).addAllSpace(Extent.messages(space)).build();
         draft.emit(ServerEvent.newBuilder().setMergeAssigned(
                 ServerEvent.MergeAssigned.newBuilder().setTask(task).addAllRoundRunIds(job.round())));
         return task;

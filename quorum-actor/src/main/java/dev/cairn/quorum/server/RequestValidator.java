@@ -2,6 +2,7 @@ package dev.cairn.quorum.server;
 
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.HolderId;
+import dev.cairn.block.Extent;
 import dev.cairn.proto.CommitLog;
 import dev.cairn.proto.CompleteMerge;
 import dev.cairn.proto.MergeTask;
@@ -57,7 +58,7 @@ final class RequestValidator {
         var taken = new ExtentSet();
         for (var message : extents) {
             if (Runs.badExtent(message)) return "%s extent of %d blocks at %d".formatted(kind, message.getCount(), message.getStart());
-            var extent = Runs.extent(message);
+            var extent = Extent.of(message);
             if (taken.overlaps(extent)) return "%s blocks %s are named twice".formatted(kind, extent);
             if (!set.contains(extent)) return "%s blocks %s are not in the share of %s".formatted(kind, extent, holder);
             taken.add(extent);
@@ -71,17 +72,17 @@ final class RequestValidator {
         var freed = new ExtentSet();
         for (var message : commit.getDataFreedList()) {
             if (Runs.badExtent(message)) return "data extent of %d blocks at %d".formatted(message.getCount(), message.getStart());
-            if (freed.overlaps(Runs.extent(message))) return "data blocks %s are freed twice".formatted(Runs.extent(message));
-            freed.add(Runs.extent(message));
+            if (freed.overlaps(Extent.of(message))) return "data blocks %s are freed twice".formatted(Extent.of(message));
+            freed.add(Extent.of(message));
         }
-        commit.getDataAllocatedList().forEach(extent -> share.remove(Runs.extent(extent)));
+        commit.getDataAllocatedList().forEach(extent -> share.remove(Extent.of(extent)));
         try {
             for (var message : commit.getDataFreedList())
-                if (!state.pools().dataIsUsed(Runs.extent(message)))
-                    return "data blocks %s are freed, but they are not in use".formatted(Runs.extent(message));
+                if (!state.pools().dataIsUsed(Extent.of(message)))
+                    return "data blocks %s are freed, but they are not in use".formatted(Extent.of(message));
             return null;
         } finally {
-            commit.getDataAllocatedList().forEach(extent -> share.add(Runs.extent(extent)));
+            commit.getDataAllocatedList().forEach(extent -> share.add(Extent.of(extent)));
         }
     }
 

@@ -10,7 +10,6 @@ import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SnapshotsChanged;
-import dev.cairn.quorum.state.Runs;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.quorum.state.SnapshotPeriod;
 import dev.cairn.transaction.SnapshotNodes;
@@ -58,7 +57,7 @@ final class SnapshotDesk {
     /// The parts of the data that a commit has just freed which a snapshot has.
     List<Extent> kept(List<Extent> freed) {
         var kept = state.pools().dataSnapshots().kept();
-        return kept.isEmpty() ? List.of() : Runs.messages(Runs.extents(freed).stream()
+        return kept.isEmpty() ? List.of() : dev.cairn.block.Extent.messages(dev.cairn.block.Extent.of(freed).stream()
                 .flatMap(extent -> kept.within(extent.start(), extent.end(), Integer.MAX_VALUE).stream()).toList());
     }
 

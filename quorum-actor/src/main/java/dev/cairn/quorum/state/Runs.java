@@ -90,19 +90,6 @@ public final class Runs {
                 || extent.getCount() > 1L << 40;
     }
 
-    public static Extent extent(dev.cairn.proto.Extent extent) {
-        return new Extent(extent.getStart(), extent.getCount());
-    }
-
-    public static List<Extent> extents(List<dev.cairn.proto.Extent> extents) {
-        return extents.stream().map(Runs::extent).toList();
-    }
-
-    public static List<dev.cairn.proto.Extent> messages(List<Extent> extents) {
-        return extents.stream().map(extent -> dev.cairn.proto.Extent.newBuilder()
-                .setStart(extent.start()).setCount(extent.count()).build()).toList();
-    }
-
     public static String name(long runId) {
         return "run %x".formatted(runId);
     }

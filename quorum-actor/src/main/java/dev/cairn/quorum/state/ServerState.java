@@ -70,8 +70,8 @@ public final class ServerState {
             case LOG_RECORDED -> record(event.getLogRecorded());
             case SPACE_GRANTED -> {
                 var granted = event.getSpaceGranted();
-                pools.grant(HolderId.mount(granted.getRid()), Runs.extents(granted.getMetadataList()),
-                        Runs.extents(granted.getDataList()));
+                pools.grant(HolderId.mount(granted.getRid()), Extent.of(granted.getMetadataList()),
+                        Extent.of(granted.getDataList()));
             }
             case METADATA_POOLS_SWAPPED -> pools.swapMetadata();
             case INODES_GRANTED -> nextInodeGroup += event.getInodesGranted().getGroups();
@@ -121,8 +121,8 @@ public final class ServerState {
             pools.join(HolderId.JOURNAL);
             journalHeads = resized.getHeadsList();
         }
-        pools.grant(HolderId.JOURNAL, Runs.extents(resized.getAddedList()), List.of());
-        for (var extent : resized.getReleasedList()) pools.returnMetadata(HolderId.JOURNAL, Runs.extent(extent));
+        pools.grant(HolderId.JOURNAL, Extent.of(resized.getAddedList()), List.of());
+        for (var extent : resized.getReleasedList()) pools.returnMetadata(HolderId.JOURNAL, Extent.of(extent));
     }
 
     private void join(ServerEvent.MountJoined joined) {
@@ -145,15 +145,15 @@ public final class ServerState {
                 changesRuns = true;
             }
         if (log.hasRun()) {
-            for (var extent : log.getRun().getExtentsList()) pools.useMetadata(holder, Runs.extent(extent));
+            for (var extent : log.getRun().getExtentsList()) pools.useMetadata(holder, Extent.of(extent));
             runs.add(log.getRun());
         }
         if (changesRuns) runs.nextVersion();
         trimRound();
-        for (var extent : log.getDataAllocatedList()) pools.useData(holder, Runs.extent(extent));
-        for (var extent : log.getMetadataReturnedList()) pools.returnMetadata(holder, Runs.extent(extent));
-        for (var extent : log.getDataReturnedList()) pools.returnData(holder, Runs.extent(extent));
-        for (var extent : log.getDataFreedList()) pools.freeDataInto(holder, Runs.extent(extent));
+        for (var extent : log.getDataAllocatedList()) pools.useData(holder, Extent.of(extent));
+        for (var extent : log.getMetadataReturnedList()) pools.returnMetadata(holder, Extent.of(extent));
+        for (var extent : log.getDataReturnedList()) pools.returnData(holder, Extent.of(extent));
+        for (var extent : log.getDataFreedList()) pools.freeDataInto(holder, Extent.of(extent));
         totals.add(log.getTotalsList());
     }
 
@@ -161,7 +161,7 @@ public final class ServerState {
         var task = assigned.getTask();
         var holder = HolderId.job(task.getJobId());
         pools.join(holder);
-        pools.grant(holder, Runs.extents(task.getSpaceList()), List.of());
+        pools.grant(holder, Extent.of(task.getSpaceList()), List.of());
         tasks.put(task.getJobId(), task);
         nextJobId = task.getJobId() + 1;
         if (assigned.getRoundRunIdsCount() > 0) {
@@ -184,7 +184,7 @@ public final class ServerState {
         }
         if (merge.hasOutput()) {
             for (var extent : merge.getOutput().getExtentsList())
-                pools.useMetadata(HolderId.job(merge.getJobId()), Runs.extent(extent));
+                pools.useMetadata(HolderId.job(merge.getJobId()), Extent.of(extent));
             runs.add(merge.getOutput());
         }
         runs.nextVersion();
@@ -259,7 +259,7 @@ public final class ServerState {
         for (var task : snapshot.getTasksList()) {
             state.tasks.put(task.getJobId(), task);
             state.pools.restoreShare(HolderId.job(task.getJobId()),
-                    new ExtentSet(Runs.extents(task.getSpaceList())), new ExtentSet());
+                    new ExtentSet(Extent.of(task.getSpaceList())), new ExtentSet());
         }
         return state;
     }

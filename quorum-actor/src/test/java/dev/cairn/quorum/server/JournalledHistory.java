@@ -131,7 +131,7 @@ final class JournalledHistory {
     }
 
     void commitRun(long block) throws DeviceException {
-        var extents = Runs.messages(List.of(new Extent(block, 1)));
+        var extents = Extent.messages(List.of(new Extent(block, 1)));
         emit(ServerEvent.newBuilder().setSpaceGranted(ServerEvent.SpaceGranted.newBuilder().setRid(RID).addAllMetadata(extents)));
         endBatch(false);
         var run = run().addAllExtents(extents);
@@ -174,15 +174,16 @@ final class JournalledHistory {
         long first = state.pools().dataFree().toList().getLast().start() + 1;
         var blocks = Stream.iterate(first, block -> block + 2).limit(extents).map(block -> new Extent(block, 1)).toList();
         usedData.addAll(blocks);
-        emit(ServerEvent.newBuilder().setSpaceGranted(ServerEvent.SpaceGranted.newBuilder().setRid(RID).addAllData(Runs.messages(blocks))));
-        record(LogRecorded.newBuilder().addAllDataAllocated(Runs.messages(blocks)));
+        emit(ServerEvent.newBuilder().setSpaceGranted(ServerEvent.SpaceGranted.newBuilder().setRid(RID)
+                .addAllData(Extent.messages(blocks))));
+        record(LogRecorded.newBuilder().addAllDataAllocated(Extent.messages(blocks)));
     }
 
     void freeData() {
-        record(LogRecorded.newBuilder().addAllDataFreed(Runs.messages(usedData)));
+        record(LogRecorded.newBuilder().addAllDataFreed(Extent.messages(usedData)));
         usedData.clear();
         var returned = state.pools().dataShare(HolderId.mount(RID)).toList();
-        record(LogRecorded.newBuilder().addAllDataReturned(Runs.messages(returned)));
+        record(LogRecorded.newBuilder().addAllDataReturned(Extent.messages(returned)));
     }
 
     private void record(LogRecorded.Builder log) {

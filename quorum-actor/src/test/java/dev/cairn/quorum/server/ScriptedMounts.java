@@ -1,6 +1,7 @@
 package dev.cairn.quorum.server;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.allocator.AllocatorEvent;
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.HolderId;
 import dev.cairn.allocator.MountShare;
@@ -83,7 +84,8 @@ final class ScriptedMounts {
         final long rid = nextRid++;
         final int node;
         final long incarnation;
-        final MountShare share = new MountShare();
+        final DirectAllocator allocator = new DirectAllocator();
+        final MountShare share = allocator.share;
         final TreeMap<Integer, Version> dirty = new TreeMap<>();
         final TreeMap<Integer, Version> carried = new TreeMap<>();     // items of inline runs that the next full run replaces
         final List<Long> carriedRuns = new ArrayList<>();
@@ -201,7 +203,7 @@ final class ScriptedMounts {
     // With its next commit: some mounts are slow.
     private void giveBack(ServerMessage message) {
         var mount = mount(message.getRid());
-        if (mount != null) mount.share.othersShort(message.getGiveBackSpace().getMetadata(), message.getGiveBackSpace().getData());
+        if (mount != null) mount.allocator.tell(new AllocatorEvent.OthersShort(message.getGiveBackSpace()));
     }
 
     private void revoked(ServerMessage message) {
@@ -232,7 +234,7 @@ final class ScriptedMounts {
                 RegisterMount.newBuilder().setFormatMax(Formats.NEWEST).setNodeId("node" + node).setNodeIncarnation(incarnation))).getRegistered();
         mount.seqs.add(registered.getFirstSeq());
         mount.seqs.add(registered.getSecondSeq());
-        mount.share.granted(registered.getSpace());
+        mount.allocator.refilled(registered.getSpace());
         check(registered.getInodes().getFirstGroup() > 0 && registered.getInodes().getGroups() > 0, "inode groups");
         return mount;
     }
@@ -255,7 +257,7 @@ final class ScriptedMounts {
             if (!mount.locks.containsKey(lock)) return;     // a crashed mount has it still
         }
         long seq = Math.max(mount.seqs.peek(), mount.locks.get(lock));
-        boolean delete = random.nextInt(100) < (filling ? 5 : 45) || mount.share.metadataLow();
+        boolean delete = random.nextInt(100) < (filling ? 5 : 45) || mount.share.terms().metadataLow();
         for (int i = 0; i < 1 + random.nextInt(8) && lock(key + i).equals(lock); i++)
             mount.dirty.put(key + i, new Version(key + i, seq, delete));
     }
@@ -283,7 +285,6 @@ final class ScriptedMounts {
                 if (space == null) {
                     space = waitForSpace(mount, blocks(items.size()));
                 }
-                mount.share.writtenMetadata(space);
             }
             commit.setRun(run(mount.seqs.peek(), mount.rid, 0, List.copyOf(items.values()), space)).addAllReplacedInlineRuns(replaced);
         }
@@ -296,10 +297,10 @@ final class ScriptedMounts {
         mount.share.takeMetadataSurplus(0).forEach(extent -> commit.addMetadataReturned(message(extent)));
         var reply = mount.ask(ServerRequest.newBuilder().setCommitLog(commit));
         check(reply.hasCommitted(), "a good commit is taken: " + reply.getRefused().getWhy());
-        mount.share.granted(reply.getCommitted().getSpace());
         // In the mount's share now, and discarded at once.
-        var inSnapshots = new ExtentSet(Runs.extents(reply.getCommitted().getDataKeptList()));
-        for (var extent : commit.getDataFreedList()) inSnapshots.outside(Runs.extent(extent)).forEach(mount.share::keptData);
+        var inSnapshots = new ExtentSet(Extent.of(reply.getCommitted().getDataKeptList()));
+        mount.allocator.committed(reply.getCommitted().getSpace(),
+                Extent.of(commit.getDataFreedList()).stream().flatMap(extent -> inSnapshots.outside(extent).stream()).toList());
         for (var version : mount.dirty.values())
             if (version.deleted()) committed.remove(version.key());
             else committed.put(version.key(), version.seq());
@@ -318,7 +319,7 @@ final class ScriptedMounts {
     /// A transaction that finds too little in hand asks for more; on a full volume it waits for merging, and never in vain.
     private List<Extent> waitForSpace(Mount mount, int blocks) {
         for (int i = 0; i < 200; i++) {
-            mount.share.granted(mount.ask(ServerRequest.newBuilder().setRefill(Refill.newBuilder().setMetadata(true))).getRefilled());
+            mount.allocator.refilled(mount.ask(ServerRequest.newBuilder().setRefill(Refill.newBuilder().setMetadata(true))).getRefilled());
             var space = mount.share.takeMetadata(blocks);
             if (space != null) return space;
             check(blocks <= state.pools().policy().metadataTarget(), "a transaction of " + blocks + " blocks");
@@ -332,15 +333,14 @@ final class ScriptedMounts {
     }
 
     void data(Mount mount) {
-        var extent = mount.share.reserveData(1 + random.nextInt(200), random.nextInt(8192));
+        var extent = mount.share.reserveData(1 + random.nextInt(200), random.nextInt(8192), 0, 0);
         if (extent == null) check(mount.share.dataBlocks() == 0, "null means empty");
         else if (random.nextInt(4) == 0) mount.share.returnData(extent);
         else mount.share.referData(extent);
     }
 
     void refill(Mount mount) {
-        mount.share.granted(mount.ask(ServerRequest.newBuilder().setRefill(Refill.newBuilder()
-                .setMetadata(mount.share.wantsMetadata()).setData(mount.share.wantsData()))).getRefilled());
+        mount.allocator.refilled(mount.ask(ServerRequest.newBuilder().setRefill(mount.allocator.wanted())).getRefilled());
     }
 
     void claim(Mount mount) {

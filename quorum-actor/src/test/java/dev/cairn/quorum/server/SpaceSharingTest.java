@@ -2,13 +2,13 @@ package dev.cairn.quorum.server;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.allocator.AllocatorEvent;
 import dev.cairn.allocator.HolderId;
 import dev.cairn.allocator.MountShare;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.CommitLog;
 import dev.cairn.proto.GiveBackSpace;
 import dev.cairn.proto.LogCommitted;
-import dev.cairn.proto.Refill;
 import dev.cairn.proto.Refused;
 import dev.cairn.proto.RegisterMount;
 import dev.cairn.proto.RunRef;
@@ -38,7 +38,8 @@ class SpaceSharingTest {
 
     private final class Mount {
         final long rid;
-        final MountShare share = new MountShare();
+        final DirectAllocator allocator = new DirectAllocator();
+        final MountShare share = allocator.share;
         final List<GiveBackSpace> asked = new ArrayList<>();
         long nr;
         long runs;
@@ -59,7 +60,7 @@ class SpaceSharingTest {
                     assertThat(message.getRid()).isNotEqualTo(rid);
                     var other = mounts.get(message.getRid());
                     other.asked.add(message.getGiveBackSpace());
-                    other.share.othersShort(message.getGiveBackSpace().getMetadata(), message.getGiveBackSpace().getData());
+                    other.allocator.tell(new AllocatorEvent.OthersShort(message.getGiveBackSpace()));
                 }
             }
             state.verify();
@@ -67,12 +68,11 @@ class SpaceSharingTest {
         }
 
         void granted(SpaceGrant grant) {
-            share.granted(grant);
+            allocator.refilled(grant);
         }
 
         void refill() {
-            granted(ask(ServerRequest.newBuilder().setRefill(Refill.newBuilder()
-                    .setMetadata(share.wantsMetadata()).setData(share.wantsData()))).getRefilled());
+            granted(ask(ServerRequest.newBuilder().setRefill(allocator.wanted())).getRefilled());
         }
 
         /// @param run so many metadata blocks of it; 0: none
@@ -80,7 +80,6 @@ class SpaceSharingTest {
             var commit = CommitLog.newBuilder().setTransactionSeq(nr);
             if (run > 0) {
                 var space = share.takeMetadata(run);
-                share.writtenMetadata(space);
                 var written = RunRef.newBuilder().setRunId(rid * 1_000_000 + ++runs).setOwnerRid(rid).setMinSeq(1).setMaxSeq(1).setItems(1)
                         .setFirstKey(ScriptedMounts.key(1)).setLastKey(ScriptedMounts.key(2)).setDataBlocks(run);
                 space.forEach(extent -> written.addExtents(message(extent)));
@@ -90,13 +89,13 @@ class SpaceSharingTest {
             share.takeDataSurplus().forEach(extent -> commit.addDataReturned(message(extent)));
             share.takeMetadataSurplus(0).forEach(extent -> commit.addMetadataReturned(message(extent)));
             var committed = ask(ServerRequest.newBuilder().setCommitLog(commit)).getCommitted();
-            granted(committed.getSpace());
+            allocator.committed(committed.getSpace(), List.of());
             return committed;
         }
 
         long writeAll() {
             long wrote = 0;
-            for (Extent extent; (extent = share.reserveData(64, 0)) != null; wrote += extent.count()) share.referData(extent);
+            for (Extent extent; (extent = share.reserveData(64, 0, 0, 0)) != null; wrote += extent.count()) share.referData(extent);
             return wrote;
         }
     }
@@ -114,7 +113,7 @@ class SpaceSharingTest {
     void data_of_idle_mounts_comes_to_the_one_that_is_out_of_it() {
         Mount writer = new Mount(1), idle = new Mount(2), other = new Mount(3);
         long all = 0;
-        while (!writer.share.dataLow()) {
+        while (!writer.share.terms().dataLow()) {
             all += writer.writeAll();
             writer.commit(0);
         }
@@ -123,15 +122,15 @@ class SpaceSharingTest {
         assertThat(idle.asked.getFirst().getMetadata()).isFalse();
         // Low is low: the flag stays until the blocks are there.
         writer.refill();
-        assertThat(writer.share.dataLow()).isTrue();
+        assertThat(writer.share.terms().dataLow()).isTrue();
         idle.commit(0);
         other.commit(0);
         assertThat(idle.share.dataBlocks()).isEqualTo(DATA_LOW_MARK);
         assertThat(idle.share.hasSurplus()).isFalse();
-        assertThat(idle.share.dataLow()).isFalse();
+        assertThat(idle.share.terms().dataLow()).isFalse();
         writer.refill();
-        assertThat(writer.share.dataLow()).isFalse();
-        while (!writer.share.dataLow()) {
+        assertThat(writer.share.terms().dataLow()).isFalse();
+        while (!writer.share.terms().dataLow()) {
             all += writer.writeAll();
             writer.commit(0);
         }
@@ -161,8 +160,8 @@ class SpaceSharingTest {
     @Test
     void what_is_returned_has_to_be_in_the_share_and_is_named_once() {
         Mount one = new Mount(1), two = new Mount(2);
-        var mine = one.share.metadataInHand().getFirst();
-        var theirs = two.share.metadataInHand().getFirst();
+        var mine = state.pools().metadataShare(HolderId.mount(one.rid)).toList().getFirst();
+        var theirs = state.pools().metadataShare(HolderId.mount(two.rid)).toList().getFirst();
         var before = state.snapshot();
         for (var bad : List.of(List.of(theirs), List.of(mine, mine), List.of(new Extent(1000, 5)))) {
             var commit = CommitLog.newBuilder();
@@ -189,7 +188,7 @@ class SpaceSharingTest {
             int dice = random.nextInt(10);
             if (dice < 5) {
                 for (int i = 0; i < 3; i++) {
-                    var extent = mount.share.reserveData(1 + random.nextInt(120), 0);
+                    var extent = mount.share.reserveData(1 + random.nextInt(120), 0, 0, 0);
                     if (extent != null) mount.share.referData(extent);
                 }
                 mount.commit((int) Math.min(random.nextInt(8), mount.share.metadataBlocks()));
@@ -206,7 +205,7 @@ class SpaceSharingTest {
                     mount.commit(0);
                     calls.merge(mount.rid, 1, Integer::sum);
                 }
-                if (mount.share.wantsRefill()) mount.refill();
+                if (mount.allocator.wanted().getMetadata() || mount.allocator.wanted().getData()) mount.refill();
             }
         long data = state.report().getData().getFree(), metadata = Math.max(0, state.pools().metadataFreeBlocks() - state.pools().policy().mergeFloor());
         for (var mount : all) {

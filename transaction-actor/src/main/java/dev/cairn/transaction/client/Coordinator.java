@@ -1,5 +1,7 @@
 package dev.cairn.transaction.client;
 
+import dev.cairn.allocator.Allocator;
+import dev.cairn.allocator.AllocatorEvent;
 import dev.cairn.block.CallingThread;
 import dev.cairn.block.DeviceUser;
 import dev.cairn.transaction.ServerProtocol;
@@ -19,6 +21,7 @@ import java.util.function.Consumer;
 import java.util.function.LongFunction;
 import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.Behavior;
+import org.apache.pekko.actor.typed.DispatcherSelector;
 import org.apache.pekko.actor.typed.javadsl.ActorContext;
 import org.apache.pekko.actor.typed.javadsl.Behaviors;
 import org.apache.pekko.actor.typed.receptionist.Receptionist;
@@ -85,17 +88,16 @@ final class Coordinator {
                 mount.take(tick);
                 publishStatus();
             }
-            case Submitted(MountEvent.Heard heard) -> {
-                mount.take(heard);
-                // Without waiting for a tick: a node that says it is ready must not report that it has no server.
-                if (!serving) publishStatus();
-            }
             case Submitted(var event) -> mount.take(event);
             case ServerListed listed -> listed.listing.getServiceInstances(ServerProtocol.serviceKey(options.fsid())).stream()
                     .findFirst().ifPresent(found -> {
                         server = found;
                         mount.take(new MountEvent.Connected());
                     });
+        }
+        // Without waiting for a tick: a node that says it is ready must not report that it has no server.
+        if (!serving && (command instanceof ForMount || command instanceof Submitted(MountEvent.Heard _))) {
+            publishStatus();
         }
         // Not `this`: Pekko would wrap it up anew, for each message, in what supervises it.
         return stopped ? Behaviors.stopped() : Behaviors.same();
@@ -107,11 +109,14 @@ final class Coordinator {
         status.accept(now);
     }
 
-    /// One core, under a rid of its own.
+    /// One core and its allocator, under a rid of their own.
     private final class Mount {
         private final DeviceUser caller = new DeviceUser(new SecureRandom().nextLong(), MountClient.EPOCH);
         private final MountSettings settings = settingsOf.apply(caller.rid());
         private final MountCore core = new MountCore(settings, this::later, System.nanoTime());
+        private final ActorRef<AllocatorEvent> allocator = context.spawn(Allocator.create(options.data(), caller,
+                message -> later(new MountEvent.FromAllocator(message)), cause -> later(new MountEvent.Broken(cause))),
+                "allocator-%016x".formatted(caller.rid()), DispatcherSelector.sameAsParent());
 
         void take(MountEvent event) {
             var effects = core.on(event, System.nanoTime());
@@ -140,12 +145,9 @@ final class Coordinator {
                 case MountEffect.WriteCommit commit -> CommitWriter.start(settings, commit,
                         written -> CallingThread.tellWaiting(context.getSelf(), new ForMount(this, written)));
                 case MountEffect.Merge(var job) -> MergeWorker.start(settings, job, this::later);
-                case MountEffect.Discard(var blocks) ->
-                        options.data().discard(caller, blocks, () -> later(new MountEvent.Discarded(blocks)));
-                case MountEffect.ForgoDiscard _ -> options.data().forgoDiscard(caller);
-                case MountEffect.DeferDiscards _ -> options.data().fsynced();
-                case MountEffect.EndDiscards(var then) -> options.data().endDiscards(caller, () -> later(then));
+                case MountEffect.ToAllocator(var event) -> allocator.tell(event);
                 case MountEffect.MountAgain(var operations, var leaseLeft) -> {
+                    context.stop(allocator);
                     var next = mount = new Mount();
                     operations.forEach(next::take);
                     var leaseEnded = new CompletableFuture<Void>().completeOnTimeout(null, leaseLeft.toNanos(), TimeUnit.NANOSECONDS);

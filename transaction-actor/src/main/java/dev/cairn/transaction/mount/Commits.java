@@ -1,5 +1,6 @@
 package dev.cairn.transaction.mount;
 
+import dev.cairn.allocator.AllocatorEvent;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.proto.CommitLog;
@@ -12,7 +13,6 @@ import dev.cairn.transaction.state.LockClient;
 import dev.cairn.transaction.state.Transaction;
 import dev.cairn.transaction.state.Transactions;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
@@ -24,13 +24,11 @@ import org.slf4j.LoggerFactory;
 ///     frozen --> [data flushed, run written and flushed] and [data pins drained] --> journalled by the server --> passed
 ///                  '--[device error]--> fsync gets EIO, tried again after a while
 ///
-/// Only after the last step is anything of it durable, and only then are those who wait told.
+/// Only after the last step is anything of it durable. Those who wait are told when the allocator has supplied what the commit brought.
 final class Commits {
     private static final Logger log = LoggerFactory.getLogger(Commits.class);
     static final Duration RETRY_AFTER = Duration.ofSeconds(2);
     private static final Duration REFILL_WAIT = Duration.ofMillis(50);
-    /// 64 MiB: what is written at once without being discarded when there is nothing else in hand.
-    private static final long DISCARD_BLOCKS = 16 << 10;
     /// While metadata are low, and for some time after, in ticks: only deletions that are committed can be merged, so those that
     /// bring the space back do not wait for the ordinary interval.
     private static final int HURRIED_COMMIT_TICKS = 4, HURRY_TICKS = 120;
@@ -39,7 +37,6 @@ final class Commits {
     private final Effects effects;
     private final ServerSession session;
     private final Transactions transactions;
-    private final Refills refills;
     private final Manifests manifests;
 
     /// Another commit is to start when the one that is going on has passed.
@@ -61,12 +58,11 @@ final class Commits {
     /// What has been done up to this seq is to be committed soon.
     private long passThrough;
 
-    Commits(MountSettings settings, Effects effects, ServerSession session, Transactions transactions, Refills refills, Manifests manifests) {
+    Commits(MountSettings settings, Effects effects, ServerSession session, Transactions transactions, Manifests manifests) {
         this.settings = settings;
         this.effects = effects;
         this.session = session;
         this.transactions = transactions;
-        this.refills = refills;
         this.manifests = manifests;
         intervalBeganNanos = effects.nowNanos;
     }
@@ -74,14 +70,14 @@ final class Commits {
     void tick() {
         boolean due = effects.nowNanos - intervalBeganNanos >= settings.commitInterval().toNanos();
         if (due) intervalBeganNanos = effects.nowNanos;
-        if (!hurries() && !due) return;
-        if (!transactions.open.dirty()) transactions.share.idle();
-        if (transactions.open.dirty() || transactions.share.hasSurplus()) soon();
+        due |= hurries();
+        effects.tell(new AllocatorEvent.Tick(transactions.share.level(), due && !transactions.open.dirty()));
+        if (due && (transactions.open.dirty() || transactions.share.hasSurplus())) soon();
     }
 
     // At the end of every so many ticks of a hurry.
     private boolean hurries() {
-        if (transactions.share.metadataLow()) hurryTicks = hurryTicks % HURRIED_COMMIT_TICKS + HURRY_TICKS;
+        if (transactions.share.terms().metadataLow()) hurryTicks = hurryTicks % HURRIED_COMMIT_TICKS + HURRY_TICKS;
         return hurryTicks > 0 && --hurryTicks % HURRIED_COMMIT_TICKS == 0;
     }
 
@@ -91,7 +87,7 @@ final class Commits {
         else if (transactions.open.dirty()) {
             transactions.open.waiters.add(done);
             together();
-        } else if (transactions.frozen != null) transactions.frozen.waiters.add(done);
+        } else if (transactions.oldest() != transactions.open) transactions.oldest().waiters.add(done);
         else done.accept(null);
     }
 
@@ -166,11 +162,11 @@ final class Commits {
         var failedSpace = runSpace;
         runSpace = inline ? null : transactions.takeRunSpace();
         // Only now, so that another try meets other blocks while there are any.
-        if (failedSpace != null) transactions.share.returnMetadata(failedSpace);
+        if (failedSpace != null) transactions.share.returnMetadata(failedSpace, 0);
         if (!inline && runSpace == null) {
             log.warn("transaction {} needs more metadata blocks than the {} in hand; asking for a refill",
                     frozen.seq, transactions.share.metadataBlocks());
-            refills.ask();
+            effects.tell(AllocatorEvent.Signal.COMMIT_LACKS_METADATA);
             effects.after(REFILL_WAIT, this::retry);
             return;
         }
@@ -203,37 +199,30 @@ final class Commits {
         journalling = true;
         var transaction = transactions.frozen;
         var commit = CommitLog.newBuilder().setTransactionSeq(transaction.seq).addAllTotals(transaction.totals.messages())
-                .setWantsInodes(transactions.inodeGroups.low());
-        for (var extent : transaction.dataReferred) commit.addDataAllocated(proto(extent));
-        for (var extent : transaction.dataFreed.toList()) commit.addDataFreed(proto(extent));
-        for (var extent : transaction.dataReturned) commit.addDataReturned(proto(extent));
+                .setWantsInodes(transactions.inodeGroups.low()).addAllDataAllocated(Extent.messages(transaction.dataReferred))
+                .addAllDataFreed(Extent.messages(transaction.dataFreed.toList())).addAllDataReturned(Extent.messages(transaction.dataReturned));
         var run = written.run();
         replacedRuns = List.of();
         if (run != null) {
             commit.setRun(run);
             if (runSpace != null) {
-                transactions.usedRunSpace(runSpace, run);
+                transactions.share.returnMetadata(runSpace, Extent.blocks(Extent.of(run.getExtentsList())));
                 replacedRuns = transactions.carriedRuns();
                 commit.addAllReplacedInlineRuns(replacedRuns);
             }
         }
-        for (var extent : transactions.takeMetadataSurplus()) commit.addMetadataReturned(proto(extent));
+        commit.addAllMetadataReturned(Extent.messages(transactions.takeMetadataSurplus()));
         var released = transactions.locks.goingWithCommit(transactions.open.seq);
         for (var lock : released) commit.addReleased(LockClient.release(lock));
         long requestNr = session.send(ServerRequest.newBuilder().setCommitLog(commit));
         for (var lock : released) lock.releasedBy = requestNr;
     }
 
-    private static dev.cairn.proto.Extent proto(Extent extent) {
-        return dev.cairn.proto.Extent.newBuilder().setStart(extent.start()).setCount(extent.count()).build();
-    }
-
-    /// The server has journalled the frozen transaction, which this returns. [#next] follows when its waiters have been told.
-    Transaction passed(LogCommitted answer) {
+    /// The server has journalled the frozen transaction. [#settled] follows when the allocator has answered.
+    void passed(LogCommitted answer) {
         var run = written.run();
         transactions.granted(answer.getInodes());
         for (var kept : answer.getDataKeptList()) transactions.frozen.dataFreed.remove(kept.getStart(), kept.getCount());
-        transactions.share.granted(answer.getSpace());
         transactions.counted(answer.getInodeCount());
         transactions.limits.counted(answer.getLimitedList());
         long before = transactions.runs().version();
@@ -245,33 +234,21 @@ final class Commits {
         var passed = transactions.passed(runs, run != null && runSpace == null ? run.getRunId() : 0, answer.getNextSeq());
         long tookNanos = effects.nowNanos - frozenAtNanos;
         settings.meters().committed(tookNanos, passed);
-        if (!passed.waiters.isEmpty()) effects.add(new MountEffect.DeferDiscards());
         groupCommit.passed(passed.waiters.size(), transactions.open.waiters.size(), tookNanos);
         runSpace = null;
         written = null;
         if (!followed) manifests.ask();
-        discard(passed.dataFreed.toList());
-        return passed;
+        effects.tell(new AllocatorEvent.Committed(answer.getSpace(), passed.dataFreed.toList(), !passed.waiters.isEmpty(),
+                transactions.share.level()));
     }
 
-    private void discard(List<Extent> freed) {
-        var part = new ArrayList<Extent>();
-        long blocks = 0;
-        for (var extent : freed)
-            for (var piece : extent.pieces(DISCARD_BLOCKS)) {
-                if (blocks + piece.count() > DISCARD_BLOCKS) {
-                    effects.add(new MountEffect.Discard(part));
-                    part = new ArrayList<>();
-                    blocks = 0;
-                }
-                part.add(piece);
-                blocks += piece.count();
-            }
-        if (blocks > 0) effects.add(new MountEffect.Discard(part));
-    }
-
-    /// Begins the next commit, if one is wanted.
-    void next() {
+    /// Tells those who wait, and begins the next commit if one is wanted. If they were told before the supply, a program that deletes
+    /// a file and syncs could still meet the old low flag, or the old figures of `df`.
+    void settled() {
+        var passed = transactions.settling;
+        transactions.settling = null;
+        leaveOldSeqs();
+        passed.tellWaiters(null);
         if (another || transactions.wantsCommit()) soon();
         else if (!transactions.open.waiters.isEmpty()) together();
     }
@@ -279,6 +256,7 @@ final class Commits {
     /// The mount has failed for good: nothing more of it becomes durable.
     void failAll() {
         over = true;
+        if (transactions.settling != null) transactions.settling.tellWaiters(null);
         if (transactions.frozen != null) transactions.frozen.tellWaiters(Errno.EIO);
         if (transactions.open != null) transactions.open.tellWaiters(Errno.EIO);
     }

@@ -1,6 +1,7 @@
 package dev.cairn.transaction.mount;
 
 import dev.cairn.allocator.MountShare;
+import dev.cairn.allocator.SpaceTerms;
 import dev.cairn.transaction.state.Transaction;
 import dev.cairn.transaction.state.Transactions;
 import dev.cairn.transaction.state.Waiting;
@@ -54,10 +55,10 @@ public final class CoordinatorMeters {
         gauge("cairn.dirty.bytes", "Memory that uncommitted items take", Transactions::dirtyHeapBytes);
         gauge("cairn.locks.held", "Cluster locks that this mount holds", mount -> mount.locks.heldCount());
         gauge("cairn.commit.logs", "Committed runs that are not merged yet, of all mounts", mount -> mount.runs().logCount());
-        inHand("metadata", MountShare::metadataBlocks, MountShare::metadataLow);
-        inHand("data", MountShare::dataBlocks, MountShare::dataLow);
+        inHand("metadata", MountShare::metadataBlocks, SpaceTerms::metadataLow);
+        inHand("data", MountShare::dataBlocks, SpaceTerms::dataLow);
         gauge("cairn.share.discarding", "Data blocks that this mount has freed and not yet given back to the device: others are written first",
-                mount -> mount.discarding.blocks());
+                mount -> mount.share.terms().discardingBlocks());
         for (var reason : Waiting.values())
             Gauge.builder("cairn.operation.waiting", waiting, counts -> counts.get(reason.ordinal()))
                     .description("Operations that wait, by what they wait for").tag("reason", reason.text()).register(registry);
@@ -77,10 +78,10 @@ public final class CoordinatorMeters {
         Gauge.builder(name, published::get).description(description).tags(tags).register(registry);
     }
 
-    private void inHand(String kind, ToLongFunction<MountShare> blocks, Predicate<MountShare> low) {
+    private void inHand(String kind, ToLongFunction<MountShare> blocks, Predicate<SpaceTerms> low) {
         gauge("cairn.share.blocks", "Free blocks allotted to this mount", mount -> blocks.applyAsLong(mount.share), "kind", kind);
         gauge("cairn.share.low", "1 while the server has told this mount that space is low", mount ->
-                low.test(mount.share) ? 1 : 0, "kind", kind);
+                low.test(mount.share.terms()) ? 1 : 0, "kind", kind);
     }
 
     void publish(Transactions transactions) {

@@ -1,5 +1,6 @@
 package dev.cairn.transaction.mount;
 
+import dev.cairn.allocator.AllocatorEvent;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -18,6 +19,10 @@ final class Effects {
 
     void add(MountEffect effect) {
         decided.add(effect);
+    }
+
+    void tell(AllocatorEvent event) {
+        add(new MountEffect.ToAllocator(event));
     }
 
     void after(Duration time, Runnable step) {

@@ -1,5 +1,8 @@
 package dev.cairn.transaction.mount;
 
+import dev.cairn.allocator.AllocatorEffect;
+import dev.cairn.allocator.AllocatorEvent;
+import dev.cairn.allocator.AllocatorEvent.Signal;
 import dev.cairn.allocator.MountShare;
 import dev.cairn.block.FencedException;
 import dev.cairn.block.WritesLostException;
@@ -56,7 +59,6 @@ public final class MountCore {
     private final Transactions transactions;
     private final ServerSession session;
     private final Registration registration;
-    private final Refills refills;
     private final Manifests manifests;
     private final LimitQuestions limits;
     private final LockRequests lockRequests;
@@ -76,13 +78,12 @@ public final class MountCore {
                 lock -> effects.later(() -> lockUnused(lock)));
         session = new ServerSession(settings.fsid(), settings.rid(), effects);
         registration = new Registration(settings, effects, session, transactions);
-        refills = new Refills(settings.meters(), effects, session, transactions);
         manifests = new Manifests(settings.meters(), effects, session, transactions);
         limits = new LimitQuestions(session, transactions.limits);
         lockRequests = new LockRequests(session, settings.locksAtOnce());
         openFiles = new OpenFiles(settings, effects, session, transactions);
-        commits = new Commits(settings, effects, session, transactions, refills, manifests);
-        operations = new Operations(settings.meters(), effects, session, transactions, registration, refills, manifests, limits,
+        commits = new Commits(settings, effects, session, transactions, manifests);
+        operations = new Operations(settings.meters(), effects, session, transactions, registration, manifests, limits,
                 lockRequests, openFiles, commits);
         revocations = new Revocations(settings, effects, transactions, lockRequests, commits, operations);
         cuts = new Cuts(settings.listener(), effects, session, commits, operations);
@@ -130,11 +131,7 @@ public final class MountCore {
                     fail("file data was lost in a flush (" + written.error().getMessage() + "); check the device, then stop and start the node");
             }
             case MountEvent.MergeEnded(var report) -> manifests.mergeEnded(report);
-            case MountEvent.Discarded(var blocks) -> {
-                transactions.discarded(blocks);
-                operations.resume(Kind.DISCARD);
-                operations.refilled();
-            }
+            case MountEvent.FromAllocator(var message) -> fromAllocator(message);
             case MountEvent.Resume(var step) -> step.run();
             case MountEvent.Broken(var cause) -> broke(cause);
         }
@@ -152,7 +149,6 @@ public final class MountCore {
         lockRequests.sendReleased();
         transactions.limits.tick();
         registration.tick();
-        refills.tick();
         manifests.reportDamage();
         commits.tick();
     }
@@ -164,6 +160,25 @@ public final class MountCore {
     private void commit(Consumer<Errno> done) {
         if (active()) commits.ask(done);
         else done.accept(failure == null ? null : Errno.EIO);
+    }
+
+    private void fromAllocator(AllocatorEffect.ToCoordinator message) {
+        switch (message) {
+            case AllocatorEffect.Supply supply -> {
+                transactions.share.take(supply);
+                if (supply.answersCommit()) commits.settled();
+                if (failure == null && registration.firstSupply()) operations.resume(Kind.LEASE);
+                operations.supplied(supply);
+            }
+            case AllocatorEffect.Recall recall -> {
+                transactions.share.take(recall);
+                if (recall.urgent() && transactions.share.hasSurplus()) commits.soon();
+            }
+            case AllocatorEffect.AskServer(var body) -> {
+                if (body.hasRefill()) settings.meters().refills.increment();
+                session.send(body.toBuilder());
+            }
+        }
     }
 
     // ---- what the server says
@@ -179,22 +194,16 @@ public final class MountCore {
             case REPLY -> replied(message.getReply());
             case MANIFEST_DELTA -> {
                 if (!registration.registered() || !manifests.follow(message.getManifestDelta())) return;
-                refills.reportIsOld();
+                effects.tell(Signal.REPORT_OUTDATED);
                 operations.manifestFollowed();
             }
             case REVOKE_LOCK -> revocations.revoke(message.getRevokeLock());
             case MERGE_AVAILABLE -> {
                 if (active()) manifests.claimMerge();
             }
-            case VOLUME_GREW -> {
-                // The refill brings the new totals, and takes a flag back. One that is on its way may have been decided before.
-                refills.reportIsOld();
-                if (active()) refills.ask();
-            }
+            case VOLUME_GREW -> effects.tell(active() ? Signal.VOLUME_GREW : Signal.REPORT_OUTDATED);
             case GIVE_BACK_SPACE -> {
-                if (!active()) return;
-                transactions.share.othersShort(message.getGiveBackSpace().getMetadata(), message.getGiveBackSpace().getData());
-                if (transactions.share.hasSurplus()) commits.soon();
+                if (active()) effects.tell(new AllocatorEvent.OthersShort(message.getGiveBackSpace()));
             }
             case PASS_SEQS -> commits.passSeqs(message.getPassSeqs().getThrough());
             case CUT_STEP -> {
@@ -231,29 +240,27 @@ public final class MountCore {
                 registration.renewed(reply.getLeaseRenewed(), asked.atNanos);
                 if (registration.serving()) operations.resume(Kind.LEASE);
                 // Other mounts take and return space without changing the manifest.
-                refills.reportIsOld();
+                effects.tell(Signal.REPORT_OUTDATED);
                 limits.follow(reply.getLeaseRenewed().getLimitsNr());
                 revocations.giveBackIdle(reply.getLeaseRenewed().getLocks());
             }
             case COMMITTED -> {
-                var passed = commits.passed(reply.getCommitted());
+                commits.passed(reply.getCommitted());
                 operations.slowDown.set(reply.getCommitted().getSlowDownPercent());
-                operations.refilled();
                 revocations.passed();
-                commits.leaveOldSeqs();
-                passed.tellWaiters(null);
-                commits.next();
             }
             case SEQS_EXCHANGED -> {
                 transactions.renumber(reply.getSeqsExchanged().getFirstSeq(), reply.getSeqsExchanged().getSecondSeq());
                 operations.resume(Kind.SEQ);
                 commits.renumbered();
             }
-            case REFILLED -> {
-                refills.granted(reply.getRefilled());
-                operations.refilled();
+            case REFILLED -> effects.tell(new AllocatorEvent.Refilled(reply.getRefilled()));
+            case SPACE_REPORT -> {
+                // A commit that is on its way may be counted in it or not; its own answer brings a report.
+                if (transactions.frozen != null) return;
+                transactions.counted(reply.getSpaceReport().getInodeCount());
+                effects.tell(new AllocatorEvent.Reported(reply.getSpaceReport()));
             }
-            case SPACE_REPORT -> refills.reported(reply.getSpaceReport());
             case LOCK_GRANTED -> operations.lockGranted(reply.getLockGranted());
             case MANIFEST -> {
                 manifests.fetched(reply.getManifest());
@@ -304,7 +311,7 @@ public final class MountCore {
         // Everything is committed. A server that cannot be reached finds out by itself that this mount has gone.
         effects.after(FAREWELL_MAX, end);
         // With the farewell the mount's blocks go into other hands: nothing may wipe them any more.
-        effects.add(new MountEffect.EndDiscards(new MountEvent.Resume(
+        effects.tell(new AllocatorEvent.Stop(() -> effects.later(
                 () -> session.ask(ServerRequest.newBuilder().setFarewell(Farewell.getDefaultInstance()), _ -> end.run()))));
     }
 

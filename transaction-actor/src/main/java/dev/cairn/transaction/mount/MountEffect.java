@@ -1,5 +1,6 @@
 package dev.cairn.transaction.mount;
 
+import dev.cairn.allocator.AllocatorEvent;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.MergeJob;
 import dev.cairn.proto.ServerRequest;
@@ -30,17 +31,8 @@ public sealed interface MountEffect {
     /// For the [MergeWorker]; ends with [MountEvent.MergeEnded].
     record Merge(MergeJob job) implements MountEffect {}
 
-    /// Gives freed blocks back to the device when there is time; ends with [MountEvent.Discarded].
-    record Discard(List<Extent> blocks) implements MountEffect {}
-
-    /// An operation waits for blocks that are to be discarded: the last ones come back at once.
-    record ForgoDiscard() implements MountEffect {}
-
-    /// A caller has waited for a commit: discards give way for a while.
-    record DeferDiscards() implements MountEffect {}
-
-    /// `then` comes when no discard is going on and none will begin.
-    record EndDiscards(MountEvent then) implements MountEffect {}
+    /// The allocator gets these in their order, and answers with [MountEvent.FromAllocator].
+    record ToAllocator(AllocatorEvent event) implements MountEffect {}
 
     /// This mount cannot go on. A new core takes these operations over; what is still under way here ends with EIO.
     ///

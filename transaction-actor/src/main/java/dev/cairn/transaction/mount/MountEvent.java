@@ -1,6 +1,6 @@
 package dev.cairn.transaction.mount;
 
-import dev.cairn.block.Extent;
+import dev.cairn.allocator.AllocatorEffect;
 import dev.cairn.block.WritesLostException;
 import dev.cairn.proto.FileLockAnswer;
 import dev.cairn.proto.LockFile;
@@ -9,14 +9,13 @@ import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.Errno;
-import java.util.List;
 import java.util.function.Consumer;
 
 /// Everything that can happen to a [MountCore]: what its users ask, what the server says,
 /// and the end of what a [MountEffect] has begun.
 public sealed interface MountEvent permits Operation, MountEvent.Commit, MountEvent.FindUsers, MountEvent.FileLocking, MountEvent.Ask,
         MountEvent.StopWaiting, MountEvent.Cancel, MountEvent.Stop, MountEvent.Start, MountEvent.Connected, MountEvent.Heard,
-        MountEvent.Tick, MountEvent.CommitWritten, MountEvent.WritesLost, MountEvent.MergeEnded, MountEvent.Discarded,
+        MountEvent.Tick, MountEvent.CommitWritten, MountEvent.WritesLost, MountEvent.MergeEnded, MountEvent.FromAllocator,
         MountEvent.Resume, MountEvent.Broken {
     /// Commits everything done so far (fsync, sync, umount). `done` is called once, with null or the error, when all of it is durable.
     record Commit(Consumer<Errno> done) implements MountEvent {}
@@ -64,8 +63,7 @@ public sealed interface MountEvent permits Operation, MountEvent.Commit, MountEv
     /// @param report what the server has to be told
     record MergeEnded(ServerRequest.Builder report) implements MountEvent {}
 
-    /// The blocks can be written again, also when the device could not discard them.
-    record Discarded(List<Extent> blocks) implements MountEvent {}
+    record FromAllocator(AllocatorEffect.ToCoordinator message) implements MountEvent {}
 
     /// A wait has ended, and the part that began it goes on.
     record Resume(Runnable step) implements MountEvent {}

@@ -1,5 +1,8 @@
 package dev.cairn.transaction.mount;
 
+import dev.cairn.allocator.AllocatorEffect;
+import dev.cairn.allocator.AllocatorEvent;
+import dev.cairn.allocator.SpaceTerms.Shortage;
 import dev.cairn.proto.GetHorizon;
 import dev.cairn.proto.Horizon;
 import dev.cairn.proto.LockGranted;
@@ -36,7 +39,6 @@ final class Operations {
     private final ServerSession session;
     private final Transactions transactions;
     private final Registration registration;
-    private final Refills refills;
     private final Manifests manifests;
     private final LimitQuestions limits;
     private final LockRequests lockRequests;
@@ -58,14 +60,12 @@ final class Operations {
     RuntimeException broken;
 
     Operations(CoordinatorMeters meters, Effects effects, ServerSession session, Transactions transactions, Registration registration,
-               Refills refills, Manifests manifests, LimitQuestions limits, LockRequests lockRequests, OpenFiles openFiles,
-               Commits commits) {
+               Manifests manifests, LimitQuestions limits, LockRequests lockRequests, OpenFiles openFiles, Commits commits) {
         this.meters = meters;
         this.effects = effects;
         this.session = session;
         this.transactions = transactions;
         this.registration = registration;
-        this.refills = refills;
         this.manifests = manifests;
         this.limits = limits;
         this.lockRequests = lockRequests;
@@ -198,10 +198,10 @@ final class Operations {
         if (transactions.open.seq == 0) throw lacking.of(Kind.SEQ);
         // Whoever was let in is let out: the plan has set aside what the finish needs.
         if (operation.pin() != null) return;
-        if (operation.hold() == Operation.Hold.ALLOCATE && transactions.share.metadataLow()) throw Errno.ENOSPC.failure();
+        if (operation.hold() == Operation.Hold.ALLOCATE && transactions.share.terms().metadataLow()) throw Errno.ENOSPC.failure();
         if (transactions.mayGrow()) return;
         if (commits.failure() != null) throw Errno.EIO.failure();
-        throw lacking.untilPassed(Kind.COMMIT, transactions.frozen != null ? transactions.frozen : transactions.open);
+        throw lacking.untilPassed(Kind.COMMIT, transactions.oldest());
     }
 
     private void end(Operation operation, Prerequisites lacking, Errno errno) {
@@ -244,7 +244,7 @@ final class Operations {
                 });
                 if (lacking.mustPass == transactions.open) commits.soon();
             }
-            case DISCARD -> effects.add(new MountEffect.ForgoDiscard());
+            case DISCARD -> effects.tell(AllocatorEvent.Signal.OPERATION_NEEDS_FREED_BLOCKS);
             case HORIZON -> askHorizon(horizon -> {
                 lacking.horizon = horizon.getSeq();
                 if (horizon.getManifestVersion() <= transactions.runs().version()) resume(waiter);
@@ -299,14 +299,17 @@ final class Operations {
 
     // After an operation that changed something.
     private void grown() {
+        // A commit that is on its way brings a refill.
+        if (transactions.settling != null) return;
         if (transactions.wantsCommit()) commits.soon();
-        refills.askIfShort();
+        var share = transactions.share;
+        if (transactions.frozen == null && share.runsLow()) effects.tell(new AllocatorEvent.RunningLow(share.level()));
     }
 
-    /// There may be data blocks in hand, or nobody frees any after all.
-    void refilled() {
-        var share = transactions.share;
-        if (share.dataBlocks() > 0 || !share.dataLow() || !share.dataComes()) resume(Kind.FREED);
+    /// Resumes writers when blocks have arrived, or when no agent frees any after all.
+    void supplied(AllocatorEffect.Supply supply) {
+        if (!supply.data().isEmpty()) resume(Kind.DISCARD);
+        if (transactions.share.dataBlocks() > 0 || supply.terms().whenEmpty() != Shortage.AWAIT_AGENT) resume(Kind.FREED);
     }
 
     /// Cancelled operations end if they wait for the server, a lock or a snapshot.

@@ -1,5 +1,6 @@
 package dev.cairn.transaction.mount;
 
+import dev.cairn.allocator.AllocatorEvent;
 import dev.cairn.block.Formats;
 import dev.cairn.proto.FileLock;
 import dev.cairn.proto.HeldLock;
@@ -31,7 +32,7 @@ final class Registration {
     private final ServerSession session;
     private final Transactions transactions;
 
-    private boolean registered;
+    private boolean registered, supplied;
     /// Of the server that knows what this mount holds.
     private long registeredTerm;
     /// The last request that told a new server.
@@ -58,7 +59,7 @@ final class Registration {
 
     /// Whether operations may run.
     boolean serving() {
-        return registered && !leaseOver;
+        return supplied && !leaseOver;
     }
 
     long leaseEndNanos() {
@@ -75,7 +76,7 @@ final class Registration {
     }
 
     void registered(MountRegistered answer, long askedAtNanos) {
-        transactions.share.granted(answer.getSpace());
+        effects.tell(new AllocatorEvent.Refilled(answer.getSpace()));
         transactions.granted(answer.getInodes());
         transactions.counted(answer.getInodeCount());
         transactions.start(RunSet.of(answer.getManifest()), answer.getFirstSeq(), answer.getSecondSeq());
@@ -90,7 +91,14 @@ final class Registration {
         }
         log.debug("mount {} registered, term {}, first transaction {}", "%016x".formatted(settings.rid()), session.term(),
                 answer.getFirstSeq());
+    }
+
+    /// The mount begins to serve with the allocator's first supply. Returns whether this is that one.
+    boolean firstSupply() {
+        if (supplied) return false;
+        supplied = true;
         settings.listener().registered();
+        return true;
     }
 
     boolean serverIsNew() {

@@ -43,8 +43,7 @@ public final class MergeRun {
     public static CompleteMerge merge(MergeJob job, BlockDevice meta, long fsid, Summary.Rule summaryRule, Consumer<Damage> found)
             throws DeviceException {
         var through = job.getThroughKey().isEmpty() ? Key.MAX : Key.of(job.getThroughKey().toByteArray());
-        var space = new ArrayList<Extent>();
-        for (var extent : job.getSpaceList()) space.add(new Extent(extent.getStart(), extent.getCount()));
+        var space = Extent.of(job.getSpaceList());
         var older = new KeyRanges(job.getOlderList());
         var inputs = new ArrayList<Input>();
         try (var output = new RunWriter(meta, fsid, job.getOutputRunId(), space, job.getWithSummary() ? summaryRule : null)) {

@@ -1,5 +1,6 @@
 package dev.cairn.transaction.state;
 
+import dev.cairn.allocator.SpaceTerms.Shortage;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.BlockRange;
 import dev.cairn.proto.LockName;
@@ -336,14 +337,14 @@ public final class Attempt implements Tx {
 
     @Override
     public boolean metadataLow() {
-        lowSeen |= mount.share.metadataLow();
-        return mount.share.metadataLow();
+        lowSeen |= mount.share.terms().metadataLow();
+        return mount.share.terms().metadataLow();
     }
 
     @Override
     public boolean metadataScarce() {
-        lowSeen |= mount.share.metadataScarce();
-        return mount.share.metadataScarce();
+        lowSeen |= mount.share.terms().metadataScarce();
+        return mount.share.terms().metadataScarce();
     }
 
     @Override
@@ -368,10 +369,10 @@ public final class Attempt implements Tx {
     @Override
     public Extent reserveData(long count, long goal, long lead, long room) {
         avoidFragments(count + room, goal);
-        long spare = mount.share.dataBlocks() + replacements - mount.share.overwriteReserve();
+        long spare = mount.share.dataBlocks() + replacements - mount.share.terms().overwriteReserve();
         var extent = spare > 0 ? mount.share.reserveData(Math.min(count, spare), goal, lead, room) : null;
         if (extent == null) {
-            failedAtFloor = mount.share.overwriteReserve();
+            failedAtFloor = mount.share.terms().overwriteReserve();
             // No commit brings back what this attempt has reserved: its operation gets on with that, and asks again.
             throw reserved.isEmpty() ? lackOfData() : Errno.ENOSPC.failure();
         }
@@ -382,7 +383,7 @@ public final class Attempt implements Tx {
     @Override
     public Extent reserveReplacement(long count, long goal) {
         avoidFragments(count, goal);
-        long floor = usesScratch ? 0 : mount.share.scratchBlocks(), spare = mount.share.dataBlocks() - floor;
+        long floor = usesScratch ? 0 : mount.share.terms().scratchBlocks(), spare = mount.share.dataBlocks() - floor;
         var extent = spare > 0 ? mount.share.reserveReplacement(Math.min(count, spare), goal) : null;
         if (extent == null) {
             failedAtFloor = floor;
@@ -398,12 +399,9 @@ public final class Attempt implements Tx {
         usesScratch = true;
     }
 
-    /// A large write or a stream rather waits for long extents: those that are being discarded, or those of the server.
     private void avoidFragments(long wanted, long goal) {
-        long run = mount.share.lacksRun(wanted, goal);
-        if (run == 0) return;
-        if (mount.discarding.hasRun(run)) throw lacking.of(Kind.DISCARD);
-        if (mount.share.exchangeFragments()) throw lacking.untilPassed(Kind.SPACE, mount.open);
+        var shortage = mount.share.avoidFragments(wanted, goal);
+        if (shortage != null) throw lack(shortage, mount.open);
     }
 
     @Override
@@ -416,23 +414,22 @@ public final class Attempt implements Tx {
         return mount.open.cutFiles.contains(ino) || mount.frozen != null && mount.frozen.cutFiles.contains(ino);
     }
 
-    // Section 6: ENOSPC when the server has said that it is low, and nobody frees any; else a commit brings more. Blocks that this mount has
-    // freed come back by a commit and a discard, so those are waited for first, unless they only refill the overwrite reserve.
     @Override
     public RuntimeException lackOfData() {
         if (failedAtFloor < 0) return Errno.ENOSPC.failure();
-        long open = mount.open.dataFreed.blocks(), frozen = mount.frozen == null ? 0 : mount.frozen.dataFreed.blocks();
-        if (mount.share.dataBlocks() + replacements + open + frozen + mount.discarding.blocks() > failedAtFloor) {
-            if (!mount.discarding.isEmpty()) return lacking.of(Kind.DISCARD);
-            if (frozen > 0) return lacking.untilPassed(Kind.SPACE, mount.frozen);
-            if (open > 0) return lacking.untilPassed(Kind.SPACE, mount.open);
-        }
-        // Writes between plan and finish may hold the whole reserve. A commit waits for them.
-        if (failedAtFloor <= mount.share.scratchBlocks() && mount.setAside.get() > 0)
-            return lacking.untilPassed(Kind.SPACE, mount.open);
-        // A grant has a bounded number of extents: of fragmented free space it leaves the share low, and the next one brings more.
-        if (!mount.share.dataLow() || mount.share.report().getData().getFree() > 0) return lacking.untilPassed(Kind.SPACE, mount.open);
-        return mount.share.dataComes() ? lacking.of(Kind.FREED) : Errno.ENOSPC.failure();
+        long frozen = mount.frozen == null ? 0 : mount.frozen.dataFreed.blocks();
+        return lack(mount.share.shortage(failedAtFloor, replacements, mount.open.dataFreed.blocks() + frozen, mount.setAside.get() > 0),
+                frozen > 0 ? mount.frozen : mount.open);
+    }
+
+    private RuntimeException lack(Shortage shortage, Transaction bringsBlocks) {
+        if (mount.settling != null) return lacking.untilPassed(Kind.SPACE, mount.settling);
+        return switch (shortage) {
+            case AWAIT_DISCARD -> lacking.of(Kind.DISCARD);
+            case AWAIT_COMMIT -> lacking.untilPassed(Kind.SPACE, bringsBlocks);
+            case AWAIT_AGENT -> lacking.of(Kind.FREED);
+            case ENOSPC -> Errno.ENOSPC.failure();
+        };
     }
 
     @Override

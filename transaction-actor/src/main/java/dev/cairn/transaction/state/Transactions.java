@@ -1,14 +1,11 @@
 package dev.cairn.transaction.state;
 
-import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.MountShare;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.proto.BlockRange;
 import dev.cairn.proto.InodeGrant;
-import dev.cairn.proto.RunRef;
-import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.VolumeClock;
 import dev.cairn.transaction.Errno;
@@ -73,12 +70,12 @@ public final class Transactions {
     /// or newer. After many fsyncs there are a hundred, and each would be asked for every key.
     private RunSet beneath;
     public Transaction open;
-    /// Data blocks that a passed commit has freed and that are being discarded on the device. They belong to this mount's share.
-    public final ExtentSet discarding = new ExtentSet();
     /// Blocks that are no longer offline, and nobody has been told.
     public final List<BlockRange> contentsCame = new ArrayList<>();
     /// Null, or the one whose commit is going on. There is never more than one.
     public Transaction frozen;
+    /// Null, or the one that has passed while the allocator has not answered yet. Until it has, the share lacks what the commit brought.
+    public Transaction settling;
     /// Items of inline commits that the next run will include, and the inline runs that it then replaces.
     private ItemTable carried = new ItemTable();
     private final List<Long> carriedRuns = new ArrayList<>();
@@ -144,20 +141,8 @@ public final class Transactions {
         return new MergedCursor(tables, beneath.seek(first, last, cache, needs), first, last, Errno.EIO.failure());
     }
 
-    /// What this mount has in hand counts as free, not as held: it is what the user can still write. Metadata counts only
-    /// while allocating operations may have it: once flagged low, it is there for deleting.
     public SpaceReport space() {
-        var report = share.report();
-        long inHand = share.dataBlocks() + discarding.blocks(), forOverwrites = Math.min(inHand, share.overwriteReserve());
-        var data = asFree(report.getData(), inHand);
-        return report.toBuilder()
-                .setMetadata(share.metadataLow() ? report.getMetadata() : asFree(report.getMetadata(), share.metadataBlocks()))
-                .setData(data.toBuilder().setFree(data.getFree() - forOverwrites).setReserved(data.getReserved() + forOverwrites))
-                .setInodeCount(inodeCount + open.totals.inodes() + (frozen == null ? 0 : frozen.totals.inodes())).build();
-    }
-
-    private static Space asFree(Space space, long inHand) {
-        return space.toBuilder().setFree(space.getFree() + inHand).setHeld(Math.max(0, space.getHeld() - inHand)).build();
+        return share.report().setInodeCount(inodeCount + open.totals.inodes() + (frozen == null ? 0 : frozen.totals.inodes())).build();
     }
 
     /// What this mount adds to a total with what it has not committed.
@@ -200,8 +185,13 @@ public final class Transactions {
         return open.dataFreed.extents() + share.dataReferredExtents();
     }
 
+    /// The transaction whose commit ends next.
+    public Transaction oldest() {
+        return settling != null ? settling : frozen != null ? frozen : open;
+    }
+
     public boolean mayFreeze() {
-        return frozen == null && nextSeq != 0;
+        return frozen == null && settling == null && nextSeq != 0;
     }
 
     /// The open transaction has nothing in it and nothing is on its way: its seqs can be exchanged for newer ones, so that this
@@ -259,24 +249,9 @@ public final class Transactions {
     }
 
     /// Blocks out of the share for a run of [#runItems], with room to spare; what is left of them is given back by
-    /// [#usedRunSpace]. [#mayGrow] has made sure that they are there.
+    /// [MountShare#returnMetadata]. [#mayGrow] has made sure that they are there.
     public List<Extent> takeRunSpace() {
         return share.takeMetadata(blocksNeeded(frozen));
-    }
-
-    /// The run took its blocks from the front of `space`; the rest goes back.
-    public void usedRunSpace(List<Extent> space, RunRef run) {
-        long left = run.getExtentsList().stream().mapToLong(dev.cairn.proto.Extent::getCount).sum();
-        var used = new ArrayList<Extent>();
-        var unused = new ArrayList<Extent>();
-        for (var extent : space) {
-            long taken = Math.min(left, extent.count());
-            left -= taken;
-            if (taken > 0) used.add(new Extent(extent.start(), taken));
-            if (taken < extent.count()) unused.add(new Extent(extent.start() + taken, extent.count() - taken));
-        }
-        share.writtenMetadata(used);
-        share.returnMetadata(unused);
     }
 
     public List<Long> carriedRuns() {
@@ -300,18 +275,10 @@ public final class Transactions {
             carriedRuns.clear();
             follow(committed);
         }
-        passed.dataFreed.forEach(discarding::add);
+        settling = passed;
         nextSeq = seqAfterOpen;
         frozen = null;
         return passed;
-    }
-
-    /// The device has let go of them: they can be written again.
-    public void discarded(List<Extent> extents) {
-        for (var extent : extents) {
-            discarding.remove(extent);
-            share.keptData(extent);
-        }
     }
 
     /// Whether a lock may go to another mount now: what was changed under it is committed, and no run is on its way that holds

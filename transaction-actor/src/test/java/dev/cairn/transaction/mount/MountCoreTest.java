@@ -2,12 +2,16 @@ package dev.cairn.transaction.mount;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.allocator.AllocatorCore;
+import dev.cairn.allocator.AllocatorEffect;
+import dev.cairn.allocator.AllocatorEvent;
 import dev.cairn.block.FencedException;
 import dev.cairn.block.WritesLostException;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.proto.Extent;
 import dev.cairn.proto.LeaseRenewed;
 import dev.cairn.proto.LockGranted;
+import dev.cairn.proto.LogCommitted;
 import dev.cairn.proto.MountRegistered;
 import dev.cairn.proto.Refused;
 import dev.cairn.proto.ServerMessage;
@@ -35,10 +39,16 @@ import org.junit.jupiter.api.Test;
 class MountCoreTest {
     private static final long RID = 7;
     private static final long SECOND = 1_000_000_000;
+    private static final SpaceReport FULL = SpaceReport.newBuilder().setMetadata(Space.newBuilder().setTotal(4096))
+            .setData(Space.newBuilder().setTotal(1 << 20)).build();
 
     /// What callers were told, in its order.
     private final List<String> answers = new ArrayList<>();
-    private final MountCore core = new MountCore(settings(), _ -> {}, 0);
+    private final List<MountEvent> inbox = new ArrayList<>();
+    private final MountCore core = new MountCore(settings(), inbox::add, 0);
+    private final AllocatorCore allocator = new AllocatorCore();
+    private final List<AllocatorEvent> toAllocator = new ArrayList<>();
+    private boolean allocatorLags;
     private long nowNanos;
 
     private static MountSettings settings() {
@@ -95,7 +105,30 @@ class MountCoreTest {
     }
 
     private List<MountEffect> on(MountEvent event) {
-        return core.on(event, nowNanos);
+        var effects = new ArrayList<MountEffect>();
+        for (var effect : core.on(event, nowNanos)) {
+            if (effect instanceof MountEffect.ToAllocator(var message)) {
+                toAllocator.add(message);
+            } else {
+                effects.add(effect);
+            }
+        }
+        if (!allocatorLags) {
+            effects.addAll(runAllocator());
+        }
+        return effects;
+    }
+
+    private List<MountEffect> runAllocator() {
+        var effects = new ArrayList<MountEffect>();
+        while (!toAllocator.isEmpty()) {
+            for (var effect : allocator.on(toAllocator.removeFirst(), nowNanos)) {
+                if (effect instanceof AllocatorEffect.ToCoordinator message) {
+                    effects.addAll(on(new MountEvent.FromAllocator(message)));
+                }
+            }
+        }
+        return effects;
     }
 
     /// The one effect of the event.
@@ -149,6 +182,37 @@ class MountCoreTest {
         assertThat(on(change)).isEmpty();
     }
 
+    /// Returns the request that makes the open transaction durable.
+    private ServerRequest commitWithFullVolume() {
+        var full = SpaceGrant.newBuilder().setReport(FULL).setDataLow(true).addMetadata(Extent.newBuilder().setStart(100).setCount(1000));
+        var grew = ServerMessage.newBuilder().setRid(RID).setTerm(1).setVolumeGrew(VolumeGrew.getDefaultInstance()).build();
+        on(answer(sentOn(new MountEvent.Heard(grew)), ServerReply.newBuilder().setRefilled(full)));
+        on(operation("unlink", Operation.Hold.MODIFY, false, tx -> tx.freeData(new dev.cairn.block.Extent(5000, 1))));
+        on(new MountEvent.Commit(error -> answers.add("fsync " + error)));
+        on(inbox.removeFirst());
+        answers.clear();
+        allocatorLags = true;
+        return sentOn(new MountEvent.CommitWritten(null, null, false));
+    }
+
+    @Test
+    void neither_fsync_nor_enospc_overtakes_the_blocks_that_a_commit_has_brought() {
+        var commit = commitWithFullVolume();
+        var grant = SpaceGrant.newBuilder().setReport(FULL).addData(Extent.newBuilder().setStart(10_000).setCount(60_000));
+        on(answer(commit, ServerReply.newBuilder().setCommitted(LogCommitted.newBuilder().setNextSeq(12).setSpace(grant))));
+        on(operation("write", Operation.Hold.ALLOCATE, false, tx -> tx.reserveData(1, 0)));
+        assertThat(answers).isEmpty();
+        runAllocator();
+        assertThat(answers).containsExactly("fsync null", "write");
+    }
+
+    @Test
+    void a_journalled_commit_is_reported_as_durable_when_the_allocator_breaks() {
+        on(answer(commitWithFullVolume(), ServerReply.newBuilder().setCommitted(LogCommitted.newBuilder().setNextSeq(12))));
+        on(new MountEvent.Broken(new IllegalStateException("a block is freed twice")));
+        assertThat(answers).containsExactly("fsync null");
+    }
+
     @Test
     void operations_wait_from_the_end_of_the_lease_until_it_is_renewed() {
         nowNanos = 5 * SECOND;
@@ -199,7 +263,8 @@ class MountCoreTest {
         assertThat(next.on(new MountEvent.FindUsers(new long[] {5}, _ -> {}), 0)).isEmpty();
         var request = ((MountEffect.Send) next.on(new MountEvent.Start(6), 0).getFirst()).request();
         var registered = MountRegistered.newBuilder().setLeaseMillis(5000).setFirstSeq(10).setSecondSeq(11);
-        assertThat(next.on(answer(request, ServerReply.newBuilder().setRegistered(registered)), 0)).singleElement()
+        assertThat(next.on(answer(request, ServerReply.newBuilder().setRegistered(registered)), 0))
+                .filteredOn(MountEffect.Send.class::isInstance).singleElement()
                 .matches(effect -> ((MountEffect.Send) effect).request().hasFindUsers());
     }
 }

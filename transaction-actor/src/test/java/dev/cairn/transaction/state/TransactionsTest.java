@@ -3,13 +3,16 @@ package dev.cairn.transaction.state;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.cairn.allocator.AllocatorEffect;
 import dev.cairn.allocator.MountShare;
+import dev.cairn.allocator.SpaceTerms;
+import dev.cairn.allocator.SpaceTerms.Shortage;
 import dev.cairn.block.Extent;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.proto.InodeGrant;
 import dev.cairn.proto.Manifest;
 import dev.cairn.proto.RunRef;
-import dev.cairn.proto.SpaceGrant;
+import dev.cairn.proto.SpaceReport;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Key;
@@ -44,11 +47,14 @@ class TransactionsTest {
     private long version = 1;
 
     TransactionsTest() {
-        transactions.share.granted(SpaceGrant.newBuilder()
-                .addMetadata(dev.cairn.proto.Extent.newBuilder().setStart(4).setCount(2000))
-                .addData(dev.cairn.proto.Extent.newBuilder().setStart(64).setCount(100)).build());
+        supply(List.of(new Extent(4, 2000)), List.of(new Extent(64, 100)), Shortage.AWAIT_COMMIT);
         transactions.inodeGroups.grant(InodeGrant.newBuilder().setFirstGroup(1).setGroups(2048).build());
         transactions.start(RunSet.of(Manifest.newBuilder().setVersion(version).build()), 1, 2);
+    }
+
+    private void supply(List<Extent> metadata, List<Extent> data, Shortage whenEmpty) {
+        var terms = new SpaceTerms(SpaceReport.getDefaultInstance(), false, false, false, whenEmpty, 0, 0, 0, 0, false, 0, 0);
+        transactions.share.take(new AllocatorEffect.Supply(metadata, data, terms, false));
     }
 
     private static Key key(int n) {
@@ -66,7 +72,7 @@ class TransactionsTest {
                 for (var item : transactions.runItems()) writer.add(item.key(), item.seq(), item.value());
                 pendingRun = writer.finish(RID, 0);
             }
-            transactions.usedRunSpace(space, pendingRun);
+            transactions.share.returnMetadata(space, Extent.blocks(Extent.of(pendingRun.getExtentsList())));
         }
         return frozen;
     }
@@ -81,6 +87,7 @@ class TransactionsTest {
         // A new server tells a mount that registers again its manifest, and answers what the old one had journalled after that.
         if (version % 5 == 0) transactions.follow(runs);
         transactions.passed(version % 5 == 0 ? transactions.runs() : runs, pendingRun != null && pendingInline ? pendingRun.getRunId() : 0, nextSeq++);
+        transactions.settling = null;
         pendingRun = null;
     }
 
@@ -269,7 +276,7 @@ class TransactionsTest {
         assertThat(org.assertj.core.api.Assertions.catchThrowable(() -> attempt.reserveData(1, 0))).isSameAs(NotReady.INSTANCE);
         assertThat(lacking.kind).isEqualTo(Prerequisites.Kind.SPACE);
         attempt.undo();
-        transactions.share.granted(SpaceGrant.newBuilder().setDataLow(true).build());
+        supply(List.of(), List.of(), Shortage.ENOSPC);
         attempt.begin(lacking, null);
         assertThat(org.assertj.core.api.Assertions.catchThrowable(() -> attempt.reserveData(1, 0)))
                 .isSameAs(Errno.ENOSPC.failure());
