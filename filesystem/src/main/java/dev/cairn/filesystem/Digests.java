@@ -4,12 +4,15 @@ import static dev.cairn.transaction.Errno.EINVAL;
 import static dev.cairn.transaction.Errno.ESTALE;
 import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
+import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
+import java.security.MessageDigest;
+import java.security.NoSuchAlgorithmException;
 import java.util.Arrays;
 import java.util.HexFormat;
 import java.util.regex.Pattern;
@@ -25,10 +28,24 @@ public final class Digests {
     private static final byte[] LOST = {};
     private static final int SHA256_AT = 9;
     private static final int BYTES = SHA256_AT + 32;
+    private static final long HOLE_BYTES_FREE = 64 << 20;
     /// A tier's copy of one part and without holes is noted with its plain SHA-256.
     private static final Pattern WHOLE_COPY = Pattern.compile("\\d+ \\d+ \\S+ \\d+ ([0-9a-f]{64})");
 
     private Digests() {}
+
+    public static MessageDigest sha256() {
+        try {
+            return MessageDigest.getInstance("SHA-256");
+        } catch (NoSuchAlgorithmException e) {
+            throw new AssertionError("every JDK has SHA-256", e);
+        }
+    }
+
+    /// Whether background work should compute the digest. It recalls nothing, and does not spend hours on the holes of a sparse file.
+    public static boolean isWorthReading(long size, long onlineBlocks, long offlineBlocks) {
+        return offlineBlocks == 0 && size <= HOLE_BYTES_FREE + 4 * onlineBlocks * Sizes.BLOCK_BYTES;
+    }
 
     /// Null when the volume does not know the SHA-256 of the current contents. The caller has locked the inode.
     public static byte[] known(ReadTx tx, Inode inode) {

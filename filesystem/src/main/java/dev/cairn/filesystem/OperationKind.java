@@ -27,7 +27,7 @@ public enum OperationKind {
 
     FORMAT(Hold.ALLOCATE), CREATE(Hold.ALLOCATE), TMPFILE(Hold.ALLOCATE), MKNOD(Hold.ALLOCATE), MKDIR(Hold.ALLOCATE), SYMLINK(Hold.ALLOCATE),
     LINK(Hold.ALLOCATE), RENAME_WHITEOUT(Hold.ALLOCATE), SETXATTR(Hold.ALLOCATE), FALLOCATE(Hold.ALLOCATE),
-    STAGE(Hold.ALLOCATE), MOVE_BLOCKS(Hold.ALLOCATE), RESTORE(Hold.ALLOCATE), UNDELETE(Hold.ALLOCATE),
+    REWRITE(Hold.ALLOCATE), STAGE(Hold.ALLOCATE), MOVE_BLOCKS(Hold.ALLOCATE), RESTORE(Hold.ALLOCATE), UNDELETE(Hold.ALLOCATE),
     /// What a file has already is overwritten as long as anybody likes, also where the kernel has kept the pages of a mapping.
     PLAN_WRITE(Hold.MAY_ALLOCATE);
 

@@ -4,6 +4,7 @@
 /// A call is a static method and one restartable attempt on a [dev.cairn.transaction.Tx]. It throws the errno of the man page, and
 /// [OperationKind] says what it does to space. Each package knows only those below it:
 ///
+///     client  runs the calls on a mount, and waits for them
 ///     feed    indexes, `cairn changes`, `cairn find`
 ///     data    read, write, fallocate; release and stage
 ///     names   lookup, create, link, unlink, rename; orphans and deleted files

@@ -116,12 +116,20 @@ class ModuleMapTest {
                 .layer("data").definedBy("dev.cairn.filesystem.data")
                 .layer("feed").definedBy("dev.cairn.filesystem.feed")
                 .layer("repair").definedBy("dev.cairn.filesystem.repair")
+                .layer("client").definedBy("dev.cairn.filesystem.client")
+                .whereLayer("client").mayNotBeAccessedByAnyLayer()
                 .whereLayer("repair").mayOnlyAccessLayers("values", "items")
                 .whereLayer("values").mayNotAccessAnyLayer()
                 .whereLayer("items").mayOnlyAccessLayers("values")
                 .whereLayer("names").mayOnlyAccessLayers("values", "items")
                 .whereLayer("data").mayOnlyAccessLayers("values", "items", "names")
                 .check(classes);
+    }
+
+    @Test
+    void the_scrub_uses_the_volume_without_the_bridge() {
+        ArchRuleDefinition.noClasses().that().resideInAPackage("dev.cairn.node.scrub").should().dependOnClassesThat()
+                .resideInAPackage("dev.cairn.fuse..").check(classes);
     }
 
     /// These are public for the packages of their module. They store items without keeping the others in step.

@@ -1,6 +1,7 @@
 package dev.cairn.node;
 
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.client.Deadline;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Time;
@@ -22,17 +23,17 @@ public final class ManyFiles {
         var state = new StateDirectory(stateDirectory);
         var volume = LocalVolume.open(NodeConfig.load(state.config()), state, new SimpleMeterRegistry(), _ -> {});
         try {
-            VolumeClient client = volume.client("the test");
+            var registered = volume.register("the test");
             for (int made = 0; made < count; made += PER_DIRECTORY) {
                 byte[] name = ("d" + made).getBytes(StandardCharsets.US_ASCII);
-                client.run("fill", Operation.Hold.ALLOCATE, tx -> {
+                registered.client().run("fill", Operation.Hold.ALLOCATE, tx -> {
                     long dir = Namespace.mkdir(tx, Inode.ROOT_INO, name, 0755, Creator.ROOT, Time.now()).ino;
                     for (int i = 0; i < PER_DIRECTORY; i++) {
                         Namespace.create(tx, dir, ("file-" + i).getBytes(StandardCharsets.US_ASCII), 0644, Creator.ROOT, Time.now());
                     }
                 }, WITHIN, () -> "files cannot be made");
             }
-            VolumeClient.await(client.mount().stop().toCompletableFuture(), WITHIN, () -> "the client does not stop");
+            Deadline.await(registered.mount().stop().toCompletableFuture(), WITHIN, () -> "the client does not stop");
         } finally {
             volume.close();
         }

@@ -4,6 +4,7 @@ import dev.cairn.allocator.ReservePolicy;
 import dev.cairn.block.Formats;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.filesystem.Format1Items;
+import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.quorum.journal.Format1Journal;
 import dev.cairn.quorum.server.RecordedState;
 import dev.cairn.text.Bytes;

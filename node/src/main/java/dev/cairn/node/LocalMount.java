@@ -1,6 +1,7 @@
 package dev.cairn.node;
 
 import dev.cairn.filesystem.TreeUsage;
+import dev.cairn.filesystem.client.Deadline;
 import dev.cairn.fuse.calls.FailedWriteBacks;
 import dev.cairn.fuse.calls.Losses;
 import dev.cairn.fuse.mount.FuseSession;
@@ -37,7 +38,7 @@ final class LocalMount {
     private static final Duration STOPPED_WITHIN = Duration.ofSeconds(40);
 
     private final NodeConfig.Mount mount;
-    private final VolumeClient client;
+    private final RegisteredMount registered;
     private final FuseSession session;
     final Scrubber scrubber;
     private final MeterRegistry meters;
@@ -47,11 +48,11 @@ final class LocalMount {
     private volatile boolean ordered;
     private final CompletableFuture<String> ended = new CompletableFuture<>();    // with null, or the reason when the last commit failed
 
-    private LocalMount(NodeConfig.Mount mount, VolumeClient client, FuseSession session, Scrubber scrubber, MeterRegistry meters, Set<Meter> metersBefore,
+    private LocalMount(NodeConfig.Mount mount, RegisteredMount registered, FuseSession session, Scrubber scrubber, MeterRegistry meters, Set<Meter> metersBefore,
             Consumer<LocalMount> onEnd) {
         this.onEnd = onEnd;
         this.mount = mount;
-        this.client = client;
+        this.registered = registered;
         this.session = session;
         this.scrubber = scrubber;
         this.meters = meters;
@@ -64,23 +65,23 @@ final class LocalMount {
     /// @param source what the kernel's table names as the device
     static LocalMount start(NodeConfig.Mount mount, String source, LocalVolume volume, MeterRegistry meters, Consumer<LocalMount> onEnd) throws IOException {
         var before = new HashSet<>(meters.getMeters());
-        var client = volume.client(mount.dir().toString());
+        var registered = volume.register(mount.dir().toString());
         try {
             var made = new CompletableFuture<LocalMount>();
             // Over a ring, a program cannot be killed while its write waits for the network.
             var transport = mount.transport() == Transport.AUTO && volume.devices() instanceof ServedDevices ? Transport.DEV_FUSE : mount.transport();
             var settings = new FuseSession.Settings(mount.dir(), mountOptions(mount, source), transport, mount.cpuLatency(),
-                    volume.devices().label().fsid(), () -> client.mount().status().rid(),
-                    new FuseSession.Locks(client.listener(), client.mount()::leaseEndNanos, volume.devices().label().exclusive()));
-            var session = FuseSession.start(settings, client.mount(), meters,
+                    volume.devices().label().fsid(), () -> registered.mount().status().rid(),
+                    new FuseSession.Locks(registered.listener(), registered.mount()::leaseEndNanos, volume.devices().label().exclusive()));
+            var session = FuseSession.start(settings, registered.mount(), meters,
                     _ -> made.thenAccept(LocalMount::sessionEnded));
-            var scrubber = Scrubber.open(client.mount(), session::isReadOnly, volume.scrubState(), meters);
+            var scrubber = Scrubber.open(registered.mount(), session::isReadOnly, volume.scrubState(), meters);
             session.onDamage(damage -> scrubber.suspect(damage.ino(), damage.offset()));
-            var self = new LocalMount(mount, client, session, scrubber, meters, before, onEnd);
+            var self = new LocalMount(mount, registered, session, scrubber, meters, before, onEnd);
             made.complete(self);
             return self;
         } catch (IOException | RuntimeException e) {
-            client.mount().stop();
+            registered.mount().stop();
             throw e;
         }
     }
@@ -104,11 +105,11 @@ final class LocalMount {
 
     /// What is committed, to be read without locks.
     CompletableFuture<CommittedItems> committed() {
-        return client.mount().start("status", Operation.Hold.READ, null, Tx::committed);
+        return registered.client().start("status", Operation.Hold.READ, null, Tx::committed);
     }
 
     MountStatus status() {
-        return client.mount().status();
+        return registered.mount().status();
     }
 
     Optional<FailedWriteBacks.Latest> failedWriteBack() {
@@ -137,13 +138,13 @@ final class LocalMount {
     /// Counts anew in directories whose usage is wrong.
     void recount(List<TreeCounts> wrong) throws IOException {
         for (var tree : wrong)
-            client.run("recount", Operation.Hold.MODIFY, tx -> TreeUsage.recount(tx, tree.getDir(), tree.getGroup()), ENDED_WITHIN,
+            registered.client().run("recount", Operation.Hold.MODIFY, tx -> TreeUsage.recount(tx, tree.getDir(), tree.getGroup()), ENDED_WITHIN,
                     () -> "the usage of directory " + tree.getDir() + " cannot be counted");
     }
 
     /// Everything done so far is durable when it returns.
     void sync() throws IOException {
-        client.commit(ENDED_WITHIN, () -> mount.dir() + " could not be committed");
+        registered.client().commit(ENDED_WITHIN, () -> mount.dir() + " could not be committed");
     }
 
     /// A mount in use is refused before anything has changed, as is one whose last commit fails, unless it has failed for good
@@ -156,7 +157,7 @@ final class LocalMount {
             // A session that lingers gets no further changes in, and what it has brought so far is committed.
             if (!session.stop(STOPPED_WITHIN)) sessionEnded();
         } else {
-            if (client.mount().status().failure() == null) sync();
+            if (registered.mount().status().failure() == null) sync();
             ordered = true;
             try {
                 session.unmount();
@@ -165,7 +166,7 @@ final class LocalMount {
                 throw e;
             }
         }
-        VolumeClient.await(ended, ENDED_WITHIN, () -> mount.dir() + " is unmounted, but its last commit has not finished");
+        Deadline.await(ended, ENDED_WITHIN, () -> mount.dir() + " is unmounted, but its last commit has not finished");
         return Optional.ofNullable(ended.join()).map(why -> mount.dir() + " is unmounted, but its last changes are lost: " + why);
     }
 
@@ -173,7 +174,7 @@ final class LocalMount {
     private void sessionEnded() {
         if (!ending.compareAndSet(false, true)) return;
         scrubber.close();
-        client.mount().stop().whenComplete((errno, failure) -> {
+        registered.mount().stop().whenComplete((errno, failure) -> {
             if (failure != null) LOG.error("{}: the mount could not be stopped", mount.dir(), failure);
             if (errno != null) LOG.error("{}: the last changes could not be committed ({}): {}", mount.dir(), errno, why(errno));
             // A later mount of this process registers meters of its own under the same names.
@@ -185,7 +186,7 @@ final class LocalMount {
     }
 
     private String why(Errno errno) {
-        var status = client.mount().status();
+        var status = registered.mount().status();
         return status.failure() != null ? status.failure() : status.commitFailure() != null ? status.commitFailure() : errno.name();
     }
 }

@@ -282,9 +282,9 @@ final class LocalVolume {
     }
 
     /// @param who for the log and for errors
-    VolumeClient client(String who) throws IOException {
+    RegisteredMount register(String who) throws IOException {
         long cacheBytes = config.cacheBytes() > 0 ? config.cacheBytes() : Runtime.getRuntime().maxMemory() / DEFAULT_PART_OF_HEAP;
-        return VolumeClient.start(who, devices, identity, server, cacheBytes, meters, () -> mountingCancelled);
+        return RegisteredMount.start(who, devices, identity, server, cacheBytes, meters, () -> mountingCancelled);
     }
 
     /// The node is about to end: a [#mount] that waits for the server, now or later, throws a CancellationException.

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
+import dev.cairn.filesystem.client.Deadline;
 import dev.cairn.link.LinkRequest;
 import dev.cairn.link.LinkService;
 import dev.cairn.proto.ChangeSecret;
@@ -109,7 +110,7 @@ record SecretChange(SecretKeeper keeper, LocalDevices devices, QuorumNode node, 
 
     private SecretPlan plan(DeviceLabel label, List<String> without, List<Neighbour> linked) throws IOException {
         var seen = new ServerQuestion(node.system(), label.fsid()).mounts(ANSWER_WITHIN).toCompletableFuture();
-        VolumeClient.await(seen, ANSWER_WITHIN, () -> "the server does not list its mounts, and the secret is unchanged");
+        Deadline.await(seen, ANSWER_WITHIN, () -> "the server does not list its mounts, and the secret is unchanged");
         var mounts = seen.join().getMountsList();
         var slots = new HashMap<String, Integer>();
         label.slots().all().forEach(other -> neighbours.ofSlot(other).ifPresent(who -> slots.put(who.getNodeId(), other.nr())));
@@ -134,7 +135,7 @@ record SecretChange(SecretKeeper keeper, LocalDevices devices, QuorumNode node, 
         for (var recipient : recipients) {
             if (recipient.who().getServed()) {
                 try {
-                    VolumeClient.await(recipient.link().ask(SecretKeeper.SERVICE, request, NextSecretStored.parser()).toCompletableFuture(),
+                    Deadline.await(recipient.link().ask(SecretKeeper.SERVICE, request, NextSecretStored.parser()).toCompletableFuture(),
                             ANSWER_WITHIN, () -> "it has not stored it");
                 } catch (IOException e) {
                     throw new IOException(notTold(recipient.who().getNodeId(), e.getMessage()), e);

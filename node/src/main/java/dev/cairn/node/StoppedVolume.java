@@ -7,6 +7,7 @@ import dev.cairn.block.LocalDevice;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.block.VolumeDevices;
+import dev.cairn.filesystem.client.Deadline;
 import dev.cairn.proto.FormatRaised;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.journal.JournalException;
@@ -72,8 +73,8 @@ public final class StoppedVolume {
         try {
             var volume = LocalVolume.open(config, state, new SimpleMeterRegistry(), _ -> {});
             try {
-                var stopped = volume.client("the conversion").mount().stop().toCompletableFuture();
-                VolumeClient.await(stopped, STOPPED_WITHIN, () -> "the volume is converted, but its client does not stop");
+                var stopped = volume.register("the conversion").mount().stop().toCompletableFuture();
+                Deadline.await(stopped, STOPPED_WITHIN, () -> "the volume is converted, but its client does not stop");
             } finally {
                 volume.close();
             }

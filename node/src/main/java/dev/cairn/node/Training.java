@@ -1,6 +1,7 @@
 package dev.cairn.node;
 
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Time;
@@ -183,7 +184,8 @@ final class Training {
     }
 
     private static void useClient(LocalVolume volume) throws IOException {
-        var client = volume.client("training");
+        var registered = volume.register("training");
+        var client = registered.client();
         var caller = new Creator(ThisUser.uid(), ThisUser.gid(), 0);
         for (long end = System.nanoTime() + WORK.toNanos(); System.nanoTime() < end; ) {
             byte[] name = "new".getBytes(StandardCharsets.UTF_8), other = "old".getBytes(StandardCharsets.UTF_8);
@@ -194,7 +196,7 @@ final class Training {
             call(client, tx -> Namespace.unlink(tx, Inode.ROOT_INO, other, now));
         }
         client.commit(WORK, () -> "the training's changes");
-        client.mount().stop().toCompletableFuture().join();
+        registered.mount().stop().toCompletableFuture().join();
     }
 
     private static void call(VolumeClient client, Consumer<Tx> body) throws IOException {

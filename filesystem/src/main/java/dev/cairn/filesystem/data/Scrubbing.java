@@ -9,6 +9,7 @@ import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.Xattrs;
+import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.ReadTx;
@@ -124,8 +125,9 @@ public final class Scrubbing {
     }
 
     /// Plans to write the range of a released read to fresh blocks. It is finished like any write. ESTALE when the file has changed.
-    public static void planRewrite(Tx tx, DataPlan read, DataPlan write) {
+    public static Outcome planRewrite(Tx tx, DataPlan read, DataPlan write) {
         Writes.planRewrite(tx, read.ino, read.dataVersion, read.offset, read.bytes, write);
+        return Outcome.DONE;
     }
 
     /// The attributes `cairn.hide.copy.TIER` of a file, the newest copy first.

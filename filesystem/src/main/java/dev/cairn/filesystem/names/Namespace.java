@@ -30,6 +30,8 @@ import dev.cairn.transaction.Tx;
 
 /// The calls that make, find, move and remove names. A name is the raw bytes between two slashes.
 public final class Namespace {
+    /// The directory in the volume's root with the policies and the state of tiers.
+    public static final String TIERS_HOME = ".cairn";
 
     /// Makes the root directory unless there is one. It belongs to the user who makes the volume.
     public static void makeRoot(Tx tx, Time now, int uid, int gid) {

@@ -9,7 +9,6 @@ import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.Retention;
 import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.data.Archive;
-import dev.cairn.filesystem.data.DataIo;
 import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.names.DeletedFiles;
 import dev.cairn.filesystem.names.RemovedNames;
@@ -139,7 +138,7 @@ final class AdminOrders {
         call.apply(OperationKind.READ, tx -> FileData.planRead(tx, call.ino(), call.asked.getReadBlock(), Sizes.BLOCK_BYTES, plan));
         var block = call.request.buffer.payload();
         try {
-            DataIo.read(plan, block);
+            call.request.calls.client.read(plan, block);
         } catch (DeviceException e) {
             throw new AdminCall.Refusal(call.request.calls.ioFailed(plan, "read", e).errno(), e.getMessage());
         }

@@ -1,6 +1,7 @@
 package dev.cairn.fuse.admin;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.filesystem.Digests;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.AdminRequest;
@@ -10,27 +11,20 @@ import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.nio.file.Path;
 import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.util.Optional;
 
 /// Computes the SHA-256 of a file on a mount, and has the volume keep it for `cairn sum`.
 public final class FileDigest {
     private static final int READ_BYTES = 1 << 20;
-    private static final long HOLE_BYTES_FREE = 64 << 20;
 
     private FileDigest() {}
 
     public static MessageDigest sha256() {
-        try {
-            return MessageDigest.getInstance("SHA-256");
-        } catch (NoSuchAlgorithmException e) {
-            throw new AssertionError("every JDK has SHA-256", e);
-        }
+        return Digests.sha256();
     }
 
-    /// Whether background work should compute the digest. It recalls nothing, and does not spend hours on the holes of a sparse file.
     public static boolean isWorthReading(long size, long onlineBlocks, long offlineBlocks) {
-        return offlineBlocks == 0 && size <= HOLE_BYTES_FREE + 4 * onlineBlocks * Sizes.BLOCK_BYTES;
+        return Digests.isWorthReading(size, onlineBlocks, offlineBlocks);
     }
 
     /// Reads the first `size` bytes. Empty when the file ends earlier: it has become shorter, or a write that extends it has not returned.

@@ -2,6 +2,7 @@ package dev.cairn.fuse.cache;
 
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.names.DeletedFiles;
 import dev.cairn.filesystem.names.Orphans;
 import dev.cairn.filesystem.names.RemovedNames;
@@ -10,7 +11,6 @@ import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.MountEvent;
-import dev.cairn.transaction.mount.Submitter;
 import java.time.Duration;
 import java.util.Arrays;
 import java.util.Locale;
@@ -49,7 +49,7 @@ public final class Reclaimer {
     /// What deleting frees is seen after a commit and a merge. Until then no more deleted files go than these in a second.
     private static final int MAKING_ROOM_FILES = 10_000;
 
-    private final Submitter submitter;
+    private final VolumeClient client;
     private final KnownInodes known;
     private final LongConsumer onUsed, onTruncated;
     /// Apart, so that small files do not queue behind large ones, and nothing behind deletions that wait for a silent machine.
@@ -66,8 +66,8 @@ public final class Reclaimer {
 
     /// @param onUsed      the kernel knows an inode that has lost its name elsewhere; must not block
     /// @param onTruncated a file has fewer blocks now than the kernel was told; called on a background thread
-    public Reclaimer(Submitter submitter, KnownInodes known, LongConsumer onUsed, LongConsumer onTruncated) {
-        this.submitter = submitter;
+    public Reclaimer(VolumeClient client, KnownInodes known, LongConsumer onUsed, LongConsumer onTruncated) {
+        this.client = client;
         this.known = known;
         this.onUsed = onUsed;
         this.onTruncated = onTruncated;
@@ -131,7 +131,7 @@ public final class Reclaimer {
     /// Those that no other machine uses. None can begin to: they have no name.
     private long[] unused(long... inos) {
         var answer = new CompletableFuture<long[]>();
-        submitter.submit(new MountEvent.FindUsers(inos, answer::complete));
+        client.submit(new MountEvent.FindUsers(inos, answer::complete));
         long[] used = answer.join();
         return Arrays.stream(inos).filter(ino -> Arrays.stream(used).noneMatch(user -> user == ino)).toArray();
     }
@@ -241,7 +241,7 @@ public final class Reclaimer {
     }
 
     private <T> T run(OperationKind kind, Function<Tx, T> attempt) {
-        return submitter.run(nameOf(kind), kind.hold(), null, attempt);
+        return client.run(nameOf(kind), kind.hold(), null, attempt);
     }
 
     private static String nameOf(OperationKind kind) {

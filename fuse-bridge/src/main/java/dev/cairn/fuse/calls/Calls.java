@@ -1,6 +1,8 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.block.DeviceException;
+import dev.cairn.filesystem.client.Snapshots;
+import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Preallocation;
 import dev.cairn.filesystem.values.ChecksumException;
@@ -63,7 +65,7 @@ public final class Calls implements RequestHandler {
     }
 
     public final Settings settings;
-    final Submitter submitter;
+    public final VolumeClient client;
     /// Reading moves access times, as with relatime.
     final AccessTimes accessTimes;
     public final ReadOnlyMounts readOnlyMounts;
@@ -112,7 +114,7 @@ public final class Calls implements RequestHandler {
     public Calls(Settings settings, Submitter submitter, Function<Request, Call> admin, Mounted mounted, KernelCache kernelCache,
             CpuLatency.Asking cpuLatency, MeterRegistry registry) {
         this.settings = settings;
-        this.submitter = submitter;
+        client = new VolumeClient(submitter);
         this.admin = admin;
         accessTimes = new AccessTimes(settings.mount(), settings.options(), mounted);
         readOnlyMounts = new ReadOnlyMounts(settings);
@@ -125,11 +127,11 @@ public final class Calls implements RequestHandler {
         stalePages = new StalePages(kernelCache::contentsChanged);
         refusedPages = new RefusedPages(kernelCache);
         kernelSizes = new KernelSizes(settings.mount(), settings.device());
-        failedWriteBacks = new FailedWriteBacks(settings.mount(), submitter);
+        failedWriteBacks = new FailedWriteBacks(settings.mount(), client);
         backgroundLimit = new BackgroundLimit(settings.mount(), settings.device());
-        reclaimer = new Reclaimer(submitter, known, this::unlinkedElsewhere, kernelCache::attributesChanged);
-        snapshots = new Snapshots(submitter);
-        recallFiles = new RecallFiles(snapshots, reclaimer::delete);
+        reclaimer = new Reclaimer(client, known, this::unlinkedElsewhere, kernelCache::attributesChanged);
+        snapshots = client.snapshots;
+        recallFiles = new RecallFiles(client, reclaimer::delete);
         losses = new Losses(settings.mount(), handles, lockOwners, registry);
         coherence = new Coherence(known, handles, kernelCache, reclaimer, new Growth(submitter));
         coherence.keepPruning();
@@ -184,14 +186,14 @@ public final class Calls implements RequestHandler {
     /// Asks the server for an answer that may take days. The result is null when the mount ends before.
     public CompletableFuture<ServerReply> ask(long request, ServerRequest.Builder body) {
         var answered = new CompletableFuture<ServerReply>();
-        submitter.submit(new MountEvent.Ask(body.build(), answered::complete));
+        client.submit(new MountEvent.Ask(body.build(), answered::complete));
         return interruptible(request, answered);
     }
 
     /// Lets a signal end a wait that has been submitted, also a signal that has come already.
     <T> CompletableFuture<T> interruptible(long request, CompletableFuture<T> answered) {
         waiting.add(request);
-        if (isInterrupted(request)) submitter.submit(new MountEvent.StopWaiting(request));
+        if (isInterrupted(request)) client.submit(new MountEvent.StopWaiting(request));
         return answered.whenComplete((_, _) -> waiting.remove(request));
     }
 
@@ -209,7 +211,7 @@ public final class Calls implements RequestHandler {
     void stopWaiting(long request) {
         interrupted.add(request);
         if (interrupted.size() > INTERRUPTED_MAX) interrupted.pollFirst();
-        if (waiting.contains(request)) submitter.submit(new MountEvent.StopWaiting(request));
+        if (waiting.contains(request)) client.submit(new MountEvent.StopWaiting(request));
     }
 
     /// The request goes on waiting in spite of its signal.

@@ -5,7 +5,6 @@ import static dev.cairn.fuse.wire.FuseProtocol.*;
 import dev.cairn.block.DeviceException;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.data.Allocation;
-import dev.cairn.filesystem.data.DataIo;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.values.Time;
@@ -75,11 +74,9 @@ final class CopyCall implements Call {
 
     private void copyData(DataPlan plan) {
         try {
-            DataIo.read(plan, request.buffer.payload());
+            calls.client.read(plan, request.buffer.payload());
         } catch (DeviceException e) {
             throw calls.ioFailed(plan, "read", e);
-        } finally {
-            plan.release();
         }
         var writing = new Writing(request, toNode, toOffset + copied, plan.bytes(), Writing.Mode.AT_OFFSET, request.killPriv());
         try {

@@ -53,13 +53,13 @@ final class Dispatch {
         // The kernel sends FSYNC only when it has reported every failed write-back through this handle, so close need not.
         if (request.buffer.opcode() == FuseProtocol.FSYNC && request.buffer.has(Long.BYTES))
             OpenCall.takeWriteBackError(request.calls, request.buffer.argU64(0));
-        request.replyAfter(request.calls.submitter.commit().thenApply(error -> request.lossCheck.failsFsync() ? Errno.EIO : error));
+        request.replyAfter(request.calls.client.startCommit().thenApply(error -> request.lossCheck.failsFsync() ? Errno.EIO : error));
     }
 
     /// sync(2) asks every file system, so a mount that is cut off from its server must not hold up the whole machine for ever.
     private static void syncFileSystem(Request request) {
         var losses = request.calls.losses;
-        request.replyAfter(request.calls.submitter.commit().thenApply(error -> losses.takeForSyncfs() ? Errno.EIO : error)
+        request.replyAfter(request.calls.client.startCommit().thenApply(error -> losses.takeForSyncfs() ? Errno.EIO : error)
                 .completeOnTimeout(Errno.EIO, SYNCFS_WITHIN.toMillis(), TimeUnit.MILLISECONDS));
     }
 

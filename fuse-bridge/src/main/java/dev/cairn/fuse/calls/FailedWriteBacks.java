@@ -1,10 +1,10 @@
 package dev.cairn.fuse.calls;
 
+import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.feed.Indexes;
 import dev.cairn.linux.Libc;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.mount.Operation.Hold;
-import dev.cairn.transaction.mount.Submitter;
 import java.nio.charset.StandardCharsets;
 import java.time.Duration;
 import java.time.Instant;
@@ -56,20 +56,20 @@ public final class FailedWriteBacks {
     }
 
     private final String mount;
-    private final Submitter submitter;
+    private final VolumeClient client;
     /// By inode, the oldest first.
     private final SequencedMap<Long, Failure> failures = new LinkedHashMap<>();
 
-    FailedWriteBacks(String mount, Submitter submitter) {
+    FailedWriteBacks(String mount, VolumeClient client) {
         this.mount = mount;
-        this.submitter = submitter;
+        this.client = client;
     }
 
     /// Does not wait: finding the path takes locks, and their holders may be waiting for this very write-back.
     void add(long ino, Errno cause, Instant now) {
         var failure = new Failure(now, cause, "inode " + ino + " of " + mount);
         if (!isNews(ino, failure)) return;
-        var _ = submitter.start("name a file", Hold.READ, null, tx -> Indexes.path(tx, ino, 0, 0)).whenComplete((path, _) -> {
+        var _ = client.start("name a file", Hold.READ, null, tx -> Indexes.path(tx, ino, 0, 0)).whenComplete((path, _) -> {
             // A deleted file has only its number, and so has every file of a failed mount.
             if (path != null) failure.path = mount + "/" + new String(path.bytes(), StandardCharsets.UTF_8);
             LOG.error("{}; check or restore {}", failure.text(), path == null ? "the file" : failure.path);

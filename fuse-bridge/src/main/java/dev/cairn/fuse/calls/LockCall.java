@@ -68,7 +68,7 @@ record LockCall(Request request, CompletableFuture<FileLockAnswer> answered, Fil
         long waiter = request.buffer.unique();
         var asked = LockFile.newBuilder().setKind(kind).setLock(lock).setWaiter(waiter).build();
         var answered = new CompletableFuture<FileLockAnswer>();
-        request.calls.submitter.submit(new MountEvent.FileLocking(asked, answered::complete));
+        request.calls.client.submit(new MountEvent.FileLocking(asked, answered::complete));
         return kind == LockFile.Kind.WAIT ? request.calls.interruptible(waiter, answered) : answered;
     }
 

@@ -1,6 +1,7 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.data.StandIns;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.ReadTx;
@@ -32,20 +33,21 @@ final class RecallFiles {
         }
     }
 
-    private final Snapshots snapshots;
+    private final VolumeClient client;
     private final LongConsumer delete;
     /// By inode number, the least recently used first.
     private final LinkedHashMap<Long, StandIn> standIns = new LinkedHashMap<>();
     private long uses;
 
-    RecallFiles(Snapshots snapshots, LongConsumer delete) {
-        this.snapshots = snapshots;
+    RecallFiles(VolumeClient client, LongConsumer delete) {
+        this.client = client;
         this.delete = delete;
     }
 
     /// `file` is of the snapshot `view`, and its blocks from `first` up to `end` have contents of `version`. [#close] must follow.
     synchronized Source open(ReadTx view, Inode file, long version, long first, long end) {
-        if (snapshots.operate(Hold.READ, tx -> StandIns.isUnchanged(tx, file, first, end))) return new Source(file.ino, file.dataVersion);
+        if (client.run("snapshot", Hold.READ, null, tx -> StandIns.isUnchanged(tx, file, first, end)))
+            return new Source(file.ino, file.dataVersion);
         var contents = StandIns.contents(view, file, version);
         for (var standIn : standIns.values())
             if (standIn.original == file.ino && standIn.source.dataVersion == contents.version()) {
@@ -53,7 +55,7 @@ final class RecallFiles {
                 return standIn.source;
             }
         var now = Time.now();
-        var source = new Source(snapshots.operate(Hold.ALLOCATE, tx -> StandIns.create(tx, contents, now)), contents.version());
+        var source = new Source(client.run("snapshot", Hold.ALLOCATE, null, tx -> StandIns.create(tx, contents, now)), contents.version());
         standIns.put(source.ino, new StandIn(file.ino, source));
         return source;
     }

@@ -253,8 +253,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     public void commit() {
         mayWait();
         leaveGate();
-        var failure = calls.submitter.commit().join();
-        if (failure != null) throw failure.failure();
+        calls.client.commit();
         lossCheck.requireChangesKept();
     }
 

@@ -1,6 +1,7 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.client.AwaitedOperation;
 import dev.cairn.filesystem.values.Offline;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.RequestBuffer;
@@ -9,17 +10,12 @@ import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.LockHold;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.NotReady;
-import dev.cairn.transaction.mount.Operation;
 import dev.cairn.transaction.mount.Operation.Hold;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.function.Function;
 
-/// Makes an operation of a [Request] a method call. The mount nearly always runs it on the calling thread, inside `submit`.
-final class RequestOperation extends Operation {
-    /// Another reader that is inside the mount runs this operation too, within microseconds. A wake-up across CPUs takes 70.
-    private static final long SPIN_NANOS = Runtime.getRuntime().availableProcessors() > 1 ? 30_000 : 0;
-
+/// The operations of a [Request], one after the other. It adds what the kernel needs: kills, lost changes and locked pages.
+final class RequestOperation extends AwaitedOperation {
     private final Request request;
     private final KillWatch.Watched watched;
     private OperationKind kind;
@@ -29,11 +25,8 @@ final class RequestOperation extends Operation {
     private Consumer<Object> done;
     private Object result;
     private Offline offline;
-    private Errno error;
     /// It is a buffered write, and has been paused for a snapshot.
     private boolean holdsPagesInPause;
-    private volatile boolean ended;
-    private volatile Thread sleeper;
 
     RequestOperation(Request request, KillWatch.Watched watched) {
         this.request = request;
@@ -49,20 +42,10 @@ final class RequestOperation extends Operation {
         this.attempt = attempt;
         this.done = (Consumer<Object>) done;
         offline = null;
-        ended = false;
-        request.calls.submitter.submit(this);
-        if (!ended) awaitEnd();
+        var error = request.calls.client.perform(this);
         if (error == null) return (T) result;
         if (offline != null) throw offline;
         throw nonBlocking && error == Errno.EAGAIN ? new WouldBlock() : error.failure();
-    }
-
-    private void awaitEnd() {
-        long until = System.nanoTime() + (nonBlocking ? SPIN_NANOS : 0);
-        while (!ended && System.nanoTime() - until < 0) Thread.onSpinWait();
-        sleeper = Thread.currentThread();
-        while (!ended) LockSupport.park(this);
-        sleeper = null;
     }
 
     @Override
@@ -113,22 +96,20 @@ final class RequestOperation extends Operation {
             done.accept(result);
             outcome = null;
         } finally {
-            end(outcome);
+            resumeAndEnd(outcome);
         }
     }
 
     @Override
     public void failed(Errno errno) {
         if (errno == Errno.ENOSPC) request.calls.reclaimer.makeRoom();
-        end(errno);
+        resumeAndEnd(errno);
     }
 
-    private void end(Errno outcome) {
+    private void resumeAndEnd(Errno outcome) {
         if (holdsPagesInPause) request.calls.coherence.mappedFiles.writeResumed(request.buffer.node());
         holdsPagesInPause = false;
-        error = outcome;
-        ended = true;
-        LockSupport.unpark(sleeper);
+        end(outcome);
     }
 
     @Override

@@ -1,6 +1,7 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.transaction.Errno;
@@ -9,8 +10,7 @@ import java.util.Arrays;
 
 /// Cairn's own names in the volume's root, which the owner of that directory must not be able to take.
 public final class RootNames {
-    /// The directory with the policies and the state of tiers.
-    public static final String TIERS_HOME = ".cairn";
+    public static final String TIERS_HOME = Namespace.TIERS_HOME;
     private static final byte[] TIERS_HOME_BYTES = TIERS_HOME.getBytes(StandardCharsets.UTF_8);
 
     private RootNames() {}

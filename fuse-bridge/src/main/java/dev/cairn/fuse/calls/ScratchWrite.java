@@ -49,8 +49,7 @@ final class ScratchWrite {
 
     private void returnTo(Mapping block) {
         // Until this commit a crash or a new snapshot would bring back the old block's contents.
-        var failure = calls.submitter.commit().join();
-        if (failure != null) throw failure.failure();
+        calls.client.commit();
         var shared = inSnapshot(block);
         if (shared == null || shared.online()) return;
         var plan = new DataPlan();
@@ -70,11 +69,11 @@ final class ScratchWrite {
 
     /// The request does not wait for this, because it may have been killed.
     private void abandon(Mapping block) {
-        calls.submitter.start(request.name(), OperationKind.ABANDON_WRITE.hold(), null, tx -> {
+        calls.client.start(request.name(), OperationKind.ABANDON_WRITE.hold(), null, tx -> {
             ScratchWrites.abandon(tx, ino, block);
             return null;
         }).whenComplete((_, failure) -> {
-            if (failure != null) log.warn("inode {} may keep one unwritten block behind its end: {}", ino, failure.getMessage());
+            if (failure != null) log.warn("inode {} may keep one unwritten block behind its end: {}", ino, failure.getCause().getMessage());
         });
     }
 }

@@ -56,6 +56,7 @@ import static dev.cairn.fuse.wire.FuseProtocol.WRITE;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Directories;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.client.Snapshots;
 import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.fuse.wire.RequestBuffer;
@@ -66,6 +67,7 @@ import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation.Hold;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
+import java.util.function.Function;
 
 /// Every request about `.snapshots` and what is below it. Each one waits for the server.
 final class SnapshotCall implements Call {
@@ -149,13 +151,17 @@ final class SnapshotCall implements Call {
     private Inode directory(boolean onlyWithSnapshots) {
         var list = calls.snapshots.list(GetSnapshots.newBuilder());
         if (onlyWithSnapshots && list.getSnapshotsCount() == 0) throw Errno.ENOENT.failure();
-        var inode = calls.snapshots.operate(Hold.READ, SnapshotAccess::directory);
+        var inode = live(SnapshotAccess::directory);
         inode.nlink = 1;
         inode.size = 0;
         // NFS clients and Samba keep a listing until the mtime changes.
         inode.mtimeNsec = (int) list.getChanges();
         buffer.inSnapshot(SnapshotNodes.prefix(0), SnapshotNodes.DIRECTORY_ST_INO, false);
         return inode;
+    }
+
+    private <T> T live(Function<Tx, T> attempt) {
+        return calls.client.run("snapshot", Hold.READ, null, attempt);
     }
 
     private void serveDirectory() {
@@ -166,7 +172,7 @@ final class SnapshotCall implements Call {
                 SnapshotAccess.change(request);
                 buffer.replyAttributes(directory(false), true);
             }
-            case STATFS -> buffer.replyStatfs(calls.snapshots.operate(Hold.READ, Tx::space));
+            case STATFS -> buffer.replyStatfs(live(Tx::space));
             case LOOKUP -> lookUp(buffer.name(0));
             case READDIR, READDIRPLUS -> list();
             case GETXATTR -> throw Errno.ENODATA.failure();
@@ -188,7 +194,7 @@ final class SnapshotCall implements Call {
             buffer.replyEntry(directory(false));
         } else if (Directories.isDotDot(name)) {
             buffer.inSnapshot(0, 0, false);
-            buffer.replyEntry(calls.snapshots.operate(Hold.READ, tx -> Attributes.get(tx, Inode.ROOT_INO)));
+            buffer.replyEntry(live(tx -> Attributes.get(tx, Inode.ROOT_INO)));
         } else {
             var found = calls.snapshots.list(GetSnapshots.newBuilder().setName(new String(name, StandardCharsets.UTF_8)));
             if (found.getSnapshotsCount() == 0) throw Errno.ENOENT.failure();

@@ -8,7 +8,6 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.OperationKind;
-import dev.cairn.filesystem.data.DataIo;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.data.StandIns;
@@ -131,12 +130,8 @@ final class SnapshotRead {
     }
 
     private void transfer() throws DeviceException {
-        try {
-            DataIo.read(plan, into.asSlice(position - offset));
-            position += plan.bytes();
-        } finally {
-            plan.release();
-        }
+        calls.client.read(plan, into.asSlice(position - offset));
+        position += plan.bytes();
     }
 
     /// @param node the file whose block could not be read

@@ -2,24 +2,22 @@ package dev.cairn.fuse.calls;
 
 import dev.cairn.block.DeviceException;
 import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.client.VolumeClient.Written;
+import dev.cairn.filesystem.client.WriteCaller;
 import dev.cairn.filesystem.data.Allocation;
-import dev.cairn.filesystem.data.DataIo;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Writes;
 import dev.cairn.filesystem.values.KillPriv;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Sizes;
-import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
+import java.lang.foreign.MemorySegment;
 import java.util.function.BiFunction;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
+import java.util.function.Function;
 
-/// Writes the request's payload, or zeros, to a range of a file: plan, write, finish. WRITE, a copy and fallocate use it, at the file's gate.
-final class Writing {
-    private static final Logger log = LoggerFactory.getLogger(Writing.class);
-
+/// Writes the request's payload, or zeros, to a range of a file. WRITE, a copy and fallocate use it, at the file's gate.
+final class Writing implements WriteCaller {
     /// The last two write zeros into the blocks at the ends of the range that hold other bytes too.
     enum Mode { AT_OFFSET, AT_END, ENDS_OF_HOLE, ENDS_OF_ZEROS }
 
@@ -63,26 +61,29 @@ final class Writing {
     /// One plan with its transfer and finish. False when there was nothing to write.
     boolean step(BiFunction<Tx, DataPlan, Outcome> planner) {
         var plan = new DataPlan();
-        var planned = request.run(zeros ? OperationKind.PLAN_ZERO : OperationKind.PLAN_WRITE, tx -> planner.apply(tx, plan),
-                _ -> notePages());
-        if (planned == Outcome.AGAIN) return true;
-        if (plan.bytes() == 0) return false;
-        if (plan.needsFileAlone() && !request.isAloneAtGate()) {
-            abandon(plan);
-            request.enterGateAlone(ino);
-            return true;
-        }
         try {
-            if (mode == Mode.AT_END) holdLockForRest(plan);
-            store(plan);
-            request.runLive(OperationKind.FINISH_WRITE, plan.pin(), tx -> Writes.finish(tx, plan, Time.now(), killPriv),
-                    outcome -> finished(plan, outcome));
-        } catch (RuntimeException | Error e) {
-            abandon(plan);
-            throw e;
+            var result = calls.client.write(zeros ? OperationKind.PLAN_ZERO : OperationKind.PLAN_WRITE, plan, tx -> planner.apply(tx, plan), this);
+            if (result == Written.DECLINED) request.enterGateAlone(ino);
+            return result != Written.NOTHING;
+        } catch (DeviceException e) {
+            throw calls.ioFailed(plan, "written", e);
         }
-        plan.release();
-        return true;
+    }
+
+    @Override
+    public Outcome run(OperationKind kind, DataPlan plan, Function<Tx, Outcome> attempt) {
+        if (kind != OperationKind.FINISH_WRITE) return request.run(kind, attempt, _ -> notePages());
+        return request.runLive(kind, plan.pin(), attempt, outcome -> finished(plan, outcome));
+    }
+
+    @Override
+    public boolean accepts(DataPlan plan) {
+        return !plan.needsFileAlone() || request.isAloneAtGate();
+    }
+
+    @Override
+    public KillPriv killPriv() {
+        return killPriv;
     }
 
     private Outcome plan(Tx tx, DataPlan plan) {
@@ -97,16 +98,14 @@ final class Writing {
         request.lockHold = calls.appends.planned(ino, request.buffer.pid(), plan.pin(), rest);
     }
 
-    private void store(DataPlan plan) {
+    @Override
+    public MemorySegment contents(DataPlan plan) {
+        if (mode == Mode.AT_END) holdLockForRest(plan);
         if (plan.pin().device().isRemote()) {
             calls.dataIsRemote = true;
             request.mayWait();
         }
-        try {
-            DataIo.write(plan, zeros ? null : request.buffer.payload().asSlice(written, plan.bytes()));
-        } catch (DeviceException e) {
-            throw calls.ioFailed(plan, "written", e);
-        }
+        return zeros ? null : request.buffer.payload().asSlice(written, plan.bytes());
     }
 
     private void finished(DataPlan plan, Outcome outcome) {
@@ -125,16 +124,5 @@ final class Writing {
     /// The kernel has these pages, and a revoke must drop them. The lock may go and come back between two operations.
     private void notePages() {
         if (request.locksPages()) calls.known.pagesGiven(ino);
-    }
-
-    /// Gives the plan's blocks back. The request does not wait for that, and its later operations come after it.
-    private void abandon(DataPlan plan) {
-        calls.submitter.start(request.name(), OperationKind.ABANDON_WRITE.hold(), plan.pin(), tx -> {
-            Writes.abandon(tx, plan);
-            return null;
-        }).whenComplete((_, failure) -> {
-            plan.release();
-            if (failure != null) log.error("inode {}: the blocks of a failed write stay in use until the mount ends: {}", ino, failure.getMessage());
-        });
     }
 }

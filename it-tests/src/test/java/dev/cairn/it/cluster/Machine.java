@@ -104,7 +104,7 @@ final class Machine extends Cluster.Process implements MountListener {
         format();
     }
 
-    /// As `VolumeClient`: programs begin when the root directory is committed.
+    /// As `RegisteredMount`: programs begin when the root directory is committed.
     private void format() {
         call("format", Operation.Hold.MODIFY, tx -> {
             Namespace.makeRoot(tx, time(), 0, 0);

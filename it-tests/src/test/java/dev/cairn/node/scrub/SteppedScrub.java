@@ -13,7 +13,7 @@ public final class SteppedScrub {
     private final Pass pass;
 
     public SteppedScrub(MountClient client) {
-        var mount = new BlockingMount(client, () -> false);
+        var mount = new ScrubView(client, () -> false);
         pass = new Pass(mount, new Repair(mount), ScrubProgress.getDefaultInstance(), found::add);
     }
 

@@ -8,7 +8,6 @@ import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.filesystem.values.Sizes;
-import dev.cairn.fuse.admin.FileDigest;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.ScrubProgress;
 import dev.cairn.transaction.CommittedItems;
@@ -31,10 +30,10 @@ final class Pass {
     /// A step's data in so many extents is rewritten, if that leaves at most a quarter of them.
     private static final int FRAGMENTED_EXTENTS = 16;
 
-    private final BlockingMount live;
+    private final ScrubView live;
     /// What is being read, and what was read before it. Null until the first step there.
-    private BlockingMount mount;
-    private BlockingMount newer;
+    private ScrubView mount;
+    private ScrubView newer;
     private final Repair repair;
     private final Consumer<Damage> found;
     private final ScrubProgress.Builder progress;
@@ -49,7 +48,7 @@ final class Pass {
     /// How many inode numbers were last skipped because their metadata is damaged.
     private long skippedInos;
 
-    Pass(BlockingMount live, Repair repair, ScrubProgress from, Consumer<Damage> found) {
+    Pass(ScrubView live, Repair repair, ScrubProgress from, Consumer<Damage> found) {
         this.live = live;
         this.repair = repair;
         this.found = found;
@@ -172,8 +171,8 @@ final class Pass {
         if (next.ino != progress.getIno()) progress.setIno(next.ino).setOffset(0);
         file = next;
         suspectEnd = 0;
-        boolean whole = progress.getOffset() == 0 && FileDigest.isWorthReading(file.size, file.onlineBlocks, file.offlineBlocks);
-        sha256 = whole && isLive() ? FileDigest.sha256() : null;
+        boolean whole = progress.getOffset() == 0 && Digests.isWorthReading(file.size, file.onlineBlocks, file.offlineBlocks);
+        sha256 = whole && isLive() ? Digests.sha256() : null;
         if (file.onlineBlocks == 0 || file.createdSeq > progress.getHorizon()) leaveFile();
         return true;
     }
@@ -269,7 +268,7 @@ final class Pass {
     }
 
     /// @param of null: no file in particular
-    private void report(BlockingMount in, Damage.Kind kind, Inode of, String what) {
+    private void report(ScrubView in, Damage.Kind kind, Inode of, String what) {
         var damage = in.damage(kind, of == null ? 0 : of.ino, what).setDataVersion(of == null ? 0 : of.dataVersion);
         if (!in.isDeleted()) found.accept(damage.build());
     }

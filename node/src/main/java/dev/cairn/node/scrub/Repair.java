@@ -13,7 +13,6 @@ import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Sizes;
-import dev.cairn.fuse.calls.RootNames;
 import dev.cairn.linux.TrustRules;
 import dev.cairn.proto.Damage;
 import dev.cairn.text.ConfigText;
@@ -40,12 +39,12 @@ final class Repair {
     private static final int BLOCK = Sizes.BLOCK_BYTES;
     private static final int POLICY_BYTES_MAX = 1 << 20;
 
-    private final BlockingMount mount;
+    private final ScrubView mount;
     private final CopyReader copies = new CopyReader();
     private final MemorySegment block = Arena.ofAuto().allocate(BLOCK, BLOCK);
     private final DataPlan plan = new DataPlan();
 
-    Repair(BlockingMount mount) {
+    Repair(ScrubView mount) {
         this.mount = mount;
     }
 
@@ -63,7 +62,7 @@ final class Repair {
         }
     }
 
-    private void examine(BlockingMount view, long ino, long offset, List<Damage> found) {
+    private void examine(ScrubView view, long ino, long offset, List<Damage> found) {
         try {
             var inode = view.get(tx -> Scrubbing.planNext(tx, ino, offset, BLOCK, plan));
             var what = mount.read(plan, block);
@@ -101,7 +100,7 @@ final class Repair {
         copies.clear();
     }
 
-    private void repair(BlockingMount view, Inode inode, Damage.Builder damage) {
+    private void repair(ScrubView view, Inode inode, Damage.Builder damage) {
         var reasons = new ArrayList<String>();
         boolean live = view.snapshotNr == 0;
         for (var note : view.get(tx -> Scrubbing.copies(tx, inode))) {
@@ -165,7 +164,7 @@ final class Repair {
         var read = new DataPlan();
         try (var arena = Arena.ofConfined()) {
             var text = arena.allocate(POLICY_BYTES_MAX, BLOCK);
-            var file = Path.of(RootNames.TIERS_HOME, "tiers", tier, "policy.conf");
+            var file = Path.of(Namespace.TIERS_HOME, "tiers", tier, "policy.conf");
             var way = mount.get(tx -> {
                 var inodes = new ArrayList<Inode>();
                 for (var name : file) {

@@ -70,7 +70,7 @@ public final class Scrubber implements AutoCloseable {
         }
     }
 
-    private final BlockingMount mount;
+    private final ScrubView mount;
     private final Repair repair;
     private final Path stateFile;
     private final Counter repaired;
@@ -92,7 +92,7 @@ public final class Scrubber implements AutoCloseable {
     private long countedNanos;
 
     private Scrubber(MountClient client, BooleanSupplier readOnly, Path stateFile, MeterRegistry meters) {
-        mount = new BlockingMount(client, readOnly);
+        mount = new ScrubView(client, readOnly);
         repair = new Repair(mount);
         this.stateFile = stateFile;
         saved = load(stateFile);

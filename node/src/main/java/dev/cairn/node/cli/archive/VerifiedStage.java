@@ -2,7 +2,7 @@ package dev.cairn.node.cli.archive;
 
 import static dev.cairn.node.cli.VolumeCommand.BLOCK;
 
-import dev.cairn.fuse.admin.FileDigest;
+import dev.cairn.filesystem.Digests;
 import dev.cairn.fuse.admin.StagingFile;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
@@ -35,7 +35,7 @@ final class VerifiedStage {
     /// The offline extents that end behind `summedBytes`.
     private final Deque<MapExtentsReply.Row> offline;
     private final List<Part> parts = new ArrayList<>();
-    private final MessageDigest sha256 = FileDigest.sha256();
+    private final MessageDigest sha256 = Digests.sha256();
     private final MemorySegment buffer = Arena.ofAuto().allocate(StageCommand.PART_BYTES, BLOCK);
     private long summedBytes;
 

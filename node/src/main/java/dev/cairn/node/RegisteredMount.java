@@ -3,6 +3,8 @@ package dev.cairn.node;
 import dev.cairn.filesystem.Format1Items;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.SummaryRule;
+import dev.cairn.filesystem.client.Deadline;
+import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.mount.KernelListener;
@@ -12,7 +14,6 @@ import dev.cairn.quorum.access.ServerAccess;
 import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.transaction.LockMode;
-import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.client.MountClient;
 import dev.cairn.transaction.mount.MountStatus;
 import dev.cairn.transaction.mount.Operation;
@@ -21,25 +22,23 @@ import java.io.IOException;
 import java.time.Duration;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
-import java.util.function.Consumer;
-import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/// A client of the volume in this process, registered with the server and with the root directory in place. [LocalMount] puts
+/// A mount of the volume in this process, registered with the server and with the root directory in place. [LocalMount] puts
 /// the kernel in front of one.
 ///
-/// @param mount      takes operations
+/// @param mount      has the status, and stops
+/// @param client     runs operations on the mount
 /// @param listener   hears of locks and lease; nobody else, as long as it serves no kernel
-record VolumeClient(MountClient mount, KernelListener listener) {
-    private static final Logger LOG = LoggerFactory.getLogger(VolumeClient.class);
-    private static final Duration REGISTERED_WITHIN = Duration.ofSeconds(60), LOOK_AGAIN = Duration.ofSeconds(1);
+record RegisteredMount(MountClient mount, VolumeClient client, KernelListener listener) {
+    private static final Logger LOG = LoggerFactory.getLogger(RegisteredMount.class);
+    private static final Duration REGISTERED_WITHIN = Duration.ofSeconds(60);
+    private static final Duration LOOK_AGAIN = Duration.ofSeconds(1);
     /// What a power cut may cost those who do not sync.
     private static final Duration COMMIT_INTERVAL = Duration.ofSeconds(5);
     /// Uncommitted items beside the cache and everything else in the heap.
@@ -48,14 +47,15 @@ record VolumeClient(MountClient mount, KernelListener listener) {
     /// Returns when it can be used.
     ///
     /// @param who for the log and for errors
-    static VolumeClient start(String who, NodeDevices devices, NodeIdentity identity, ServerAccess server, long cacheBytes,
+    static RegisteredMount start(String who, NodeDevices devices, NodeIdentity identity, ServerAccess server, long cacheBytes,
                               MeterRegistry meters, BooleanSupplier cancelled) throws IOException {
         var registered = new CompletableFuture<Void>();
         var listener = listener(who, registered);
         long latest = System.nanoTime() + REGISTERED_WITHIN.toNanos();
-        var mount = MountClient.start(server.system(), new MountClient.Options(devices.label().fsid(), identity.nodeId(), identity.incarnation(),
-                devices.metadata(), devices.data(), devices::letIn, cacheBytes, Math.max(1 << 20, Runtime.getRuntime().maxMemory() / DIRTY_PART_OF_HEAP),
-                COMMIT_INTERVAL, Math.max(4, 2 * Runtime.getRuntime().availableProcessors()), SummaryRule.INSTANCE, meters, listener));
+        var mount = MountClient.start(server.system(), new MountClient.Options(devices.label().fsid(), identity.nodeId(),
+                identity.incarnation(), devices.metadata(), devices.data(), devices::letIn, cacheBytes,
+                Math.max(1 << 20, Runtime.getRuntime().maxMemory() / DIRTY_PART_OF_HEAP), COMMIT_INTERVAL,
+                Math.max(4, 2 * Runtime.getRuntime().availableProcessors()), SummaryRule.INSTANCE, meters, listener));
         try {
             // A server that refuses to start will not answer later either. Slots that are not there yet are waited for without end:
             // `status` names them.
@@ -67,21 +67,22 @@ record VolumeClient(MountClient mount, KernelListener listener) {
             boolean refuses = !registered.isDone() && server.status().phase() == ServerStatus.Phase.REFUSED;
             if (refuses) throw new IOException(server.status().problem().orElse("the server of the volume refuses to start"));
             if (registered.isCompletedExceptionally()) throw new IOException(registered.exceptionNow().getMessage());
-            await(registered, Duration.ZERO, () -> "the server of the volume does not answer within " + REGISTERED_WITHIN.toSeconds() + " s"
-                    + server.status().problem().map(problem -> ": " + problem).orElse(""));
-            var client = new VolumeClient(mount,  listener);
+            Deadline.await(registered, Duration.ZERO, () -> "the server of the volume does not answer within "
+                    + REGISTERED_WITHIN.toSeconds() + " s" + server.status().problem().map(problem -> ": " + problem).orElse(""));
+            var client = new VolumeClient(mount);
             // Finds the root directory in all volumes but a new one. Not allocating, although it is once in a volume's life: a full
             // volume must mount.
             var now = Time.now();
             var old = new AtomicBoolean();
-            var root = mount.start("make-root", Operation.Hold.MODIFY, null, tx -> {
+            var root = client.start("make-root", Operation.Hold.MODIFY, null, tx -> {
                 tx.lockInode(Inode.ROOT_INO, LockMode.WRITE);
                 old.set(Format1Items.remain(tx));
                 if (!old.get()) Namespace.makeRoot(tx, now, ThisUser.uid(), ThisUser.gid());
                 return null;
             });
-            client.awaitRoot(root, who, server, new ServerQuestion(server.system(), devices.label().fsid()), cancelled);
-            await(root, Duration.ZERO, () -> "the volume's root directory cannot be read from " + devices.metadata().name()
+            var started = new RegisteredMount(mount, client, listener);
+            started.awaitRoot(root, who, server, new ServerQuestion(server.system(), devices.label().fsid()), cancelled);
+            Deadline.await(root, Duration.ZERO, () -> "the volume's root directory cannot be read from " + devices.metadata().name()
                     + "; copy the files out of a mount with -o rescue, or run 'cairn check --repair --state STATE'");
             if (old.get()) Format1Conversion.items(client, () -> {
                 if (devices instanceof LocalDevices local) new ServerQuestion(server.system(), local.label().fsid())
@@ -89,7 +90,7 @@ record VolumeClient(MountClient mount, KernelListener listener) {
             });
             // A new volume's root shows in the index from the start; in every other there is nothing to commit.
             client.commit(REGISTERED_WITHIN, () -> "the volume cannot be written");
-            return client;
+            return started;
         } catch (IOException | RuntimeException e) {
             mount.stop();
             throw e;
@@ -107,8 +108,11 @@ record VolumeClient(MountClient mount, KernelListener listener) {
                     .thenApply(seen -> seen.getMountsList().stream().anyMatch(other -> !other.getInTheWay().isEmpty()))
                     .exceptionally(_ -> false).toCompletableFuture().join();
             if (blocked) latest = System.nanoTime() + REGISTERED_WITHIN.toNanos();
-            if (System.nanoTime() - latest > 0) throw new IOException("%s cannot be mounted: %s".formatted(who, mount.status().waits().stream()
-                    .map(MountStatus.Wait::text).findFirst().orElse("the root directory was not read within " + REGISTERED_WITHIN.toSeconds() + " s")));
+            if (System.nanoTime() - latest > 0) {
+                var why = mount.status().waits().stream().map(MountStatus.Wait::text).findFirst()
+                        .orElse("the root directory was not read within " + REGISTERED_WITHIN.toSeconds() + " s");
+                throw new IOException(who + " cannot be mounted: " + why);
+            }
         }
     }
 
@@ -125,35 +129,5 @@ record VolumeClient(MountClient mount, KernelListener listener) {
                 registered.completeExceptionally(new IOException(why));
             }
         };
-    }
-
-    /// Returns when the operation has been done; it may be run several times, as all are.
-    ///
-    /// @param what for the error when it fails
-    void run(String name, Operation.Hold hold, Consumer<Tx> body, Duration within, Supplier<String> what) throws IOException {
-        await(mount.start(name, hold, null, tx -> {
-            body.accept(tx);
-            return null;
-        }), within, what);
-    }
-
-    /// Everything done so far is durable when it returns.
-    void commit(Duration within, Supplier<String> what) throws IOException {
-        await(mount.commit().thenAccept(errno -> {
-            if (errno != null) throw errno.failure();
-        }), within, what);
-    }
-
-    static void await(CompletableFuture<?> future, Duration within, Supplier<String> what) throws IOException {
-        try {
-            future.get(within.toMillis(), TimeUnit.MILLISECONDS);
-        } catch (ExecutionException e) {
-            throw new IOException(what.get() + " (" + e.getCause().getMessage() + ")", e.getCause());
-        } catch (TimeoutException e) {
-            throw new IOException(what.get() + (within.isZero() ? "" : " (not within " + within.toSeconds() + " s)"), e);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            throw new IOException("interrupted", e);
-        }
     }
 }

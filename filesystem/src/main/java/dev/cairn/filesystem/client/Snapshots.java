@@ -1,4 +1,4 @@
-package dev.cairn.fuse.calls;
+package dev.cairn.filesystem.client;
 
 import dev.cairn.block.Formats;
 import dev.cairn.filesystem.Inode;
@@ -13,7 +13,6 @@ import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation;
-import dev.cairn.transaction.mount.Submitter;
 import dev.cairn.transaction.run.RunSet;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -29,17 +28,17 @@ public final class Snapshots {
     /// How a server of Cairn 0.2 refuses a cut.
     private static final String UNKNOWN_TO_OLD_SERVER = "the server does not know this request";
 
-    private final Submitter submitter;
-    /// By snapshot number, the least recently used first. Only operations touch it, and they run one at a time.
+    private final VolumeClient client;
+    /// By snapshot number, the least recently used first. Guarded by itself.
     private final LinkedHashMap<Integer, RunSet> manifests = new LinkedHashMap<>(MANIFESTS_CACHED, 1, true);
 
-    public Snapshots(Submitter submitter) {
-        this.submitter = submitter;
+    Snapshots(VolumeClient client) {
+        this.client = client;
     }
 
     public SnapshotList list(GetSnapshots.Builder asked) {
         // The server of an older volume may not know the question.
-        return operate(Operation.Hold.READ, tx -> tx.format() < Formats.V3 ? SnapshotList.getDefaultInstance()
+        return operate(tx -> tx.format() < Formats.V3 ? SnapshotList.getDefaultInstance()
                 : tx.ask(ServerRequest.newBuilder().setGetSnapshots(asked)).getSnapshots());
     }
 
@@ -59,12 +58,12 @@ public final class Snapshots {
     }
 
     /// Whether a live file has the name of the directory of snapshots.
-    boolean isNameTaken() {
-        return operate(Operation.Hold.READ, tx -> Namespace.find(tx, Inode.ROOT_INO, DIRECTORY.getBytes(StandardCharsets.UTF_8)) != null);
+    public boolean isNameTaken() {
+        return operate(tx -> Namespace.find(tx, Inode.ROOT_INO, DIRECTORY.getBytes(StandardCharsets.UTF_8)) != null);
     }
 
     private SnapshotsChanged ask(ChangeSnapshots change, boolean afterAllCommits) {
-        return operate(Operation.Hold.READ, tx -> {
+        return operate(tx -> {
             if (tx.format() < Formats.V3)
                 return SnapshotsChanged.newBuilder().setRefused("snapshots need format 3: run 'cairn upgrade DIR' first").build();
             if (afterAllCommits) tx.horizon();
@@ -84,17 +83,23 @@ public final class Snapshots {
         return openWithInfo(nr).view;
     }
 
-    record Opened(ReadTx view, SnapshotInfo info) {}
+    public record Opened(ReadTx view, SnapshotInfo info) {}
 
-    Opened openWithInfo(int nr) {
-        var cached = operate(Operation.Hold.READ, _ -> manifests.get(nr));
+    public Opened openWithInfo(int nr) {
+        RunSet cached;
+        synchronized (manifests) {
+            cached = manifests.get(nr);
+        }
         var found = require(nr, cached == null);
         var runs = cached != null ? cached : RunSet.of(found.getManifest());
-        return operate(Operation.Hold.READ, tx -> {
+        synchronized (manifests) {
             manifests.put(nr, runs);
-            if (manifests.size() > MANIFESTS_CACHED) manifests.pollFirstEntry();
-            return new Opened(tx.snapshot(runs, found.getSnapshots(0).getSeq()), found.getSnapshots(0));
-        });
+            if (manifests.size() > MANIFESTS_CACHED) {
+                manifests.pollFirstEntry();
+            }
+        }
+        var info = found.getSnapshots(0);
+        return new Opened(operate(tx -> tx.snapshot(runs, info.getSeq())), info);
     }
 
     /// As [#open], of the newest snapshot. Null when there is none.
@@ -109,8 +114,7 @@ public final class Snapshots {
         return null;
     }
 
-    /// Runs an operation on the live volume.
-    <T> T operate(Operation.Hold hold, Function<Tx, T> body) {
-        return submitter.run("snapshot", hold, null, body);
+    private <T> T operate(Function<Tx, T> body) {
+        return client.run("snapshot", Operation.Hold.READ, null, body);
     }
 }

@@ -3,24 +3,23 @@ package dev.cairn.node.scrub;
 import com.google.protobuf.ByteString;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.FencedException;
-import dev.cairn.filesystem.data.DataIo;
+import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.client.VolumeClient;
+import dev.cairn.filesystem.client.WriteCaller;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Scrubbing;
-import dev.cairn.filesystem.data.Writes;
 import dev.cairn.filesystem.feed.Indexes;
-import dev.cairn.filesystem.values.Offline;
+import dev.cairn.filesystem.values.KillPriv;
 import dev.cairn.filesystem.values.Outcome;
-import dev.cairn.filesystem.values.Time;
-import dev.cairn.fuse.calls.Snapshots;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.transaction.CommittedItems;
-import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.client.MountClient;
+import dev.cairn.transaction.mount.Operation;
 import dev.cairn.transaction.mount.Operation.Hold;
 import java.lang.foreign.MemorySegment;
 import java.util.List;
@@ -30,49 +29,47 @@ import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
 
-/// A mount for a thread that waits for each operation. `cairn status` shows such a wait under the name "scrub".
-/// It shows the live volume, or one snapshot ([#in]).
-final class BlockingMount {
+/// What the scrub looks at: the live volume, or one snapshot ([#inOrNull]). `cairn status` shows its waits under the name "scrub".
+final class ScrubView {
+    private static final String NAME = "scrub";
+
     final BooleanSupplier readOnly;
     /// 0: the live volume.
     final int snapshotNr;
-    final Snapshots snapshots;
+    private final VolumeClient client;
     private final MountClient mount;
     private final AtomicBoolean closed;
     private final ReadTx snapshot;
     private final long openedByRid;
 
-    BlockingMount(MountClient mount, BooleanSupplier readOnly) {
+    ScrubView(MountClient mount, BooleanSupplier readOnly) {
         this.mount = mount;
         this.readOnly = readOnly;
         closed = new AtomicBoolean();
-        snapshots = new Snapshots(command -> {
-            requireOpen();
-            mount.submit(command);
+        client = new VolumeClient(event -> {
+            if (closed.get() && !(event instanceof Operation operation && operation.pin() != null)) {
+                throw new CancellationException("the mount has ended");
+            }
+            mount.submit(event);
         });
         snapshotNr = 0;
         snapshot = null;
         openedByRid = 0;
     }
 
-    private BlockingMount(BlockingMount live, int nr) {
+    private ScrubView(ScrubView live, int nr) {
         mount = live.mount;
         readOnly = () -> true;
         closed = live.closed;
-        snapshots = live.snapshots;
+        client = live.client;
         snapshotNr = nr;
         openedByRid = rid();
-        snapshot = snapshots.open(nr);
-    }
-
-    /// A snapshot, or for 0 the live volume. ESTALE when the snapshot has been deleted.
-    BlockingMount in(int nr) {
-        return nr == 0 ? this : new BlockingMount(this, nr);
+        snapshot = client.snapshots.open(nr);
     }
 
     /// The numbers of all snapshots, the oldest first.
     List<Integer> snapshotNrs() {
-        return snapshots.all().stream().map(SnapshotInfo::getNr).toList();
+        return client.snapshots.all().stream().map(SnapshotInfo::getNr).toList();
     }
 
     /// It changes when the mount has been given up and has registered again. Reads that were planned before fail on sound blocks.
@@ -85,10 +82,10 @@ final class BlockingMount {
         return snapshotNr != 0 && openedByRid != rid();
     }
 
-    /// As [#in], but null when the snapshot has been deleted.
-    BlockingMount inOrNull(int nr) {
+    /// A snapshot, or for 0 the live volume. Null when the snapshot has been deleted.
+    ScrubView inOrNull(int nr) {
         try {
-            return in(nr);
+            return nr == 0 ? this : new ScrubView(this, nr);
         } catch (Errno.Failure e) {
             if (e.errno() != Errno.ESTALE) throw e;
             return null;
@@ -101,12 +98,8 @@ final class BlockingMount {
     }
 
     private String snapshotName() {
-        return snapshotNr == 0 ? "" : snapshots.list(GetSnapshots.newBuilder().setNr(snapshotNr)).getSnapshotsList().stream()
-                .map(SnapshotInfo::getName).findFirst().orElse("");
-    }
-
-    private void requireOpen() {
-        if (closed.get()) throw new CancellationException("the mount has ended");
+        return snapshotNr == 0 ? "" : client.snapshots.list(GetSnapshots.newBuilder().setNr(snapshotNr)).getSnapshotsList()
+                .stream().map(SnapshotInfo::getName).findFirst().orElse("");
     }
 
     /// From now on only a write that has begun may finish. Other operations throw [CancellationException].
@@ -122,70 +115,73 @@ final class BlockingMount {
 
     <T> T get(Function<ReadTx, T> body) {
         try {
-            return snapshot == null ? call(Hold.READ, null, body::apply) : body.apply(snapshot);
+            return snapshot == null ? client.run(NAME, Hold.READ, null, body) : body.apply(snapshot);
         } catch (CommittedItems.Unreadable e) {
             // The block cache has logged which block it is.
             throw Errno.EIO.failure();
         }
     }
 
-    void run(Hold hold, Consumer<Tx> body) {
-        call(hold, null, tx -> {
-            body.accept(tx);
-            return null;
-        });
-    }
-
-    /// As [#run]. False when the file has changed, or the volume is full or read-only.
+    /// Runs an operation on the live volume. False when the file has changed, or the volume is full or read-only.
     boolean tryChange(Consumer<Tx> body) {
         if (readOnly.getAsBoolean()) return false;
         try {
-            run(Hold.ALLOCATE, body);
-            return true;
+            return client.run(NAME, Hold.ALLOCATE, null, tx -> {
+                body.accept(tx);
+                return true;
+            });
         } catch (Errno.Failure e) {
-            if (e.errno() != Errno.ESTALE && e.errno() != Errno.ENOSPC) throw e;
-            return false;
+            return declined(e);
         }
+    }
+
+    private static boolean declined(Errno.Failure failure) {
+        if (failure.errno() != Errno.ESTALE && failure.errno() != Errno.ENOSPC) throw failure;
+        return false;
     }
 
     /// Carries out and releases a read. Returns what is wrong with the blocks, or null.
     String read(DataPlan plan, MemorySegment into) {
         try {
-            DataIo.read(plan, into);
+            client.read(plan, into);
             return null;
         } catch (FencedException e) {
             throw new IllegalStateException(e.getMessage(), e);
         } catch (DeviceException e) {
             return e.getMessage();
-        } finally {
-            plan.release();
         }
     }
 
     /// Writes `contents` to fresh blocks in place of the range of `read`, if they fit into so many extents.
     boolean rewrite(DataPlan read, MemorySegment contents, int extentsMax) throws DeviceException {
         var write = new DataPlan();
-        if (!tryChange(tx -> Scrubbing.planRewrite(tx, read, write))) return false;
-        Outcome outcome = null;
         try {
-            if (write.bytes() < read.bytes() || write.segments() > extentsMax) return false;
-            DataIo.write(write, contents);
-            outcome = call(Hold.MODIFY, write.pin(), tx -> Writes.finish(tx, write, Time.ZERO, null));
-            return outcome == Outcome.DONE;
-        } finally {
-            end(write, outcome != null);
+            return !readOnly.getAsBoolean() && client.write(OperationKind.REWRITE, write, tx -> Scrubbing.planRewrite(tx, read, write),
+                    new Rewrite(client, read.bytes(), contents, extentsMax)) == VolumeClient.Written.DONE;
+        } catch (Errno.Failure e) {
+            return declined(e);
         }
     }
 
-    private void end(DataPlan write, boolean finished) {
-        try {
-            if (finished) return;
-            call(Hold.MODIFY, write.pin(), tx -> {
-                Writes.abandon(tx, write);
-                return null;
-            });
-        } finally {
-            write.release();
+    private record Rewrite(VolumeClient client, long bytes, MemorySegment from, int extentsMax) implements WriteCaller {
+        @Override
+        public Outcome run(OperationKind kind, DataPlan plan, Function<Tx, Outcome> attempt) {
+            return client.run(NAME, kind.hold(), plan.pin(), attempt);
+        }
+
+        @Override
+        public boolean accepts(DataPlan plan) {
+            return plan.bytes() >= bytes && plan.segments() <= extentsMax;
+        }
+
+        @Override
+        public MemorySegment contents(DataPlan plan) {
+            return from;
+        }
+
+        @Override
+        public KillPriv killPriv() {
+            return null;
         }
     }
 
@@ -204,17 +200,5 @@ final class BlockingMount {
         } catch (Errno.Failure e) {
             return damage;
         }
-    }
-
-    private <T> T call(Hold hold, DataPin pin, Function<Tx, T> body) {
-        if (pin == null) requireOpen();
-        // No deadline: a plan that ended after it would keep its pin, and no commit would pass again.
-        return mount.run("scrub", hold, pin, tx -> {
-            try {
-                return body.apply(tx);
-            } catch (Offline e) {
-                throw Errno.ENODATA.failure();
-            }
-        });
     }
 }

@@ -1,0 +1,24 @@
+package dev.cairn.filesystem.client;
+
+import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.values.KillPriv;
+import dev.cairn.filesystem.values.Outcome;
+import dev.cairn.transaction.Tx;
+import java.lang.foreign.MemorySegment;
+import java.util.function.Function;
+
+/// What [VolumeClient#write] needs from its caller.
+public interface WriteCaller {
+    /// Runs the plan or the finish as an operation with the plan's pin, and waits for its end.
+    Outcome run(OperationKind kind, DataPlan plan, Function<Tx, Outcome> attempt);
+
+    /// Whether the plan is to be carried out. Otherwise its blocks go back.
+    boolean accepts(DataPlan plan);
+
+    /// The bytes to write; null for a plan of zeros.
+    MemorySegment contents(DataPlan plan);
+
+    /// Null: the file keeps suid and sgid.
+    KillPriv killPriv();
+}
