@@ -318,4 +318,11 @@ public final class ExtentSet {
         return new IllegalStateException("blocks %s are added, but of these %s is in the set already"
                 .formatted(new Extent(start, count), new Extent(inStart, inEnd - inStart)));
     }
+
+    /// Removes what the set has of these blocks, and returns that.
+    public List<Extent> removeWithin(Extent blocks) {
+        var found = within(blocks.start(), blocks.end(), Integer.MAX_VALUE);
+        found.forEach(this::remove);
+        return found;
+    }
 }

@@ -18,7 +18,7 @@ public final class Inodes {
     /// Of items that are all key. Shared: nobody changes a value.
     public static final byte[] EMPTY = new byte[0];
     /// Inode numbers that one lock covers: see [Tx#newInodeGroup].
-    public static final int GROUP = 1024;
+    public static final int GROUP = Tx.GROUP_INODES;
 
     /// The lock is the caller's business.
     public static Inode load(Items items, long ino) {

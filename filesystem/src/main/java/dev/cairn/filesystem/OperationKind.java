@@ -25,7 +25,7 @@ public enum OperationKind {
     /// Changes no item; it is the first half of a punch, which must not be refused.
     PLAN_ZERO(Hold.MODIFY),
 
-    FORMAT(Hold.ALLOCATE), CREATE(Hold.ALLOCATE), TMPFILE(Hold.ALLOCATE), MKNOD(Hold.ALLOCATE), MKDIR(Hold.ALLOCATE), SYMLINK(Hold.ALLOCATE),
+    CREATE(Hold.ALLOCATE), TMPFILE(Hold.ALLOCATE), MKNOD(Hold.ALLOCATE), MKDIR(Hold.ALLOCATE), SYMLINK(Hold.ALLOCATE),
     LINK(Hold.ALLOCATE), RENAME_WHITEOUT(Hold.ALLOCATE), SETXATTR(Hold.ALLOCATE), FALLOCATE(Hold.ALLOCATE),
     REWRITE(Hold.ALLOCATE), STAGE(Hold.ALLOCATE), MOVE_BLOCKS(Hold.ALLOCATE), RESTORE(Hold.ALLOCATE), UNDELETE(Hold.ALLOCATE),
     /// What a file has already is overwritten as long as anybody likes, also where the kernel has kept the pages of a mapping.

@@ -454,7 +454,7 @@ class CallsTest {
     void only_what_adds_items_can_be_refused_for_space() {
         for (var kind : OperationKind.values()) {
             boolean allocates = switch (kind) {
-                case FORMAT, CREATE, TMPFILE, MKNOD, MKDIR, SYMLINK, LINK, RENAME_WHITEOUT, SETXATTR, FALLOCATE, STAGE, MOVE_BLOCKS, RESTORE, UNDELETE -> true;
+                case REWRITE, CREATE, TMPFILE, MKNOD, MKDIR, SYMLINK, LINK, RENAME_WHITEOUT, SETXATTR, FALLOCATE, STAGE, MOVE_BLOCKS, RESTORE, UNDELETE -> true;
                 default -> false;
             };
             assertEquals(allocates, kind.hold() == Hold.ALLOCATE, kind.name());

@@ -1,12 +1,11 @@
 package dev.cairn.node;
 
+import dev.cairn.quorum.journal.FileTree;
 import java.io.IOException;
-import java.nio.channels.FileChannel;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -71,17 +70,11 @@ record SecretFiles(Path dir) {
         var fresh = Files.createTempFile(dir, name, ".new");    // with mode 600
         try {
             Files.write(fresh, lines);
-            force(fresh);
+            FileTree.sync(fresh);
             Files.move(fresh, dir.resolve(name), StandardCopyOption.ATOMIC_MOVE);
         } finally {
             Files.deleteIfExists(fresh);
         }
-        force(dir);
-    }
-
-    private static void force(Path path) throws IOException {
-        try (var channel = FileChannel.open(path, StandardOpenOption.READ)) {
-            channel.force(true);
-        }
+        FileTree.sync(dir);
     }
 }

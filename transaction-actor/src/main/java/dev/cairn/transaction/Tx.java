@@ -11,6 +11,9 @@ import dev.cairn.transaction.run.RunSet;
 ///
 /// Locks come first: an operation takes the locks it needs, in ascending order of inode group, before it reads.
 public interface Tx extends ReadTx {
+    /// An inode group is so many consecutive inode numbers, under one lock.
+    int GROUP_INODES = 1024;
+
     // ---- locks
 
     /// The lock on the inode group of `ino`: everything that is keyed by the inode or names it, its data, its index items and its
@@ -48,7 +51,7 @@ public interface Tx extends ReadTx {
     /// The volume as a snapshot with this manifest has it, for use after the attempt: see [SnapshotTx].
     ReadTx snapshot(RunSet runs, long seq);
 
-    /// The first number of a fresh group of 1024 inode numbers. This mount holds the group's lock to write, and nobody has to be
+    /// The first number of a fresh group of inode numbers. This mount holds the group's lock to write, and nobody has to be
     /// asked for it.
     long newInodeGroup();
 

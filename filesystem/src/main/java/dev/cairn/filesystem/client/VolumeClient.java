@@ -5,7 +5,7 @@ import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.data.DataIo;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Writes;
-import dev.cairn.filesystem.values.Offline;
+import dev.cairn.filesystem.values.KillPriv;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.transaction.DataPin;
@@ -55,9 +55,8 @@ public final class VolumeClient implements Submitter {
         mount.submit(event);
     }
 
-    /// Runs the operation and waits for its end. Returns its error, or null.
+    /// Runs a prepared operation and waits for its end. Returns its error, or null.
     public Errno perform(AwaitedOperation operation) {
-        operation.reset();
         mount.submit(operation);
         return operation.await();
     }
@@ -67,9 +66,7 @@ public final class VolumeClient implements Submitter {
     ///
     /// @param pin see [dev.cairn.transaction.mount.Operation#pin]
     public <T> T run(String name, Hold hold, DataPin pin, Function<? super Tx, T> attempt) {
-        var operation = new FunctionOperation<>(name, hold, pin, attempt);
-        mount.submit(operation);
-        return operation.result();
+        return resultOf(begin(name, hold, pin, attempt));
     }
 
     /// Runs an operator's order, which pins nothing.
@@ -84,9 +81,21 @@ public final class VolumeClient implements Submitter {
 
     /// Starts an operation without waiting. The future's dependents must not wait either.
     public <T> CompletableFuture<T> start(String name, Hold hold, DataPin pin, Function<? super Tx, T> attempt) {
-        var operation = new FunctionOperation<>(name, hold, pin, attempt);
+        var operation = begin(name, hold, pin, attempt);
+        return operation.whenEnded().thenApply(_ -> resultOf(operation));
+    }
+
+    private AwaitedOperation begin(String name, Hold hold, DataPin pin, Function<? super Tx, ?> attempt) {
+        var operation = new AwaitedOperation();
+        operation.prepare(name, hold, pin, attempt);
         mount.submit(operation);
-        return operation.whenEnded().thenApply(_ -> operation.result());
+        return operation;
+    }
+
+    @SuppressWarnings({"unchecked", "TypeParameterUnusedInFormals"}) // The result is that of the caller's own attempt.
+    private static <T> T resultOf(AwaitedOperation operation) {
+        requireSuccess(operation.await());
+        return (T) operation.result();
     }
 
     /// Carries out a planned read into the start of `into`, and releases the plan.
@@ -101,7 +110,9 @@ public final class VolumeClient implements Submitter {
     /// One round of a write: plan, transfer, finish. After a failure the blocks go back, and the file is as it was.
     ///
     /// @param planner fills `plan`, which must be new: it may be in use a little longer than this call
-    public Written write(OperationKind kind, DataPlan plan, Function<Tx, Outcome> planner, WriteCaller caller) throws DeviceException {
+    /// @param killPriv null: the file keeps suid and sgid
+    public Written write(OperationKind kind, DataPlan plan, Function<Tx, Outcome> planner, KillPriv killPriv, WriteCaller caller)
+            throws DeviceException {
         if (caller.run(kind, plan, planner) == Outcome.AGAIN) {
             return Written.AGAIN;
         }
@@ -114,7 +125,7 @@ public final class VolumeClient implements Submitter {
                 return Written.DECLINED;
             }
             DataIo.write(plan, caller.contents(plan));
-            finished = caller.run(OperationKind.FINISH_WRITE, plan, tx -> Writes.finish(tx, plan, Time.now(), caller.killPriv()));
+            finished = caller.run(OperationKind.FINISH_WRITE, plan, tx -> Writes.finish(tx, plan, Time.now(), killPriv));
             return finished == Outcome.DONE ? Written.DONE : Written.AGAIN;
         } finally {
             if (finished == null) {
@@ -159,60 +170,6 @@ public final class VolumeClient implements Submitter {
     private static void requireSuccess(Errno error) {
         if (error != null) {
             throw error.failure();
-        }
-    }
-
-    private static final class FunctionOperation<T> extends AwaitedOperation {
-        private final String name;
-        private final Hold hold;
-        private final DataPin pin;
-        private final Function<? super Tx, T> attempt;
-        private T result;
-
-        FunctionOperation(String name, Hold hold, DataPin pin, Function<? super Tx, T> attempt) {
-            this.name = name;
-            this.hold = hold;
-            this.pin = pin;
-            this.attempt = attempt;
-        }
-
-        T result() {
-            requireSuccess(await());
-            return result;
-        }
-
-        @Override
-        public String name() {
-            return name;
-        }
-
-        @Override
-        public Hold hold() {
-            return hold;
-        }
-
-        @Override
-        public DataPin pin() {
-            return pin;
-        }
-
-        @Override
-        public void run(Tx tx) {
-            try {
-                result = attempt.apply(tx);
-            } catch (Offline _) {
-                throw Errno.ENODATA.failure();
-            }
-        }
-
-        @Override
-        public void done() {
-            end(null);
-        }
-
-        @Override
-        public void failed(Errno errno) {
-            end(errno);
         }
     }
 }

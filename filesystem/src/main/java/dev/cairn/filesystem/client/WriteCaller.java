@@ -2,7 +2,6 @@ package dev.cairn.filesystem.client;
 
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.data.DataPlan;
-import dev.cairn.filesystem.values.KillPriv;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.transaction.Tx;
 import java.lang.foreign.MemorySegment;
@@ -18,7 +17,4 @@ public interface WriteCaller {
 
     /// The bytes to write; null for a plan of zeros.
     MemorySegment contents(DataPlan plan);
-
-    /// Null: the file keeps suid and sgid.
-    KillPriv killPriv();
 }

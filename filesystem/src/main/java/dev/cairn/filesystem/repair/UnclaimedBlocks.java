@@ -36,9 +36,7 @@ final class UnclaimedBlocks {
 
     /// Takes those of these blocks that are unclaimed.
     List<Extent> claim(Extent wanted) {
-        List<Extent> found = blocks.within(wanted.start(), wanted.end(), Integer.MAX_VALUE);
-        found.forEach(blocks::remove);
-        return found;
+        return blocks.removeWithin(wanted);
     }
 
     /// Takes a block with this checksum, and returns its place; 0 when there is none, or when unequal blocks have it.

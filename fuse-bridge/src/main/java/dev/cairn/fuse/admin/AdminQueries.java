@@ -83,7 +83,7 @@ final class AdminQueries {
                 }));
         var rows = reply.getMapExtentsBuilder().setMore(page.more());
         // A block that the live file and any snapshot have is in the newest snapshot too.
-        var snapshot = call.asked.getMapExtents().getSnapshots() ? call.request.calls.snapshots.openNewest() : null;
+        var snapshot = call.asked.getMapExtents().getSnapshots() ? call.request.calls.client.snapshots.openNewest() : null;
         for (var row : page.rows()) {
             if (snapshot == null || row.getOffline()) rows.addRows(row);
             else splitAtSnapshot(snapshot, call.ino(), row, rows);
@@ -142,7 +142,7 @@ final class AdminQueries {
         var snapshot = snapshotOf(call, asked.getIno());
         long ino = snapshot.isPresent() ? SnapshotNodes.ino(asked.getIno()) : asked.getIno();
         Function<ReadTx, Indexes.Path> find = tx -> Indexes.path(tx, ino, asked.getAfterDir(), asked.getAfterPos());
-        var path = snapshot.isPresent() ? find.apply(call.request.calls.snapshots.open(snapshot.get().getNr()))
+        var path = snapshot.isPresent() ? find.apply(call.request.calls.client.snapshots.open(snapshot.get().getNr()))
                 : call.read(OperationKind.INO_PATH, find);
         var found = reply.getInoPathBuilder();
         if (path == null) return;
@@ -159,7 +159,7 @@ final class AdminQueries {
         long bits = stIno - SnapshotNodes.ino(stIno);
         if (bits == 0) return Optional.empty();
         call.request.mayWait();
-        return call.request.calls.snapshots.all().stream().filter(info -> SnapshotNodes.stInoBits(info) == bits).findFirst();
+        return call.request.calls.client.snapshots.all().stream().filter(info -> SnapshotNodes.stInoBits(info) == bits).findFirst();
     }
 
     static void replyPart(AdminCall call, AdminReply.Builder reply) {

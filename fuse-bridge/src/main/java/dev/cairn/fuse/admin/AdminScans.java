@@ -77,7 +77,7 @@ final class AdminScans {
 
     /// Answers with the oldest snapshot in which a file has the `srch.` attribute.
     static void searchSnapshots(AdminCall call, AdminReply.Builder reply) {
-        var snapshots = call.request.calls.snapshots;
+        var snapshots = call.request.calls.client.snapshots;
         for (var snapshot : snapshots.all()) {
             try {
                 Indexes.search(snapshots.open(snapshot.getNr()), call.asked.getSearchSnapshots().toByteArray(), 0, _ -> {

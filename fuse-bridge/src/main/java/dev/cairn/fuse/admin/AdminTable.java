@@ -70,9 +70,9 @@ final class AdminTable {
             case SUM_TREE -> new Row(LOOK, ANYONE, AdminScans::sumTree);
 
             case GET_SNAPSHOTS -> new Row(SNAPSHOTS, ANYONE, (call, reply) ->
-                    reply.setSnapshots(call.request.calls.snapshots.list(call.asked.getGetSnapshots().toBuilder().clearManifest())));
+                    reply.setSnapshots(call.request.calls.client.snapshots.list(call.asked.getGetSnapshots().toBuilder().clearManifest())));
             case CHANGE_SNAPSHOTS -> new Row(SNAPSHOTS, OPERATOR, (call, reply) ->
-                    reply.setSnapshotsChanged(call.request.calls.snapshots.change(call.asked.getChangeSnapshots())));
+                    reply.setSnapshotsChanged(call.request.calls.client.snapshots.change(call.asked.getChangeSnapshots())));
             case SEARCH_SNAPSHOTS -> new Row(SNAPSHOTS, OPERATOR, AdminScans::searchSnapshots);
 
             case BODY_NOT_SET -> new Row(QUESTION, ANYONE, (_, _) -> {

@@ -4,6 +4,7 @@ import static dev.cairn.fuse.cache.InodeTable.ABSENT;
 import static dev.cairn.fuse.cache.InodeTable.INO;
 
 import dev.cairn.filesystem.Inode;
+import dev.cairn.transaction.Tx;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
 import java.util.stream.LongStream;
@@ -19,7 +20,6 @@ import org.agrona.collections.LongArrayList;
 /// lock has no users any more.
 public final class KnownInodes {
     private static final int STRIPES = 16;      // readers are as many as cores
-    private static final int GROUP_INODES = 1024;
     /// Columns: flags and nlookup; the size that the kernel was last told, of regular files; open files that can read, and so map.
     private static final int STATE = 1, SIZE = 2, READERS = 3;
     private static final long ATTRIBUTES = 1, NAMES = 2, PAGES = 4, LISTED = 8;
@@ -64,7 +64,7 @@ public final class KnownInodes {
     }
 
     static long firstOfGroup(long ino) {
-        return ino & -GROUP_INODES;
+        return ino & -Tx.GROUP_INODES;
     }
 
     private InodeTable table(long ino) {
@@ -178,7 +178,7 @@ public final class KnownInodes {
 
     /// The files in the group of `ino` that are open for reading.
     long[] openInGroup(long ino) {
-        return LongStream.range(firstOfGroup(ino), firstOfGroup(ino) + GROUP_INODES).filter(this::hasReaders).toArray();
+        return LongStream.range(firstOfGroup(ino), firstOfGroup(ino) + Tx.GROUP_INODES).filter(this::hasReaders).toArray();
     }
 
     /// Who has seen that there are none goes on without telling the kernel. That is right when what it has changed was on the
@@ -253,7 +253,7 @@ public final class KnownInodes {
             var inos = new LongArrayList();
             synchronized (table) {
                 table.forEachRow(row -> {
-                    if (table.get(row, INO) / GROUP_INODES % parts == part) inos.addLong(table.get(row, INO));
+                    if (table.get(row, INO) / Tx.GROUP_INODES % parts == part) inos.addLong(table.get(row, INO));
                 });
             }
             inos.forEachOrderedLong(each);

@@ -1,7 +1,6 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.block.DeviceException;
-import dev.cairn.filesystem.client.Snapshots;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Preallocation;
@@ -92,7 +91,6 @@ public final class Calls implements RequestHandler {
     final BackgroundLimit backgroundLimit;
     final KillWatch kills;
     public final Reclaimer reclaimer;
-    public final Snapshots snapshots;
     final RecallFiles recallFiles;
     public final Coherence coherence;
     public final Losses losses;
@@ -130,7 +128,6 @@ public final class Calls implements RequestHandler {
         failedWriteBacks = new FailedWriteBacks(settings.mount(), client);
         backgroundLimit = new BackgroundLimit(settings.mount(), settings.device());
         reclaimer = new Reclaimer(client, known, this::unlinkedElsewhere, kernelCache::attributesChanged);
-        snapshots = client.snapshots;
         recallFiles = new RecallFiles(client, reclaimer::delete);
         losses = new Losses(settings.mount(), handles, lockOwners, registry);
         coherence = new Coherence(known, handles, kernelCache, reclaimer, new Growth(submitter));

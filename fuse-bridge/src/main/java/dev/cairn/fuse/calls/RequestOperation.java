@@ -2,7 +2,6 @@ package dev.cairn.fuse.calls;
 
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.client.AwaitedOperation;
-import dev.cairn.filesystem.values.Offline;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.transaction.DataPin;
@@ -19,12 +18,8 @@ final class RequestOperation extends AwaitedOperation {
     private final Request request;
     private final KillWatch.Watched watched;
     private OperationKind kind;
-    private DataPin pin;
     private boolean nonBlocking;
-    private Function<? super Tx, ?> attempt;
     private Consumer<Object> done;
-    private Object result;
-    private Offline offline;
     /// It is a buffered write, and has been paused for a snapshot.
     private boolean holdsPagesInPause;
 
@@ -37,14 +32,12 @@ final class RequestOperation extends AwaitedOperation {
     @SuppressWarnings("unchecked")
     <T> T perform(OperationKind kind, DataPin pin, boolean nonBlocking, Function<? super Tx, T> attempt, Consumer<T> done) {
         this.kind = kind;
-        this.pin = pin;
         this.nonBlocking = nonBlocking;
-        this.attempt = attempt;
         this.done = (Consumer<Object>) done;
-        offline = null;
+        prepare(request.name(), kind.hold(), pin, attempt);
         var error = request.calls.client.perform(this);
-        if (error == null) return (T) result;
-        if (offline != null) throw offline;
+        if (error == null) return (T) result();
+        if (offline() != null) throw offline();
         throw nonBlocking && error == Errno.EAGAIN ? new WouldBlock() : error.failure();
     }
 
@@ -55,8 +48,8 @@ final class RequestOperation extends AwaitedOperation {
         if (isCancelled()) throw Errno.EINTR.failure();
         try {
             // What was planned has to be finished or abandoned.
-            if (pin == null) request.lossCheck.beforeAttempt();
-            result = attempt(tx);
+            if (pin() == null) request.lossCheck.beforeAttempt();
+            attempt(tx);
         } catch (NotReady | Errno.Failure undone) {
             if (closed) watched.reopen();
             throw undone;
@@ -71,16 +64,13 @@ final class RequestOperation extends AwaitedOperation {
         };
     }
 
-    private Object attempt(Tx tx) {
+    private void attempt(Tx tx) {
         try {
-            return attempt.apply(tx);
+            super.run(tx);
         } catch (NotReady | Errno.Failure e) {
             throw e;
         } catch (WouldBlock _) {
             throw Errno.EAGAIN.failure();
-        } catch (Offline blocks) {
-            offline = blocks;
-            throw Errno.ENODATA.failure();
         } catch (RequestBuffer.Malformed _) {
             throw request.malformed(Errno.EINVAL).failure();
         } catch (RuntimeException e) {
@@ -93,38 +83,24 @@ final class RequestOperation extends AwaitedOperation {
         Errno outcome = Errno.EIO;
         if (hold() != Hold.READ && kind != OperationKind.NOTE_ACCESS) request.lossCheck.changed();
         try {
-            done.accept(result);
+            done.accept(result());
             outcome = null;
         } finally {
-            resumeAndEnd(outcome);
+            end(outcome);
         }
     }
 
     @Override
     public void failed(Errno errno) {
         if (errno == Errno.ENOSPC) request.calls.reclaimer.makeRoom();
-        resumeAndEnd(errno);
+        end(errno);
     }
 
-    private void resumeAndEnd(Errno outcome) {
+    @Override
+    protected void end(Errno outcome) {
         if (holdsPagesInPause) request.calls.coherence.mappedFiles.writeResumed(request.buffer.node());
         holdsPagesInPause = false;
-        end(outcome);
-    }
-
-    @Override
-    public String name() {
-        return request.name();
-    }
-
-    @Override
-    public Hold hold() {
-        return kind.hold();
-    }
-
-    @Override
-    public DataPin pin() {
-        return pin;
+        super.end(outcome);
     }
 
     @Override

@@ -43,7 +43,7 @@ final class ScratchWrite {
 
     /// The block as the newest snapshot has it, or null. If it is unwritten there, it is so in every older snapshot that has it.
     private Mapping inSnapshot(Mapping block) {
-        var snapshot = calls.snapshots.openNewest();
+        var snapshot = calls.client.snapshots.openNewest();
         return snapshot == null ? null : SharedBlocks.of(snapshot, ino, block).stream().findFirst().orElse(null);
     }
 

@@ -116,7 +116,7 @@ final class SnapshotCall implements Call {
         var plain = new PlainCall(request);
         return !RootNames.changes(request.buffer, DIRECTORY) ? plain : () -> {
             request.mayWait();
-            var snapshots = request.calls.snapshots;
+            var snapshots = request.calls.client.snapshots;
             if (snapshots.list(GetSnapshots.newBuilder()).getSnapshotsCount() > 0 && !snapshots.isNameTaken()) throw Errno.EROFS.failure();
             plain.serve();
         };
@@ -149,7 +149,7 @@ final class SnapshotCall implements Call {
     // ---- the directory of snapshots. No lock says when it changes, so the kernel may cache neither its names nor its attributes.
 
     private Inode directory(boolean onlyWithSnapshots) {
-        var list = calls.snapshots.list(GetSnapshots.newBuilder());
+        var list = calls.client.snapshots.list(GetSnapshots.newBuilder());
         if (onlyWithSnapshots && list.getSnapshotsCount() == 0) throw Errno.ENOENT.failure();
         var inode = live(SnapshotAccess::directory);
         inode.nlink = 1;
@@ -196,11 +196,11 @@ final class SnapshotCall implements Call {
             buffer.inSnapshot(0, 0, false);
             buffer.replyEntry(live(tx -> Attributes.get(tx, Inode.ROOT_INO)));
         } else {
-            var found = calls.snapshots.list(GetSnapshots.newBuilder().setName(new String(name, StandardCharsets.UTF_8)));
+            var found = calls.client.snapshots.list(GetSnapshots.newBuilder().setName(new String(name, StandardCharsets.UTF_8)));
             if (found.getSnapshotsCount() == 0) throw Errno.ENOENT.failure();
             var info = found.getSnapshots(0);
             buffer.inSnapshot(SnapshotNodes.prefix(info.getNr()), SnapshotNodes.stInoBits(info), false);
-            buffer.replyEntry(Attributes.get(calls.snapshots.open(info.getNr()), Inode.ROOT_INO));
+            buffer.replyEntry(Attributes.get(calls.client.snapshots.open(info.getNr()), Inode.ROOT_INO));
         }
     }
 
@@ -209,7 +209,7 @@ final class SnapshotCall implements Call {
         long after = buffer.argU64(IO_OFFSET);
         buffer.beginListing(buffer.opcode() == READDIRPLUS, buffer.argU32(IO_SIZE));
         boolean room = entry(after, 1, SnapshotNodes.DIRECTORY_ST_INO, ".") && entry(after, DOTS, Inode.ROOT_INO, "..");
-        for (var snapshot : calls.snapshots.all()) {
+        for (var snapshot : calls.client.snapshots.all()) {
             long root = SnapshotNodes.stInoBits(snapshot) | Inode.ROOT_INO;
             room = room && entry(after, DOTS + snapshot.getNr(), root, snapshot.getName());
         }
@@ -222,7 +222,7 @@ final class SnapshotCall implements Call {
     // ---- the files of one snapshot
 
     private void serveFile(int nr) {
-        var opened = calls.snapshots.openWithInfo(nr);
+        var opened = calls.client.snapshots.openWithInfo(nr);
         var view = opened.view();
         buffer.inSnapshot(SnapshotNodes.prefix(nr), SnapshotNodes.stInoBits(opened.info()), true);
         request.lookAt(view);

@@ -78,7 +78,7 @@ final class SnapshotRead {
                 damaged = true;
             }
         }
-        calls.snapshots.require(nr, false);
+        calls.client.snapshots.require(nr, false);
         return end - offset;
     }
 
@@ -137,7 +137,7 @@ final class SnapshotRead {
     /// @param node the file whose block could not be read
     private void report(DeviceException why, long node) {
         // The blocks of a deleted snapshot are not damaged, they are another file's.
-        var name = calls.snapshots.require(nr, false).getSnapshots(0).getName();
+        var name = calls.client.snapshots.require(nr, false).getSnapshots(0).getName();
         log.error("snapshot {}, inode {}: cannot read at {}: {}", name, inode.ino, position, why.getMessage());
         if (why instanceof ChecksumException damage) calls.damaged(damage.inFile(node));
     }

@@ -62,7 +62,8 @@ final class Writing implements WriteCaller {
     boolean step(BiFunction<Tx, DataPlan, Outcome> planner) {
         var plan = new DataPlan();
         try {
-            var result = calls.client.write(zeros ? OperationKind.PLAN_ZERO : OperationKind.PLAN_WRITE, plan, tx -> planner.apply(tx, plan), this);
+            var kind = zeros ? OperationKind.PLAN_ZERO : OperationKind.PLAN_WRITE;
+            var result = calls.client.write(kind, plan, tx -> planner.apply(tx, plan), killPriv, this);
             if (result == Written.DECLINED) request.enterGateAlone(ino);
             return result != Written.NOTHING;
         } catch (DeviceException e) {
@@ -79,11 +80,6 @@ final class Writing implements WriteCaller {
     @Override
     public boolean accepts(DataPlan plan) {
         return !plan.needsFileAlone() || request.isAloneAtGate();
-    }
-
-    @Override
-    public KillPriv killPriv() {
-        return killPriv;
     }
 
     private Outcome plan(Tx tx, DataPlan plan) {

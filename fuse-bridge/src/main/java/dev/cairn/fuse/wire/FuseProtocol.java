@@ -73,7 +73,7 @@ public final class FuseProtocol {
             INIT_IN_FLAGS2 = 16, INIT_IN_BYTES_MIN = 16, INIT_IN_BYTES_WITH_FLAGS2 = 20;
     public static final int INIT_OUT_MAJOR = 0, INIT_OUT_MINOR = 4, INIT_OUT_MAX_READAHEAD = 8, INIT_OUT_FLAGS = 12,
             INIT_OUT_MAX_BACKGROUND = 16, INIT_OUT_CONGESTION = 18, INIT_OUT_MAX_WRITE = 20, INIT_OUT_TIME_GRAN = 24,
-            INIT_OUT_MAX_PAGES = 28, INIT_OUT_MAP_ALIGNMENT = 30, INIT_OUT_FLAGS2 = 32, INIT_OUT_BYTES = 64;
+            INIT_OUT_MAX_PAGES = 28, INIT_OUT_FLAGS2 = 32, INIT_OUT_BYTES = 64;
 
     public static final long ASYNC_READ = 1L, POSIX_LOCKS = 1L << 1, ATOMIC_O_TRUNC = 1L << 3, EXPORT_SUPPORT = 1L << 4, BIG_WRITES = 1L << 5,
             DONT_MASK = 1L << 6, FLOCK_LOCKS = 1L << 10, AUTO_INVAL_DATA = 1L << 12, DO_READDIRPLUS = 1L << 13, READDIRPLUS_AUTO = 1L << 14,
@@ -86,7 +86,7 @@ public final class FuseProtocol {
     // ---- attributes: struct fuse_attr
     public static final int ATTR_INO = 0, ATTR_SIZE = 8, ATTR_BLOCKS = 16, ATTR_ATIME = 24, ATTR_MTIME = 32, ATTR_CTIME = 40,
             ATTR_ATIME_NSEC = 48, ATTR_MTIME_NSEC = 52, ATTR_CTIME_NSEC = 56, ATTR_MODE = 60, ATTR_NLINK = 64,
-            ATTR_UID = 68, ATTR_GID = 72, ATTR_RDEV = 76, ATTR_BLKSIZE = 80, ATTR_FLAGS = 84, ATTR_BYTES = 88;
+            ATTR_UID = 68, ATTR_GID = 72, ATTR_RDEV = 76, ATTR_BLKSIZE = 80, ATTR_FLAGS = 84;
     // struct fuse_entry_out: nodeid, generation, entry_valid, attr_valid, entry_valid_nsec, attr_valid_nsec, attr
     public static final int ENTRY_NODE = 0, ENTRY_GENERATION = 8, ENTRY_VALID = 16, ENTRY_ATTR_VALID = 24,
             ENTRY_VALID_NSEC = 32, ENTRY_ATTR_VALID_NSEC = 36, ENTRY_ATTR = 40, ENTRY_BYTES = 128;
@@ -116,7 +116,7 @@ public final class FuseProtocol {
     public static final int MKNOD_MODE = 0, MKNOD_RDEV = 4, MKNOD_UMASK = 8, MKNOD_BYTES = 16;
     public static final int MKDIR_MODE = 0, MKDIR_UMASK = 4, MKDIR_BYTES = 8;
     public static final int RENAME_NEW_DIR = 0, RENAME_BYTES = 8;
-    public static final int RENAME2_NEW_DIR = 0, RENAME2_FLAGS = 8, RENAME2_BYTES = 16;
+    public static final int RENAME2_FLAGS = 8, RENAME2_BYTES = 16;
     public static final int LINK_OLD_NODE = 0, LINK_BYTES = 8;
     public static final int CREATE_FLAGS = 0, CREATE_MODE = 4, CREATE_UMASK = 8, CREATE_BYTES = 16;
     // struct fuse_open_out { u64 fh; u32 open_flags; i32 backing_id; }, after the entry in the reply to CREATE
@@ -151,7 +151,7 @@ public final class FuseProtocol {
     public static final int SETXATTR_SIZE = 0, SETXATTR_FLAGS = 4, SETXATTR_EXT_FLAGS = 8, SETXATTR_BYTES = 16,
             SETXATTR_COMPAT_BYTES = 8;
     public static final int SETXATTR_ACL_KILL_SGID = 1;
-    public static final int GETXATTR_SIZE = 0, GETXATTR_BYTES = 8, GETXATTR_OUT_BYTES = 8;
+    public static final int GETXATTR_SIZE = 0, GETXATTR_BYTES = 8;
 
     // struct fuse_dirent { u64 ino, off; u32 namelen, type; char name[]; }, padded to 8; readdirplus: an entry before it
     public static final int DIRENT_INO = 0, DIRENT_OFF = 8, DIRENT_NAME_LENGTH = 16, DIRENT_TYPE = 20, DIRENT_NAME = 24;
@@ -165,10 +165,10 @@ public final class FuseProtocol {
             COPY_BYTES = 56;
 
     public static final int FALLOCATE_OFFSET = 8, FALLOCATE_LENGTH = 16, FALLOCATE_MODE = 24, FALLOCATE_BYTES = 32;
-    public static final int LSEEK_OFFSET = 8, LSEEK_WHENCE = 16, LSEEK_BYTES = 24, LSEEK_OUT_BYTES = 8;
+    public static final int LSEEK_OFFSET = 8, LSEEK_WHENCE = 16, LSEEK_BYTES = 24;
 
-    public static final int IOCTL_FLAGS = 8, IOCTL_COMMAND = 12, IOCTL_IN_SIZE = 24, IOCTL_OUT_SIZE = 28, IOCTL_BYTES = 32;
-    public static final int IOCTL_OUT_RESULT = 0, IOCTL_OUT_BYTES = 16;
+    public static final int IOCTL_COMMAND = 12, IOCTL_IN_SIZE = 24, IOCTL_OUT_SIZE = 28, IOCTL_BYTES = 32;
+    public static final int IOCTL_OUT_BYTES = 16;
 
     // struct fuse_kstatfs
     public static final int STATFS_BLOCKS = 0, STATFS_BFREE = 8, STATFS_BAVAIL = 16, STATFS_FILES = 24, STATFS_FFREE = 32,

@@ -75,20 +75,13 @@ final class RepairedState {
         var geometry = state.geometry();
         var avail = new ExtentSet(List.of(new Extent(geometry.getMetadataFirst(),
                 geometry.getMetadataBlocks() - geometry.getMetadataFirst())));
-        state.manifest().getRunsList().forEach(run -> Runs.liveBlocks(run).forEach(blocks -> take(avail, blocks)));
-        state.pools().metadataSnapshots().kept().toList().forEach(blocks -> take(avail, blocks));
-        state.journalBlocks().toList().forEach(blocks -> take(avail, blocks));
+        state.manifest().getRunsList().forEach(run -> Runs.liveBlocks(run).forEach(blocks -> avail.removeWithin(blocks)));
+        state.pools().metadataSnapshots().kept().toList().forEach(blocks -> avail.removeWithin(blocks));
+        state.journalBlocks().toList().forEach(blocks -> avail.removeWithin(blocks));
         var freed = new ExtentSet();
-        state.pools().metadataFreed().toList().forEach(blocks -> take(avail, blocks).forEach(freed::add));
+        state.pools().metadataFreed().toList().forEach(blocks -> avail.removeWithin(blocks).forEach(freed::add));
         return ServerState.restore(state.snapshot().toBuilder().setEventNr(recorded.eventNr()).setMetadataAvail(encode(avail))
                 .setMetadataFreed(encode(freed)).clearRoundRunIds().build());
-    }
-
-    /// Removes from the set what it has of these blocks.
-    private static List<Extent> take(ExtentSet set, Extent blocks) {
-        List<Extent> found = set.within(blocks.start(), blocks.end(), Integer.MAX_VALUE);
-        found.forEach(set::remove);
-        return found;
     }
 
     private static ByteString encode(ExtentSet set) {
@@ -101,7 +94,7 @@ final class RepairedState {
         for (int i = 0; i < state.snapshots().count() && !owned.isEmpty(); i++) {
             var blocks = snapshot.getVolumeSnapshotsBuilder().getSnapshotsBuilder(i).getDataBuilder();
             ExtentSet died = ExtentSet.decode(blocks.getDied().toByteArray());
-            owned.toList().forEach(extent -> take(died, extent));
+            owned.toList().forEach(extent -> died.removeWithin(extent));
             blocks.setDied(encode(died));
         }
         return ServerState.restore(snapshot.build());

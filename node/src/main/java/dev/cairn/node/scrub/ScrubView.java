@@ -9,7 +9,6 @@ import dev.cairn.filesystem.client.WriteCaller;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.filesystem.feed.Indexes;
-import dev.cairn.filesystem.values.KillPriv;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.GetSnapshots;
@@ -157,7 +156,7 @@ final class ScrubView {
         var write = new DataPlan();
         try {
             return !readOnly.getAsBoolean() && client.write(OperationKind.REWRITE, write, tx -> Scrubbing.planRewrite(tx, read, write),
-                    new Rewrite(client, read.bytes(), contents, extentsMax)) == VolumeClient.Written.DONE;
+                    null, new Rewrite(client, read.bytes(), contents, extentsMax)) == VolumeClient.Written.DONE;
         } catch (Errno.Failure e) {
             return declined(e);
         }
@@ -177,11 +176,6 @@ final class ScrubView {
         @Override
         public MemorySegment contents(DataPlan plan) {
             return from;
-        }
-
-        @Override
-        public KillPriv killPriv() {
-            return null;
         }
     }
 

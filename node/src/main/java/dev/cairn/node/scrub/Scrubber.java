@@ -6,6 +6,7 @@ import dev.cairn.proto.Damage;
 import dev.cairn.proto.ScrubProgress;
 import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.ScrubReport.State;
+import dev.cairn.quorum.journal.FileTree;
 import dev.cairn.text.Json;
 import dev.cairn.text.Redaction;
 import dev.cairn.transaction.Errno;
@@ -15,10 +16,9 @@ import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
@@ -372,10 +372,7 @@ public final class Scrubber implements AutoCloseable {
     }
 
     private static void write(Path stateFile, ScrubReport report) throws IOException {
-        var fresh = stateFile.resolveSibling(stateFile.getFileName() + ".new");
-        Files.writeString(fresh, Json.pretty(report) + "\n", StandardOpenOption.CREATE, StandardOpenOption.TRUNCATE_EXISTING,
-                StandardOpenOption.DSYNC);
-        Files.move(fresh, stateFile, StandardCopyOption.ATOMIC_MOVE);
+        FileTree.replace(stateFile, stateFile.getFileName() + ".new", (Json.pretty(report) + "\n").getBytes(StandardCharsets.UTF_8));
     }
 
     private static ScrubReport load(Path file) {

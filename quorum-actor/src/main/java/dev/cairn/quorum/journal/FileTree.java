@@ -97,7 +97,7 @@ public final class FileTree {
     }
 
     /// Fsyncs one file or directory.
-    static void sync(Path path) throws IOException {
+    public static void sync(Path path) throws IOException {
         try (var opened = FileChannel.open(path, StandardOpenOption.READ)) {
             opened.force(true);
         }

@@ -14,6 +14,7 @@ import dev.cairn.quorum.state.ServerState;
 import dev.cairn.quorum.state.SnapshotPeriod;
 import dev.cairn.transaction.SnapshotNodes;
 import dev.cairn.transaction.Total;
+import dev.cairn.transaction.Tx;
 import java.util.List;
 import java.util.Optional;
 import java.util.function.LongSupplier;
@@ -27,7 +28,6 @@ final class SnapshotDesk {
     private static final int SCHEDULED_MAX = 200;
     /// A page fits the answer to an ioctl.
     private static final int PAGE_ROWS = 40;
-    private static final int GROUP_INODES = 1024;
     private static final String NEEDS_FORMAT = "snapshots need format 3: run 'cairn upgrade DIR' first";
     private static final Pattern NAME = Pattern.compile("[A-Za-z0-9@_][A-Za-z0-9@_.:+-]{0,63}");
 
@@ -80,7 +80,7 @@ final class SnapshotDesk {
             return Optional.of("a snapshot's name has up to 64 letters, digits and @_.:+- and begins with a letter, a digit, @ or _");
         if (table.named(name).isPresent()) return Optional.of("snapshot " + name + " exists already: choose another name");
         if (table.count() >= SNAPSHOTS_MAX) return Optional.of("the volume has " + SNAPSHOTS_MAX + " snapshots: delete one first");
-        if (table.lastNr() == SnapshotNodes.NR_MAX || state.nextInodeGroup() > SnapshotNodes.INO_MAX / GROUP_INODES)
+        if (table.lastNr() == SnapshotNodes.NR_MAX || state.nextInodeGroup() > SnapshotNodes.INO_MAX / Tx.GROUP_INODES)
             return Optional.of("the volume has used up the inode numbers for snapshots");
         if (missingBlocks() <= 0) return Optional.empty();
         return Optional.of("a snapshot needs %d MiB more free metadata: delete a snapshot, or enlarge the device and run 'cairn resize DIR'"

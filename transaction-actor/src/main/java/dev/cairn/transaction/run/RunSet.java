@@ -79,10 +79,6 @@ public final class RunSet {
         return Stream.concat(Arrays.stream(logs), Arrays.stream(levels).flatMap(Arrays::stream));
     }
 
-    public int treeRunCount() {
-        return Arrays.stream(levels).mapToInt(level -> level.length).sum();
-    }
-
     /// Whether `delta` says something new that can be applied: it begins at or before this version and ends after it.
     public boolean canApply(ManifestDelta delta) {
         return Long.compareUnsigned(delta.getFromVersion(), version) <= 0

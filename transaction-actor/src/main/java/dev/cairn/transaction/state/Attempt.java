@@ -133,12 +133,12 @@ public final class Attempt implements Tx {
 
     @Override
     public void lockInode(long ino, LockMode mode) {
-        lock(LockClient.id(LockName.Kind.INODE_GROUP, ino >>> 10), mode);
+        lock(LockClient.id(LockName.Kind.INODE_GROUP, Long.divideUnsigned(ino, GROUP_INODES)), mode);
     }
 
     @Override
     public boolean holdsToWrite(long ino) {
-        return mount.locks.get(LockClient.id(LockName.Kind.INODE_GROUP, ino >>> 10)).covers(LockMode.WRITE);
+        return mount.locks.get(LockClient.id(LockName.Kind.INODE_GROUP, Long.divideUnsigned(ino, GROUP_INODES))).covers(LockMode.WRITE);
     }
 
     @Override

@@ -1,12 +1,13 @@
 package dev.cairn.transaction.state;
 
 import dev.cairn.proto.InodeGrant;
+import dev.cairn.transaction.Tx;
 import java.util.ArrayDeque;
 
 /// Groups of inode numbers in hand. Used in order and never given back: what a mount leaves unused is never used.
 public final class InodeGroups {
     /// Numbers of a group; one lock covers them.
-    public static final long INODES = 1024;
+    public static final long INODES = Tx.GROUP_INODES;
     /// Half of what a commit brings: directories are made for a while before they are used up.
     private static final long LOW = 2048;
 

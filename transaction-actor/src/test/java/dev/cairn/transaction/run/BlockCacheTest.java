@@ -168,7 +168,7 @@ class BlockCacheTest {
         Volume.scan(set, Key.MIN, Key.MAX, cache);
         var sunk = set.apply(ManifestDelta.newBuilder().setToVersion(5).addUpserted(run.ref.toBuilder().setLevel(3)).build());
         assertThat(sunk.logCount()).isZero();
-        assertThat(sunk.treeRunCount()).isEqualTo(1);
+        assertThat(sunk.all()).hasSize(1);
         cache.retain(sunk);
         var misses = counter(volume, "misses");
         assertThat(Volume.scan(sunk, Key.MIN, Key.MAX, cache)).hasSize(items.size());
