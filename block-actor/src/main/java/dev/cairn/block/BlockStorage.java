@@ -1,9 +1,12 @@
 package dev.cairn.block;
 
 import java.time.Duration;
-import java.util.ArrayList;
-import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import java.util.function.Predicate;
 import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.Behavior;
 import org.apache.pekko.actor.typed.javadsl.Behaviors;
@@ -11,58 +14,64 @@ import org.apache.pekko.actor.typed.javadsl.TimerScheduler;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/// The actor of one device: fences mounts, and discards freed blocks when there is time. [DiscardQueue] and [DiscardPace]
-/// decide what is discarded when. Reads and writes do not pass here: see [DeviceGate].
+/// The actor of one device, on this node or another one. It admits calls, starts their transfers beside itself, and keeps their
+/// deadlines and the device's failures. [DeviceQueue] has the rules, and [DeviceGate] is the way to send it messages.
+///
+/// Its mailbox runs on the sender's thread ([CallingThread]), so nothing here may block.
 final class BlockStorage {
     private static final Logger LOG = LoggerFactory.getLogger(BlockStorage.class);
-    /// I/O that takes longer than this is worth a line, and another one each time as long.
+    private static final Duration TICK = Duration.ofMillis(100);
+    /// A fence that waits for so long gets a line in the log, and another one each time as long.
     private static final Duration STUCK = Duration.ofSeconds(5);
 
-    /// What they mean stands at the methods of [DeviceGate] that send them. Each `then` is called once, and must not block.
+    /// A `then` is called once, and must not block.
     sealed interface Command {}
 
-    record Discard(DeviceUser caller, List<Extent> extents, Runnable then) implements Command {
-        Discard {
-            extents = List.copyOf(extents);
-        }
-    }
+    /// @param executor runs the transfer: a thread of the device, or the caller's own if that would only wait
+    record Ask(DeviceCall call, Executor executor, CompletableFuture<Void> reply) implements Command {}
 
-    record ForgoDiscard(DeviceUser caller) implements Command {}
-
-    record EndDiscards(DeviceUser caller, Runnable then) implements Command {}
-
-    /// The mount is refused already.
     record Fence(long rid, long epoch, Runnable then) implements Command {}
 
-    private record Discarded(Throwable errorOrNull) implements Command {}
+    record Drain(Predicate<DeviceCall> which, Runnable then) implements Command {}
 
-    enum Signal implements Command {
-        /// A call of a fenced mount has ended.
-        FENCED_HAS_LEFT,
-        /// Some fences have not held for a while.
-        FENCES_WAIT
+    /// A step of the discards that wait their turn.
+    record ForDiscards(Consumer<Discards> step) implements Command {}
+
+    private record Ended(Transfer transfer, Throwable failureOrNull) implements Command {}
+
+    private enum Timer implements Command { DEADLINES, FENCES }
+
+    /// What the actor shows to other threads, so that a look at a device's health needs no message.
+    static final class Status {
+        private volatile DeviceHealth.Failures failures = DeviceHealth.Failures.NONE;
+        private volatile Optional<DeviceQueue.Entry> oldest = Optional.empty();
+
+        DeviceHealth health(Function<DeviceCall, String> words) {
+            return new DeviceHealth(failures, oldest.map(call -> new DeviceHealth.Ongoing(words.apply(call.call()), call.sinceNanos())));
+        }
     }
 
     private final ActorRef<Command> self;
     private final TimerScheduler<Command> timers;
-    private final DeviceGate gate;
-    private final Executor executor;
-    private final DiscardQueue<DeviceUser, Runnable> discards = new DiscardQueue<>();
-    private final List<Fence> fences = new ArrayList<>();              // those that do not hold yet
-    private final List<EndDiscards> untilDiscarded = new ArrayList<>();
-    private boolean discardFailureLogged;
+    private final DeviceQueue queue;
+    private final Discards discards;
+    private final Function<DeviceUser, BlockDevice> media;
+    private final Status status;
 
-    private BlockStorage(ActorRef<Command> self, TimerScheduler<Command> timers, DeviceGate gate, Executor executor) {
+    private BlockStorage(ActorRef<Command> self, TimerScheduler<Command> timers, DeviceQueue queue, Discards discards,
+            Function<DeviceUser, BlockDevice> media, Status status) {
         this.self = self;
         this.timers = timers;
-        this.gate = gate;
-        this.executor = executor;
+        this.queue = queue;
+        this.discards = discards;
+        this.media = media;
+        this.status = status;
     }
 
-    /// @param executor runs one discard at a time, which takes long
-    static Behavior<Command> create(DeviceGate gate, Executor executor) {
+    /// @param media the device itself, for each user; only transfers call it
+    static Behavior<Command> create(DeviceQueue queue, Discards discards, Function<DeviceUser, BlockDevice> media, Status status) {
         return Behaviors.setup(context -> Behaviors.withTimers(timers -> {
-            var storage = new BlockStorage(context.getSelf(), timers, gate, executor);
+            var storage = new BlockStorage(context.getSelf(), timers, queue, discards, media, status);
             return Behaviors.receiveMessage(command -> {
                 storage.on(command);
                 return Behaviors.same();
@@ -72,97 +81,107 @@ final class BlockStorage {
 
     private void on(Command command) {
         switch (command) {
-            case Discard(var caller, var extents, var then) -> {
-                discards.ask(caller, then, extents);
-                startDiscard();
-            }
-            case ForgoDiscard(var caller) -> {
-                var who = discards.forgo(caller);
-                if (who != null) who.run();
-                else if (!discards.idle(caller)) gate.discardPace().hurry();
-            }
-            case EndDiscards end -> {
-                for (Runnable who; (who = discards.forgo(end.caller)) != null; ) who.run();
-                untilDiscarded.add(end);
-                if (!discards.idle(end.caller)) gate.discardPace().hurry();
-                tellWhoseDiscardsEnded();
-            }
-            case Fence fence -> {
-                fences.add(fence);
-                if (!timers.isTimerActive(Signal.FENCES_WAIT)) timers.startTimerAtFixedRate(Signal.FENCES_WAIT, STUCK);
-                tellWhatFencesHold();
-            }
-            case Signal.FENCED_HAS_LEFT -> tellWhatFencesHold();
-            case Signal.FENCES_WAIT -> {
-                for (var fence : fences)
-                    LOG.warn("mount {} is fenced, but its I/O is still running; its locks and space are released when that ends: {}",
-                            "%016x".formatted(fence.rid), gate.calls().inside(fence.rid, fence.epoch));
-            }
-            case Discarded(var error) -> discarded(error);
-        }
-    }
-
-    private void tellWhatFencesHold() {
-        fences.removeIf(fence -> {
-            if (!gate.calls().inside(fence.rid, fence.epoch).isEmpty()) return false;
-            fence.then.run();
-            return true;
-        });
-        if (fences.isEmpty()) timers.cancel(Signal.FENCES_WAIT);
-    }
-
-    private void startDiscard() {
-        var batch = discards.next();
-        if (batch == null) return;
-        boolean few = discards.few();
-        try {
-            executor.execute(() -> self.tell(new Discarded(discard(batch, few))));
-        } catch (RuntimeException rejected) {           // the system ends
-            self.tell(new Discarded(rejected));
-        }
-    }
-
-    /// On a thread of the executor. @return null, or the first failure
-    private Throwable discard(DiscardQueue.Batch<DeviceUser, ?> batch, boolean few) {
-        Throwable first = null;
-        // As the mount itself: a fence waits for the piece that is being discarded, and none comes after it.
-        var device = gate.open(batch.caller());
-        var pace = gate.discardPace();
-        for (var extent : batch.extents())
-            for (long at = extent.start(); at < extent.end(); ) {
-                long most = Math.max(1, Math.min(device.discardBytesAtOnce(), pace.pieceBytes()) / device.blockBytes());
-                var piece = new Extent(at, Math.min(most, extent.end() - at));
-                at = piece.end();
-                long began = System.nanoTime();
-                try {
-                    device.discard(piece);
-                } catch (DeviceException | RuntimeException e) {       // the others of the batch may still go well
-                    if (first == null) first = e;
+            case Ask ask -> {
+                queue.submit(new Transfer(ask));
+                if (!ask.call.deadline().isZero()) {
+                    keepRunning(Timer.DEADLINES, TICK);
                 }
-                long tookNanos = System.nanoTime() - began;
-                pace.discarded(piece.count() * device.blockBytes(), tookNanos);
-                pace.rest(tookNanos, few);
             }
-        return first;
-    }
-
-    private void discarded(Throwable error) {
-        if (error != null && !(error instanceof FencedException) && !discardFailureLogged) {
-            discardFailureLogged = true;
-            LOG.warn("{}: discard failed, freed blocks keep their space on the device; further failures are not logged",
-                    gate.name(), error);
+            case Ended(var transfer, var failure) -> {
+                queue.ended(transfer, failure, failure == null ? 0 : System.nanoTime());
+                status.failures = queue.failures();
+            }
+            case Fence(long rid, long epoch, var then) -> {
+                queue.fence(rid, epoch, then);
+                keepRunning(Timer.FENCES, STUCK);
+            }
+            case Drain(var which, var then) -> queue.drain(which, then);
+            case ForDiscards(var step) -> step.accept(discards);
+            case Timer.DEADLINES -> {
+                if (!queue.tick(System.nanoTime())) {
+                    timers.cancel(Timer.DEADLINES);
+                }
+            }
+            case Timer.FENCES -> reportFences();
         }
-        discards.finished().answer().forEach(Runnable::run);
-        tellWhoseDiscardsEnded();
-        startDiscard();
+        status.oldest = queue.oldest();
     }
 
-    private void tellWhoseDiscardsEnded() {
-        untilDiscarded.removeIf(end -> {
-            if (!discards.idle(end.caller)) return false;
-            end.then.run();
-            return true;
-        });
-        if (discards.idle()) gate.discardPace().leisure();
+    private void keepRunning(Timer timer, Duration interval) {
+        if (!timers.isTimerActive(timer)) {
+            timers.startTimerWithFixedDelay(timer, interval);
+        }
+    }
+
+    private void reportFences() {
+        var calls = queue.fencedButRunning();
+        for (var entry : calls) {
+            LOG.warn("mount {} is fenced, but its I/O is still running; its locks and space are released when that ends: {}",
+                    "%016x".formatted(entry.call().user().rid()), queue.describe(entry));
+        }
+        if (calls.isEmpty()) {
+            timers.cancel(Timer.FENCES);
+        }
+    }
+
+    private final class Transfer implements DeviceQueue.Entry, Runnable {
+        private final Ask ask;
+        private final long sinceNanos = System.nanoTime();
+
+        Transfer(Ask ask) {
+            this.ask = ask;
+        }
+
+        @Override
+        public DeviceCall call() {
+            return ask.call;
+        }
+
+        @Override
+        public long sinceNanos() {
+            return sinceNanos;
+        }
+
+        @Override
+        public void start() {
+            try {
+                ask.executor.execute(this);
+            } catch (RuntimeException | OutOfMemoryError noThread) {
+                end(noThread);
+            }
+        }
+
+        @Override
+        public void fail(DeviceException why) {
+            ask.reply.completeExceptionally(why);
+        }
+
+        /// Runs outside the actor.
+        @Override
+        public void run() {
+            try {
+                ask.call.guard().check();
+            } catch (DeviceException refusal) {
+                CallingThread.tellNow(self, new Ended(this, null));
+                fail(refusal);
+                return;
+            }
+            Throwable failure = null;
+            try {
+                ask.call.operation().applyTo(media.apply(ask.call.user()));
+            } catch (DeviceException | RuntimeException | Error e) {
+                failure = e;
+            }
+            end(failure);
+        }
+
+        private void end(Throwable failure) {
+            CallingThread.tellNow(self, new Ended(this, failure));
+            if (failure == null) {
+                ask.reply.complete(null);
+            } else {
+                ask.reply.completeExceptionally(failure);
+            }
+        }
     }
 }

@@ -43,6 +43,23 @@ public final class CallingThread {
         TRAMPOLINE.get().tell(to, message, true);
     }
 
+    /// As [#tell], but the mailbox runs at once also within another actor's turn. That actor may go on to wait for the answer, or block
+    /// for another reason, and a mailbox that is queued behind it would not run meanwhile.
+    static <T> void tellNow(ActorRef<T> to, T message) {
+        var outer = TRAMPOLINE.get();
+        if (!outer.inside) {
+            outer.tell(to, message, false);
+            return;
+        }
+        var inner = new Trampoline();
+        TRAMPOLINE.set(inner);
+        try {
+            inner.tell(to, message, false);
+        } finally {
+            TRAMPOLINE.set(outer);
+        }
+    }
+
     /// Whether the calling thread is within [#tell], or one of an executor's own.
     public static boolean isInside() {
         return TRAMPOLINE.get().inside;

@@ -1,93 +1,172 @@
 package dev.cairn.block;
 
+import java.lang.foreign.MemorySegment;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executor;
+import java.util.concurrent.Executors;
 import java.util.function.Function;
+import java.util.function.Predicate;
 import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.ActorSystem;
 import org.apache.pekko.actor.typed.DispatcherSelector;
-import org.apache.pekko.actor.typed.Props;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/// The one way to a device that is in use. What stands between a mount and the medium is put together here:
+/// The one way to a device that is in use: each method sends a message to the device's actor, [BlockStorage]. Safe for many threads.
 ///
-///     MountDevice ... notes each call of the mount, and refuses it once the mount is fenced
-///     BlockDevice ... the device itself: a LocalDevice, or a RemoteDevice that sends to the node that has it
-///
-/// Calls run on the mount's own threads. [BlockStorage] is the device's actor, for everything that takes its time.
+/// Each device has threads of its own, so one that stalls holds up no other. A caller that would only wait lends its thread instead,
+/// which saves two wake-ups for each transfer.
 public final class DeviceGate {
     private static final Logger LOG = LoggerFactory.getLogger(DeviceGate.class);
+    /// A link copies the bytes of each call, so a remote device bounds them.
+    private static final long REMOTE_BYTES_MAX = 16 << 20;
 
     private final String name;
-    private final Function<DeviceUser, BlockDevice> devices;
-    private final Map<DeviceUser, BlockDevice> opened = new ConcurrentHashMap<>();
-    private final DeviceCalls calls;
-    private final DiscardPace pace = new DiscardPace();
+    private final int blockBytes;
+    private final Function<DeviceUser, BlockDevice> media;
+    private final Map<Long, Long> fencesLogged = new ConcurrentHashMap<>();
+    private final Executor threads;
+    private final BlockStorage.Status status = new BlockStorage.Status();
+    private final CompletableFuture<?> stopped;
+    private final DiscardPace pace;
     private final ActorRef<BlockStorage.Command> storage;
 
-    private DeviceGate(ActorSystem<?> system, String name, int blockBytes, Function<DeviceUser, BlockDevice> devices) {
+    private DeviceGate(ActorSystem<?> system, String name, int blockBytes, long runningBytesMax, Function<DeviceUser, BlockDevice> media,
+            Executor threads) {
         this.name = name;
-        this.devices = devices;
-        var started = new CompletableFuture<ActorRef<BlockStorage.Command>>();
-        calls = new DeviceCalls(name, blockBytes, () -> started.join().tell(BlockStorage.Signal.FENCED_HAS_LEFT));
-        storage = system.systemActorOf(BlockStorage.create(this, system.dispatchers().lookup(DispatcherSelector.blocking())),
-                "storage-" + UUID.randomUUID(), Props.empty());
-        started.complete(storage);
+        this.blockBytes = blockBytes;
+        this.media = media;
+        this.threads = threads;
+        var discards = new Discards(this, threads);
+        pace = discards.pace;
+        storage = system.systemActorOf(BlockStorage.create(new DeviceQueue(name, blockBytes, runningBytesMax), discards, media, status),
+                "storage-" + UUID.randomUUID(), DispatcherSelector.fromConfig("cairn.calling-thread-dispatcher"));
+        stopped = system.getWhenTerminated().toCompletableFuture();
     }
 
-    /// Starts the device's actor in that system.
+    /// Starts the actor of a device of this node.
     ///
     /// @param device stays the caller's, who closes it when the system has ended
     public static DeviceGate start(ActorSystem<?> system, BlockDevice device) {
-        return start(system, device.name(), device.blockBytes(), _ -> device);
+        return start(system, device, newThreads());
     }
 
-    /// The same for a device that is another one for each mount, since its other end has to know who calls.
-    public static DeviceGate start(ActorSystem<?> system, String name, int blockBytes, Function<DeviceUser, BlockDevice> devices) {
-        return new DeviceGate(system, name, blockBytes, devices);
+    /// @param threads run the transfers of [#ask]
+    public static DeviceGate start(ActorSystem<?> system, BlockDevice device, Executor threads) {
+        return new DeviceGate(system, device.name(), device.blockBytes(), Long.MAX_VALUE, _ -> device, threads);
     }
 
-    /// The device for one mount. It needs no closing.
-    public BlockDevice open(DeviceUser caller) {
-        return opened.computeIfAbsent(caller, _ -> new MountDevice(devices.apply(caller), caller, calls));
+    /// Starts the actor of a device of another node, which has to know who calls: `opener` is asked once for each user.
+    public static DeviceGate start(ActorSystem<?> system, String name, int blockBytes, Function<DeviceUser, BlockDevice> opener) {
+        var opened = new ConcurrentHashMap<DeviceUser, BlockDevice>();
+        return new DeviceGate(system, name, blockBytes, REMOTE_BYTES_MAX, user -> opened.computeIfAbsent(user, opener), newThreads());
     }
 
-    /// The same, for calls that can also be fenced apart from the mount's others: [#fence] takes `session` in place of a rid.
-    public BlockDevice open(DeviceUser caller, long session) {
-        return new MountDevice(open(caller), new DeviceUser(session, 0), calls);
+    private static Executor newThreads() {
+        return Executors.newCachedThreadPool(Thread.ofPlatform().name("cairn-device-", 0).daemon(true).factory());
+    }
+
+    /// Returns at once. The reply comes on a thread that must not block, and the operation's memory must be usable by any thread.
+    public CompletableFuture<Void> ask(DeviceCall call) {
+        var reply = new CompletableFuture<Void>();
+        tell(new BlockStorage.Ask(call, threads, reply));
+        return reply;
+    }
+
+    /// Asks, and waits for the reply. A call without a deadline is carried out on this thread.
+    private void call(DeviceCall call) throws DeviceException {
+        var transfer = new CompletableFuture<Runnable>();
+        var reply = new CompletableFuture<Void>();
+        tell(new BlockStorage.Ask(call, call.deadline().isZero() ? transfer::complete : threads, reply));
+        if (!transfer.isDone()) {
+            CompletableFuture.anyOf(transfer, reply, stopped).exceptionally(_ -> null).join();
+        }
+        if (transfer.isDone()) {
+            transfer.join().run();
+        }
+        if (!reply.isDone()) {
+            throw new DeviceException(name + ": is closed");
+        }
+        if (reply.isCompletedExceptionally()) {
+            switch (reply.exceptionNow()) {
+                case DeviceException failure -> throw failure;
+                case Error error -> throw error;
+                case Throwable bug -> throw (RuntimeException) bug;
+            }
+        }
+    }
+
+    /// The device for one mount: each call asks the actor and waits. It needs no closing.
+    ///
+    /// Only [BlockDevice#readWithoutWaiting] goes round the actor, since it changes nothing and waits for nothing.
+    public BlockDevice open(DeviceUser user) {
+        return open(user, Duration.ZERO);
+    }
+
+    /// The same with a deadline for each call: see [DeviceCall].
+    public BlockDevice open(DeviceUser user, Duration deadline) {
+        return new DeviceLayer(media.apply(user)) {
+            @Override
+            protected void carryOut(DeviceOperation operation) throws DeviceException {
+                call(new DeviceCall(user, operation, deadline));
+            }
+
+            @Override
+            public boolean readWithoutWaiting(long byteOffset, MemorySegment into) {
+                try {
+                    return device.readWithoutWaiting(byteOffset, into);
+                } catch (DeviceException e) {
+                    // The caller reads again through the actor, which reports and counts the failure.
+                    return false;
+                }
+            }
+        };
     }
 
     /// Refuses the mount's I/O of this and earlier epochs from now on, its discards included. Done when all that had begun
     /// before has ended, however long it takes; meanwhile the log names what it waits for.
+    ///
+    /// @param rid or the number of a session
     public CompletionStage<Void> fence(long rid, long epoch) {
         // The server asks again each second while it cannot be sure of other nodes.
-        if (calls.fence(rid, epoch)) LOG.info("{}: mount {} is fenced", name, "%016x".formatted(rid));
+        if (!Long.valueOf(epoch).equals(fencesLogged.put(rid, epoch))) {
+            LOG.info("{}: mount {} is fenced", name, "%016x".formatted(rid));
+        }
         var holds = new CompletableFuture<Void>();
-        storage.tell(new BlockStorage.Fence(rid, epoch, () -> holds.complete(null)));
+        tell(new BlockStorage.Fence(rid, epoch, () -> holds.complete(null)));
         return holds;
+    }
+
+    /// Done when the matching calls that the actor has now have ended.
+    public CompletionStage<Void> drain(Predicate<DeviceCall> which) {
+        var ended = new CompletableFuture<Void>();
+        tell(new BlockStorage.Drain(which, () -> ended.complete(null)));
+        return ended;
     }
 
     /// Gives freed blocks back to the device, when there is time. They may be written only after `then`, which comes also when
     /// the device refused or the blocks were needed: a discard is a hint.
-    public void discard(DeviceUser caller, List<Extent> freed, Runnable then) {
-        storage.tell(new BlockStorage.Discard(caller, freed, then));
+    public void discard(DeviceUser user, List<Extent> freed, Runnable then) {
+        var extents = List.copyOf(freed);
+        tell(new BlockStorage.ForDiscards(discards -> discards.add(user, extents, then)));
     }
 
     /// The mount waits for blocks that are to be discarded: those that it gave away last come back at once, undone. If they are
     /// being discarded already, that ends as soon as the device can.
-    public void forgoDiscard(DeviceUser caller) {
-        storage.tell(new BlockStorage.ForgoDiscard(caller));
+    public void forgoDiscard(DeviceUser user) {
+        tell(new BlockStorage.ForDiscards(discards -> discards.forgo(user)));
     }
 
     /// No discard of the mount goes on after `then`. For a mount whose blocks go into other hands next, which might write them
     /// before a late discard wipes them.
-    public void endDiscards(DeviceUser caller, Runnable then) {
-        storage.tell(new BlockStorage.EndDiscards(caller, then));
+    public void endDiscards(DeviceUser user, Runnable then) {
+        tell(new BlockStorage.ForDiscards(discards -> discards.end(user, then)));
     }
 
     /// Somebody has waited for something to become durable: discards keep out of the way.
@@ -96,7 +175,7 @@ public final class DeviceGate {
     }
 
     public DeviceHealth health() {
-        return calls.health();
+        return status.health(call -> name + ": " + call.operation().describe(blockBytes));
     }
 
     /// Of the device, for messages.
@@ -104,11 +183,7 @@ public final class DeviceGate {
         return name;
     }
 
-    DiscardPace discardPace() {
-        return pace;
-    }
-
-    DeviceCalls calls() {
-        return calls;
+    void tell(BlockStorage.Command command) {
+        CallingThread.tellNow(storage, command);
     }
 }

@@ -22,7 +22,11 @@ public record Extent(long start, long count) {
     }
 
     public static List<dev.cairn.proto.Extent> messages(List<Extent> extents) {
-        return extents.stream().map(each -> dev.cairn.proto.Extent.newBuilder().setStart(each.start).setCount(each.count).build()).toList();
+        return extents.stream().map(Extent::toMessage).toList();
+    }
+
+    public dev.cairn.proto.Extent toMessage() {
+        return dev.cairn.proto.Extent.newBuilder().setStart(start).setCount(count).build();
     }
 
     public static long blocks(List<Extent> extents) {

@@ -5,7 +5,7 @@
 /// machine; the tests' `SimulatedDevice` is one in memory that loses power on request. A volume is a pair of devices: made
 /// by [VolumeFormat], opened by [VolumeDevices], each naming the other in its [DeviceLabel]. [MetadataBlock] is the
 /// header by which a damaged, misplaced or reused block gives itself away. Everybody who uses a volume gets its devices from
-/// their [DeviceGate]; [BlockStorage] is the device's actor: fences, and discards that wait their turn.
+/// their [DeviceGate]; [BlockStorage] is the device's actor, which takes each [DeviceCall], and [DeviceQueue] is its core.
 ///
 /// Label messages: `cairn/label.proto`. Calls of the C library: `Libc`, the only place of this module with downcalls.
 package dev.cairn.block;

@@ -19,7 +19,6 @@ import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Supplier;
 import jdk.net.ExtendedSocketOptions;
@@ -30,9 +29,6 @@ import org.slf4j.LoggerFactory;
 /// its order. It ends once and for all; [LinkClient] makes the next one. Safe for many threads.
 public final class Link {
     private static final Logger LOG = LoggerFactory.getLogger(Link.class);
-
-    /// Bulk data that may be asked for and sent at once: so much memory a link takes on each side.
-    private static final int BULK_BYTES = 16 << 20;
 
     /// Smaller messages need no budget: a lease is renewed whatever else goes on.
     private static final int SMALL_BYTES = 64 << 10;
@@ -63,7 +59,6 @@ public final class Link {
     private volatile End how = End.GIVEN_UP;
     private volatile boolean closing, quiet;
     private volatile long heardAt = System.nanoTime();
-    private final Semaphore bulk = new Semaphore(BULK_BYTES);
 
     Link(Channel channel, LinkSettings settings, Secret.Side side) {
         this.side = side;
@@ -142,11 +137,6 @@ public final class Link {
     public void close() {
         closing = true;
         end("closed by this node");
-    }
-
-    /// A permit for each byte of bulk data, from before it is asked for or sent until the reply has been taken.
-    Semaphore bulk() {
-        return bulk;
     }
 
     /// Writes bulk data to the end of a frame.

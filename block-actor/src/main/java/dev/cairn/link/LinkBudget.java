@@ -1,7 +1,7 @@
 package dev.cairn.link;
 
-/// Direct memory that the links of one service share. Without a common bound, many links with a slow device behind them exhaust the
-/// JVM's direct memory, and all of them end.
+/// Direct memory that the links to one service or one device share. Without a bound, many links with a slow device behind them exhaust
+/// the JVM's direct memory, and all of them end.
 ///
 /// A request that does not fit is turned away and repeated by its sender. Pausing the socket would also hold back heartbeats and leases.
 public final class LinkBudget {

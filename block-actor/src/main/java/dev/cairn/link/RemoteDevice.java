@@ -31,7 +31,8 @@ import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 import java.util.concurrent.locks.ReentrantReadWriteLock;
 
-/// A device of another node, for one mount. When the link is lost, a call goes on over the next one: everything may be done
+/// A device of another node, for one mount: carries each call of this node's actor to that node's. The actor bounds what is on its way.
+/// When the link is lost, a call goes on over the next one: everything may be done
 /// twice. It waits for a link only so long, and for the device without end, as at a local one.
 public final class RemoteDevice implements BlockDevice {
     private static final long BUSY_NANOS_MIN = 2_000_000, BUSY_NANOS_MAX = 200_000_000;
@@ -103,10 +104,19 @@ public final class RemoteDevice implements BlockDevice {
 
     @Override
     public void read(long byteOffset, MemorySegment into) throws DeviceException {
+        read(byteOffset, into, false);
+    }
+
+    @Override
+    public void readUncached(long byteOffset, MemorySegment into) throws DeviceException {
+        read(byteOffset, into, true);
+    }
+
+    private void read(long byteOffset, MemorySegment into, boolean uncached) throws DeviceException {
         for (long at = 0; at < into.byteSize(); at += Frame.BULK_MAX) {
             var part = into.asSlice(at, Math.min(Frame.BULK_MAX, into.byteSize() - at));
-            call(DeviceRequest.newBuilder().setRead(ReadBytes.newBuilder().setByteOffset(byteOffset + at).setBytes((int) part.byteSize())),
-                    MemorySegment.NULL, part);
+            var read = ReadBytes.newBuilder().setByteOffset(byteOffset + at).setBytes((int) part.byteSize()).setUncached(uncached);
+            call(DeviceRequest.newBuilder().setRead(read), MemorySegment.NULL, part);
         }
     }
 
@@ -170,7 +180,7 @@ public final class RemoteDevice implements BlockDevice {
 
     @Override
     public void discard(Extent extent) throws DeviceException {
-        call(DeviceRequest.newBuilder().setDiscard(dev.cairn.proto.Extent.newBuilder().setStart(extent.start()).setCount(extent.count())));
+        call(DeviceRequest.newBuilder().setDiscard(extent.toMessage()));
     }
 
     private DeviceReply call(DeviceRequest.Builder request) throws DeviceException {
@@ -248,8 +258,6 @@ public final class RemoteDevice implements BlockDevice {
 
     /// Not to be interrupted: the caller would use its memory and its blocks for something else while the request is on its way.
     private DeviceReply exchange(Link link, DeviceRequest asked, MemorySegment from, MemorySegment into) throws LinkException {
-        int bulk = (int) Math.max(from.byteSize(), into.byteSize());
-        link.bulk().acquireUninterruptibly(bulk);
         try {
             var frame = link.ask(DeviceService.NUMBER, asked, (int) from.byteSize(), out -> out.writeBytes(from.asByteBuffer())).join();
             try {
@@ -266,8 +274,6 @@ public final class RemoteDevice implements BlockDevice {
         } catch (CompletionException e) {
             if (e.getCause() instanceof LinkException lost) throw lost;
             throw e;
-        } finally {
-            link.bulk().release(bulk);
         }
     }
 

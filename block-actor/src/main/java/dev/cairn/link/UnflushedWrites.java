@@ -1,5 +1,6 @@
 package dev.cairn.link;
 
+import dev.cairn.block.DeviceOperation.Verify;
 import dev.cairn.proto.VerifyWrites.Range;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
@@ -7,7 +8,6 @@ import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.TreeMap;
-import java.util.zip.CRC32C;
 
 /// Remembers the place and the checksum of each write until a flush covers it. The node that serves the device may restart in between.
 /// Each of its starts is an incarnation, named in every reply, and a flush vouches only for the writes of its own incarnation.
@@ -34,16 +34,10 @@ final class UnflushedWrites {
         long size = bytes.byteSize();
         long used = size;
         while (used > Math.max(0, size - PADDING_BYTES_MAX) && bytes.get(ValueLayout.JAVA_BYTE, used - 1) == 0) used--;
-        var contents = range(byteOffset, bytes.asSlice(0, used));
+        var contents = Verify.range(byteOffset, bytes.asSlice(0, used));
         synchronized (this) {
             writes.add(new Write(++acknowledged, incarnation, contents, byteOffset + size));
         }
-    }
-
-    static Range range(long byteOffset, MemorySegment bytes) {
-        var crc = new CRC32C();
-        crc.update(bytes.asByteBuffer());
-        return Range.newBuilder().setByteOffset(byteOffset).setBytes((int) bytes.byteSize()).setCrc32C((int) crc.getValue()).build();
     }
 
     /// Returns a mark for the other methods. The flush does not cover writes that are acknowledged later.
@@ -75,10 +69,10 @@ final class UnflushedWrites {
     private static void addPadding(List<Range> ranges, long start, long end, TreeMap<Long, Long> laterEnds) {
         long at = start;
         for (var later : laterEnds.subMap(start, end).entrySet()) {
-            if (later.getKey() > at) ranges.add(range(at, ZEROS.asSlice(0, later.getKey() - at)));
+            if (later.getKey() > at) ranges.add(Verify.range(at, ZEROS.asSlice(0, later.getKey() - at)));
             at = Math.max(at, later.getValue());
         }
-        if (at < end) ranges.add(range(at, ZEROS.asSlice(0, end - at)));
+        if (at < end) ranges.add(Verify.range(at, ZEROS.asSlice(0, end - at)));
     }
 
     /// The writes up to the mark are durable, or known to be lost.

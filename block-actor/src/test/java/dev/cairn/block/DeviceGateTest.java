@@ -3,13 +3,18 @@ package dev.cairn.block;
 import dev.cairn.block.simulated.SimulatedDevice;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Collections;
+import java.util.List;
 import java.util.SplittableRandom;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicIntegerArray;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.IntStream;
 import org.apache.pekko.actor.testkit.typed.javadsl.ActorTestKit;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.RepeatedTest;
@@ -126,7 +131,40 @@ class DeviceGateTest {
         stuck.countDown();
         fence.join();
         write.join();
-        assertThat(gate.health().oldest()).isEmpty();
+        await().until(() -> gate.health().oldest().isEmpty());
+    }
+
+    @Test
+    void a_call_ends_at_its_deadline_while_the_device_stalls_and_no_dispatcher_thread_waits() {
+        var stuck = new Semaphore(0);
+        var threads = new ConcurrentLinkedQueue<String>();
+        var gate = DeviceGate.start(KIT.system(), new DeviceLayer(device) {
+            @Override
+            protected void carryOut(DeviceOperation operation) {
+                threads.add(Thread.currentThread().getName());
+                stuck.acquireUninterruptibly();
+            }
+        });
+        var user = new DeviceUser(1, 1);
+        gate.discard(user, List.of(new Extent(9, 1)), () -> {});
+        var flushes = IntStream.range(0, 200).mapToObj(_ -> gate.ask(new DeviceCall(user, new DeviceOperation.Flush(), Duration.ZERO))).toList();
+
+        assertThatThrownBy(gate.open(user, Duration.ofMillis(50))::flush).isInstanceOf(DeadlineException.class)
+                .hasMessage("sim: flush has had no answer within 50 ms");
+
+        await().until(() -> threads.size() == DeviceQueue.RUNNING_MAX);
+        assertThat(threads).allMatch(name -> name.startsWith("cairn-device-"));
+        stuck.release(1000);
+        flushes.forEach(CompletableFuture::join);
+    }
+
+    @Test
+    void a_call_fails_when_the_actor_has_ended() {
+        var kit = ActorTestKit.create();
+        var opened = DeviceGate.start(kit.system(), device).open(new DeviceUser(1, 1));
+        kit.shutdownTestKit();
+
+        assertThatThrownBy(opened::flush).isInstanceOf(DeviceException.class).hasMessage("sim: is closed");
     }
 
     @Test
@@ -140,7 +178,7 @@ class DeviceGateTest {
             for (int i = 0; i < 2; i++)
                 assertThatThrownBy(() -> opened.write(100 * 4096, block)).isInstanceOf(DeviceException.class);
         }
-        assertThat(gate.health().failures().count()).isEqualTo(2);
+        await().until(() -> gate.health().failures().count() == 2);
         assertThat(gate.health().failures().last()).contains("sim").contains("block 100").contains("EIO");
     }
 }

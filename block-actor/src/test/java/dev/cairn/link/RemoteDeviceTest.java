@@ -5,9 +5,11 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.DeviceCall;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Extent;
 import dev.cairn.block.FencedException;
@@ -34,7 +36,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.Executor;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.FutureTask;
@@ -42,6 +43,7 @@ import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.stream.IntStream;
 import org.apache.pekko.actor.testkit.typed.javadsl.ActorTestKit;
 import org.junit.jupiter.api.AfterAll;
 import org.junit.jupiter.api.AfterEach;
@@ -90,12 +92,13 @@ class RemoteDeviceTest {
 
     /// A start of the node that has the device.
     private void serve() throws IOException {
-        serve(gate, false, io);
+        serve(gate, false);
     }
 
-    private void serve(DeviceGate gate, boolean shared, Executor io) throws IOException {
+    private void serve(DeviceGate gate, boolean shared) throws IOException {
         var node = DeviceSession.newBuilder().setNodeIncarnation(++starts).build();
-        var service = new DeviceService(gate, gate, Optional.of(node).filter(_ -> shared), this::admits, io, new LinkBudget(BUDGET_MIB << 20), labelBytes);
+        var service = new DeviceService(DeviceGate.start(KIT.system(), SimulatedDevice.create("meta", 65536, 16)), gate, Optional.of(node).filter(_ -> shared), this::admits,
+                () -> new LinkBudget(BUDGET_MIB << 20), labelBytes);
         server = LinkServer.start(settings(Map.of(DeviceService.NUMBER, service)), new InetSocketAddress(InetAddress.getLoopbackAddress(), 0));
         if (proxy == null) proxy = new CuttingProxy(server.port());
         else proxy.aim(server.port());
@@ -302,7 +305,7 @@ class RemoteDeviceTest {
             public void readUncached(long byteOffset, MemorySegment into) {
                 into.fill((byte) 0);
             }
-        }), false, io);
+        }), false);
         assertThatThrownBy(device::flush).isInstanceOf(WritesLostException.class);
     }
 
@@ -314,7 +317,7 @@ class RemoteDeviceTest {
         careful.flush();
         device.write(0, filled(1, 1));
         server.close();
-        serve(DeviceGate.start(KIT.system(), medium.flushedOnly(medium.recording().now())), false, io);
+        serve(DeviceGate.start(KIT.system(), medium.flushedOnly(medium.recording().now())), false);
         assertThatThrownBy(device::flush).isInstanceOf(WritesLostException.class).hasMessageContaining("has restarted");
         assertThatThrownBy(device::flush).isInstanceOf(WritesLostException.class);
         careful.write(BLOCK, filled(1, 2));
@@ -328,10 +331,10 @@ class RemoteDeviceTest {
         var paused = new ConcurrentLinkedQueue<Runnable>();
         var pausing = new AtomicBoolean();
         server.close();
-        serve(gate, true, task -> {
+        serve(DeviceGate.start(KIT.system(), medium, task -> {
             if (pausing.get()) paused.add(task);
             else io.execute(task);
-        });
+        }), true);
         var device = open();
         device.write(0, filled(1, 1));
         pausing.set(true);
@@ -344,7 +347,7 @@ class RemoteDeviceTest {
         });
         await().until(() -> !paused.isEmpty());
         var first = server;
-        serve(DeviceGate.start(KIT.system(), medium), true, io);
+        serve(DeviceGate.start(KIT.system(), medium), true);
         proxy.cut();
         write.join();
         device.flush();
@@ -366,11 +369,11 @@ class RemoteDeviceTest {
                 refused.set(true);
                 throw new ShutOutException("disk: write: operation not permitted");
             }
-        }), true, io);
+        }), true);
         var device = open();
         try (var first = server) {
             device.flush();
-            serve(gate, true, io);
+            serve(gate, true);
             device.write(0, filled(1, 2));
         }
         assertThat(refused).isTrue();
@@ -393,7 +396,7 @@ class RemoteDeviceTest {
     @Test
     void a_node_that_is_paused_just_before_a_write_is_fenced_before_another_node_writes() throws Exception {
         server.close();
-        serve(gate, true, io);
+        serve(gate, true);
         var device = open();
         var paused = new CountDownLatch(1);
         stall = paused;
@@ -404,7 +407,7 @@ class RemoteDeviceTest {
                 return null;
             });
             await().atMost(Duration.ofSeconds(30)).until(() -> stall == null);
-            serve(DeviceGate.start(KIT.system(), medium), true, io);
+            serve(DeviceGate.start(KIT.system(), medium), true);
             proxy.cut();
             await().atMost(Duration.ofSeconds(30)).until(() -> settling || both.isDone());
             assertThat(medium.history()).isEmpty();
@@ -417,10 +420,30 @@ class RemoteDeviceTest {
     }
 
     @Test
+    void a_stalled_device_holds_up_no_other_device_on_the_same_link() throws Exception {
+        server.close();
+        var held = new LinkedBlockingQueue<Runnable>();
+        serve(DeviceGate.start(KIT.system(), medium, held::add), false);
+        var data = DeviceGate.start(KIT.system(), "data", BLOCK, user -> open(user, Duration.ofSeconds(20)));
+        var write = new DeviceCall(MOUNT, new DeviceOperation.Write(0, filled(256, 7)), Duration.ZERO);
+        var writes = IntStream.range(0, 100).mapToObj(_ -> data.ask(write)).toList();
+        await().atMost(Duration.ofSeconds(60)).until(() -> held.size() >= BUDGET_MIB / 2);
+
+        new RemoteDevice(client, Role.METADATA, MOUNT, Duration.ofSeconds(20)).write(0, filled(256, 1));
+
+        assertThat(held).hasSizeLessThanOrEqualTo(BUDGET_MIB);
+        await().atMost(Duration.ofSeconds(60)).pollInterval(Duration.ofMillis(5)).until(() -> {
+            for (var call = held.poll(); call != null; call = held.poll()) call.run();
+            return writes.stream().allMatch(CompletableFuture::isDone);
+        });
+        writes.forEach(CompletableFuture::join);
+    }
+
+    @Test
     void writers_at_a_slow_device_stay_within_the_budget_and_all_get_through() throws Exception {
         server.close();
         var held = new LinkedBlockingQueue<Runnable>();
-        serve(gate, false, held::add);
+        serve(DeviceGate.start(KIT.system(), medium, held::add), false);
         var writes = new ArrayList<FutureTask<Void>>();
         for (int n = 0; n < 14; n++) {
             long at = (long) n << 20;

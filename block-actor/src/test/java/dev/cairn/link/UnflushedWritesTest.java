@@ -2,6 +2,7 @@ package dev.cairn.link;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.block.DeviceOperation.Verify;
 import java.lang.foreign.MemorySegment;
 import java.util.Arrays;
 import java.util.SplittableRandom;
@@ -20,7 +21,7 @@ class UnflushedWritesTest {
     }
 
     private boolean isIntact(long incarnation) {
-        return writes.inDoubt(incarnation, writes.flushBegins()).stream().allMatch(range -> range.equals(UnflushedWrites.range(
+        return writes.inDoubt(incarnation, writes.flushBegins()).stream().allMatch(range -> range.equals(Verify.range(
                 range.getByteOffset(), MemorySegment.ofArray(device).asSlice(range.getByteOffset(), range.getBytes()))));
     }
 

@@ -136,7 +136,9 @@ final class LocalDevices extends NodeDevices implements DeviceSizes, SlotLabels 
     /// Through the gates, so that a device that stalls or fails under the journal shows in the node's conditions.
     JournalDevices forJournal() {
         var server = new DeviceUser(0, 0);
-        return new JournalDevices(role -> (role == DeviceLabel.Role.METADATA ? metadata() : data()).open(server), () -> label().slots().all().size());
+        var deadline = label().slots().isShared() ? JournalDevices.DEADLINE : Duration.ZERO;
+        return new JournalDevices(role -> (role == DeviceLabel.Role.METADATA ? metadata() : data()).open(server, deadline),
+                () -> label().slots().all().size());
     }
 
     // ---- the slots

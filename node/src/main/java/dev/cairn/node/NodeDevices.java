@@ -11,7 +11,6 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 import org.apache.pekko.actor.typed.ActorSystem;
 
 /// The volume's two devices as a node has them: what their label says, the one way to each, and how they are. It opens them
@@ -81,9 +80,7 @@ abstract class NodeDevices implements AutoCloseable {
 
     /// Returns when every call that goes on now has ended.
     final void awaitCalls() {
-        long now = System.nanoTime();
-        while (gates.join().both().stream().anyMatch(gate -> gate.health().oldest().filter(call -> call.sinceNanos() - now < 0).isPresent()))
-            LockSupport.parkNanos(10_000_000);
+        gates.join().both().forEach(gate -> gate.drain(_ -> true).toCompletableFuture().join());
     }
 
     List<Condition> conditions() {

@@ -16,24 +16,18 @@ import java.util.HashMap;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 
 /// Where other nodes come in: a slot's link port, with all that they may ask there.
 public final class SlotDoor implements AutoCloseable {
-    /// Calls of other nodes that go on at the devices at one time.
-    private static final int IO_THREADS = 32;
     private static final Duration ANSWER_WITHIN = Duration.ofSeconds(1), ASK_AGAIN = Duration.ofMillis(200);
     /// While another server is elected there is nobody to ask. After these, the mount opens the device again.
     private static final int QUESTIONS_MAX = 150;
 
     private final LinkServer server;
-    private final ExecutorService io;
 
-    private SlotDoor(LinkServer server, ExecutorService io) {
+    private SlotDoor(LinkServer server) {
         this.server = server;
-        this.io = io;
     }
 
     /// @param metadata the devices that this node serves
@@ -42,22 +36,16 @@ public final class SlotDoor implements AutoCloseable {
     public static SlotDoor open(DeviceLabel label, int slot, ServerAccess access, DeviceGate metadata, DeviceGate data,
             LinkSettings node, Neighbours neighbours, NodeIdentity identity) throws IOException {
         var own = label.slots().slot(slot).orElseThrow();
-        var io = Executors.newFixedThreadPool(IO_THREADS, Thread.ofPlatform().name("cairn-served-", 0).daemon(true).factory());
-        try {
-            var self = DeviceSession.newBuilder().setNodeId(identity.nodeId()).setNodeIncarnation(identity.incarnation()).build();
-            var asker = identity.taking(own);
-            var devices = new DeviceService(metadata, data, Optional.of(self).filter(_ -> label.slots().isShared()),
-                    mount -> admits(access, label.fsid(), mount.toBuilder().setAsker(asker).build(), QUESTIONS_MAX), io, LinkBudget.ofDirectMemory(),
-                    DeviceLabel.Role.DATA.firstUsableBlock() * DeviceLabel.DATA_BLOCK_BYTES);
-            var services = new HashMap<>(node.services());
-            services.put(DeviceService.NUMBER, devices);
-            services.put(ServerService.NUMBER, new ServerService(access.system(), label.fsid(), neighbours));
-            var settings = new LinkSettings(label.fsid(), node.keyring(), services);
-            return new SlotDoor(LinkServer.start(settings, new InetSocketAddress(own.address(), own.linkPort())), io);
-        } catch (IOException | RuntimeException e) {
-            io.shutdown();
-            throw e;
-        }
+        var self = DeviceSession.newBuilder().setNodeId(identity.nodeId()).setNodeIncarnation(identity.incarnation()).build();
+        var asker = identity.taking(own);
+        var devices = new DeviceService(metadata, data, Optional.of(self).filter(_ -> label.slots().isShared()),
+                mount -> admits(access, label.fsid(), mount.toBuilder().setAsker(asker).build(), QUESTIONS_MAX), LinkBudget::ofDirectMemory,
+                DeviceLabel.Role.DATA.firstUsableBlock() * DeviceLabel.DATA_BLOCK_BYTES);
+        var services = new HashMap<>(node.services());
+        services.put(DeviceService.NUMBER, devices);
+        services.put(ServerService.NUMBER, new ServerService(access.system(), label.fsid(), neighbours));
+        var settings = new LinkSettings(label.fsid(), node.keyring(), services);
+        return new SlotDoor(LinkServer.start(settings, new InetSocketAddress(own.address(), own.linkPort())));
     }
 
     private static CompletionStage<Boolean> admits(ServerAccess access, long fsid, FindMount mount, int questions) {
@@ -75,6 +63,5 @@ public final class SlotDoor implements AutoCloseable {
     @Override
     public void close() {
         server.close();
-        io.shutdown();
     }
 }

@@ -2,28 +2,26 @@ package dev.cairn.quorum.server;
 
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceLabel.Role;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.ThreadPoolExecutor;
-import java.util.concurrent.TimeUnit;
+import java.time.Duration;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
 import java.util.function.IntSupplier;
 
 /// The devices as the server's terms on one node use them for the journal, and what those terms must know of each other.
 public final class JournalDevices {
+    /// For each call at a shared device.
+    public static final Duration DEADLINE = Duration.ofSeconds(20);
+
     /// What one term may use.
     record OfTerm(BlockDevice metadata, BlockDevice data) {}
 
     private final Function<Role, BlockDevice> devices;
     private final IntSupplier slotCount;
     private final AtomicLong terms = new AtomicLong();
-    private final ExecutorService thread = new ThreadPoolExecutor(0, 1, 1, TimeUnit.MINUTES, new LinkedBlockingQueue<>(),
-            Thread.ofPlatform().daemon().name("cairn-journal-io").factory());
     private volatile boolean served;
     private volatile boolean failing;
 
-    /// @param devices   may block until the node has opened them
+    /// @param devices   may block until the node has opened them; shared ones have the [#DEADLINE]
     /// @param slotCount of the volume, as the labels have it now
     public JournalDevices(Function<Role, BlockDevice> devices, IntSupplier slotCount) {
         this.devices = devices;
@@ -34,7 +32,7 @@ public final class JournalDevices {
         long term = terms.incrementAndGet();
         failing = false;
         Function<Role, BlockDevice> guarded = lease == AnswerLease.ALWAYS ? devices
-                : devices.andThen(device -> new LeasedDevice(device, lease, () -> terms.get() == term, thread));
+                : devices.andThen(device -> new LeasedDevice(device, lease, () -> terms.get() == term));
         return new OfTerm(guarded.apply(Role.METADATA), guarded.apply(Role.DATA));
     }
 

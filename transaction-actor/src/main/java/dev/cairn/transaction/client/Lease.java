@@ -2,7 +2,8 @@ package dev.cairn.transaction.client;
 
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceException;
-import dev.cairn.block.ForwardingDevice;
+import dev.cairn.block.DeviceLayer;
+import dev.cairn.block.DeviceOperation;
 import java.lang.foreign.MemorySegment;
 import java.util.concurrent.locks.LockSupport;
 
@@ -39,32 +40,20 @@ final class Lease {
         return new Guarded(device);
     }
 
-    private final class Guarded extends ForwardingDevice {
+    private final class Guarded extends DeviceLayer {
         Guarded(BlockDevice device) {
             super(device);
         }
 
         @Override
-        public void read(long byteOffset, MemorySegment into) throws DeviceException {
-            await(device);
-            super.read(byteOffset, into);
+        protected void carryOut(DeviceOperation operation) throws DeviceException {
+            if (operation instanceof DeviceOperation.Read || operation instanceof DeviceOperation.Write) await(device);
+            operation.applyTo(device);
         }
 
         @Override
         public boolean readWithoutWaiting(long byteOffset, MemorySegment into) throws DeviceException {
             return holds() && super.readWithoutWaiting(byteOffset, into);
-        }
-
-        @Override
-        public void readUncached(long byteOffset, MemorySegment into) throws DeviceException {
-            await(device);
-            super.readUncached(byteOffset, into);
-        }
-
-        @Override
-        public void write(long byteOffset, MemorySegment from) throws DeviceException {
-            await(device);
-            super.write(byteOffset, from);
         }
     }
 }

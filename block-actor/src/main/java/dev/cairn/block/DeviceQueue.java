@@ -1,0 +1,200 @@
+package dev.cairn.block;
+
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.LinkedHashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.SequencedSet;
+import java.util.Set;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
+
+/// Decides about the calls at one device: which are refused, which run, which wait, and which are past their deadlines.
+/// The core of [BlockStorage]: no clock, no threads, no I/O.
+///
+/// A call that is past its deadline is *abandoned*: its caller gets an error, and its transfer goes on. Until an abandoned write or
+/// discard has ended, the same user may change nothing, because the late one could land behind a newer one.
+final class DeviceQueue {
+    /// Each running call takes a thread.
+    static final int RUNNING_MAX = 64;
+    /// A waiting call has a blocked thread or a share of a link's budget, so only a fault reaches this bound.
+    static final int WAITING_MAX = 4096;
+
+    /// A call, and the way to its caller. The queue starts it or fails it; it fails a started one only by abandoning it.
+    interface Entry {
+        DeviceCall call();
+
+        long sinceNanos();
+
+        void start();
+
+        void fail(DeviceException why);
+    }
+
+    private record Drain(Set<Entry> left, Runnable then) {}
+
+    private final String name;
+    private final int blockBytes;
+    private final long runningBytesMax;
+    /// Calls start in the order of their arrival, so the first one is the oldest.
+    private final SequencedSet<Entry> running = new LinkedHashSet<>();
+    private final ArrayDeque<Entry> waiting = new ArrayDeque<>();
+    private final Set<Entry> abandoned = new HashSet<>();
+    private final List<Drain> drains = new ArrayList<>();
+    /// By rid or session, the highest epoch that is refused.
+    private final Map<Long, Long> fenced = new HashMap<>();
+    private long runningBytes;
+    private DeviceHealth.Failures failures = DeviceHealth.Failures.NONE;
+
+    /// @param runningBytesMax a larger call runs alone
+    DeviceQueue(String name, int blockBytes, long runningBytesMax) {
+        this.name = name;
+        this.blockBytes = blockBytes;
+        this.runningBytesMax = runningBytesMax;
+    }
+
+    void submit(Entry entry) {
+        var refusal = refusal(entry.call());
+        if (refusal != null) {
+            entry.fail(refusal);
+        } else if (waiting.size() == WAITING_MAX) {
+            entry.fail(new DeviceException("%s: %d calls wait for it already".formatted(name, WAITING_MAX)));
+        } else {
+            waiting.add(entry);
+            startWhatFits();
+        }
+    }
+
+    /// Null if the call is admitted.
+    private DeviceException refusal(DeviceCall call) {
+        if (isFenced(call)) {
+            return new FencedException("%s: mount %016x is fenced (epoch %d)".formatted(name, call.user().rid(), call.user().epoch()));
+        }
+        if (!abandoned.isEmpty() && call.operation().changes()) {
+            for (var late : abandoned) {
+                if (late.call().user().equals(call.user()) && late.call().operation().changes()) {
+                    return new DeadlineException(describe(late) + " is past its deadline, and has not ended yet");
+                }
+            }
+        }
+        return null;
+    }
+
+    private boolean isFenced(DeviceCall call) {
+        return !fenced.isEmpty() && (call.user().epoch() <= fenced.getOrDefault(call.user().rid(), Long.MIN_VALUE)
+                || (call.session() != 0 && fenced.containsKey(call.session())));
+    }
+
+    private void startWhatFits() {
+        while (!waiting.isEmpty() && running.size() < RUNNING_MAX
+                && (runningBytes == 0 || runningBytes + waiting.peek().call().operation().bytes() <= runningBytesMax)) {
+            var entry = waiting.poll();
+            running.add(entry);
+            runningBytes += entry.call().operation().bytes();
+            entry.start();
+        }
+    }
+
+    /// The transfer of a started call has ended.
+    ///
+    /// @param failure null after a success
+    void ended(Entry entry, Throwable failure, long nowNanos) {
+        running.remove(entry);
+        abandoned.remove(entry);
+        runningBytes -= entry.call().operation().bytes();
+        // After a fence or a restart of the serving node the device is sound, and the mount reports what it has lost.
+        if (failure instanceof DeviceException && !(failure instanceof FencedException || failure instanceof WritesLostException)) {
+            failures = new DeviceHealth.Failures(failures.count() + 1, failure.getMessage(), nowNanos);
+        }
+        left(entry);
+        startWhatFits();
+    }
+
+    /// Fails the calls that are past their deadlines.
+    ///
+    /// @return whether another tick is needed
+    boolean tick(long nowNanos) {
+        Predicate<Entry> timed = entry -> !entry.call().deadline().isZero() && !abandoned.contains(entry);
+        for (var entry : calls().filter(timed).toList()) {
+            Duration deadline = entry.call().deadline();
+            if (nowNanos - entry.sinceNanos() >= deadline.toNanos()) {
+                var why = new DeadlineException("%s has had no answer within %d ms".formatted(describe(entry), deadline.toMillis()));
+                if (running.contains(entry)) {
+                    abandoned.add(entry);
+                    entry.fail(why);
+                } else {
+                    drop(entry, why);
+                }
+            }
+        }
+        dropRefused();
+        return calls().anyMatch(timed);
+    }
+
+    /// Refuses the calls of a mount in this and earlier epochs, or those of a session. `then` runs when none of them is left.
+    void fence(long rid, long epoch, Runnable then) {
+        fenced.merge(rid, epoch, Math::max);
+        dropRefused();
+        drain(call -> (call.user().rid() == rid && call.user().epoch() <= epoch) || (rid != 0 && call.session() == rid), then);
+    }
+
+    /// `then` runs when the matching calls that are here now have ended.
+    void drain(Predicate<DeviceCall> which, Runnable then) {
+        var left = new HashSet<>(calls().filter(entry -> which.test(entry.call())).toList());
+        if (left.isEmpty()) {
+            then.run();
+        } else {
+            drains.add(new Drain(left, then));
+        }
+    }
+
+    private void dropRefused() {
+        for (var entry : List.copyOf(waiting)) {
+            var refusal = refusal(entry.call());
+            if (refusal != null) {
+                drop(entry, refusal);
+            }
+        }
+        startWhatFits();
+    }
+
+    private void drop(Entry entry, DeviceException why) {
+        waiting.remove(entry);
+        entry.fail(why);
+        left(entry);
+    }
+
+    private void left(Entry entry) {
+        for (int i = drains.size() - 1; i >= 0; i--) {
+            if (drains.get(i).left.remove(entry) && drains.get(i).left.isEmpty()) {
+                drains.remove(i).then.run();
+            }
+        }
+    }
+
+    private Stream<Entry> calls() {
+        return Stream.concat(running.stream(), waiting.stream());
+    }
+
+    /// The calls that keep a fence from holding.
+    List<Entry> fencedButRunning() {
+        return running.stream().filter(entry -> isFenced(entry.call())).toList();
+    }
+
+    Optional<Entry> oldest() {
+        return running.isEmpty() ? Optional.empty() : Optional.of(running.getFirst());
+    }
+
+    DeviceHealth.Failures failures() {
+        return failures;
+    }
+
+    String describe(Entry entry) {
+        return name + ": " + entry.call().operation().describe(blockBytes);
+    }
+}
