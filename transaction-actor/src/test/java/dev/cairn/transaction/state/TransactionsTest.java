@@ -8,6 +8,7 @@ import dev.cairn.allocator.MountShare;
 import dev.cairn.allocator.SpaceTerms;
 import dev.cairn.allocator.SpaceTerms.Shortage;
 import dev.cairn.block.Extent;
+import dev.cairn.block.Formats;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.proto.InodeGrant;
 import dev.cairn.proto.Manifest;
@@ -296,5 +297,11 @@ class TransactionsTest {
         assertThatThrownBy(() -> attempt.reserveData(900, 0)).isSameAs(NotReady.INSTANCE);
         assertThat(lacking.kind).isEqualTo(Prerequisites.Kind.SPACE);
         attempt.undo();
+    }
+
+    @Test
+    void a_snapshot_tells_the_format_of_its_volume() {
+        transactions.format = Formats.V3;
+        assertThat(attempt.snapshot(transactions.runs(), 1).format()).isEqualTo(Formats.V3);
     }
 }
