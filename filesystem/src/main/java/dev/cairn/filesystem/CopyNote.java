@@ -5,13 +5,21 @@ import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.regex.Pattern;
 
-/// Contents of a file that a tier has, as the attribute `cairn.hide.copy.TIER` says. Its value begins with the two numbers, as text; what
-/// follows is the agent's business.
+/// Contents of a file that a tier has, as the attribute `cairn.hide.copy.TIER` says. This is the only parser of its value, a line of text:
+///
+///     VERSION SIZE OBJECT OFFSET SUM
+///     VERSION SIZE OBJECT OFFSET SUM STORED MAPSUM      with holes, from format 3 on
+///     VERSION SIZE ANYTHING                             of an archive that is no tier
 ///
 /// @param version the data_version of these contents
 public record CopyNote(long version, long size) {
     private static final byte[] PREFIX = "cairn.hide.copy.".getBytes(StandardCharsets.US_ASCII);
-    private static final Pattern VALUE = Pattern.compile("([1-9][0-9]{0,17}) ([0-9]{1,18}) .*", Pattern.DOTALL);
+    private static final Pattern VALUE = Pattern.compile(
+            "([1-9][0-9]{0,17}) ([0-9]{1,18}) (?:(\\S+) ([0-9]{1,18}) (\\S+)(?: ([0-9]{1,18}) (\\S+))?|.*)", Pattern.DOTALL);
+
+    /// @param storedBytes the size without the holes
+    /// @param mapSum      empty without holes
+    public record Location(String object, long offset, String sum, long storedBytes, String mapSum) {}
 
     public static boolean isNamed(byte[] attribute) {
         return attribute.length > PREFIX.length && Arrays.equals(attribute, 0, PREFIX.length, PREFIX, 0, PREFIX.length);
@@ -23,6 +31,17 @@ public record CopyNote(long version, long size) {
         if (!match.matches()) return null;
         var copy = new CopyNote(Long.parseLong(match.group(1)), Long.parseLong(match.group(2)));
         return copy.size <= Sizes.FILE_BYTES_MAX ? copy : null;
+    }
+
+    /// Null when the note is not that of a tier.
+    public static Location location(byte[] value) {
+        var match = VALUE.matcher(new String(value, StandardCharsets.ISO_8859_1));
+        if (of(value) == null || !match.matches() || match.group(3) == null) {
+            return null;
+        }
+        boolean holes = match.group(6) != null;
+        return new Location(match.group(3), Long.parseLong(match.group(4)), match.group(5), Long.parseLong(match.group(holes ? 6 : 2)),
+                holes ? match.group(7) : "");
     }
 
     /// The newest among the notes of a file; null when there is none.

@@ -2,7 +2,6 @@ package dev.cairn.filesystem;
 
 import static dev.cairn.transaction.Errno.EINVAL;
 import static dev.cairn.transaction.Errno.ESTALE;
-import static java.nio.charset.StandardCharsets.ISO_8859_1;
 
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.transaction.Errno;
@@ -15,7 +14,6 @@ import java.security.MessageDigest;
 import java.security.NoSuchAlgorithmException;
 import java.util.Arrays;
 import java.util.HexFormat;
-import java.util.regex.Pattern;
 
 /// The SHA-256 of one version of a file's contents, kept from format 3 on. A write leaves the item alone: its version no longer matches.
 /// It is not an xattr, because recording it must not move ctime or meta_seq. Little-endian:
@@ -29,8 +27,6 @@ public final class Digests {
     private static final int SHA256_AT = 9;
     private static final int BYTES = SHA256_AT + 32;
     private static final long HOLE_BYTES_FREE = 64 << 20;
-    /// A tier's copy of one part and without holes is noted with its plain SHA-256.
-    private static final Pattern WHOLE_COPY = Pattern.compile("\\d+ \\d+ \\S+ \\d+ ([0-9a-f]{64})");
 
     private Digests() {}
 
@@ -56,8 +52,9 @@ public final class Digests {
         if (inode.xattrs == 0) return null;
         for (var note : Xattrs.notes(tx, inode)) {
             if (!CopyNote.isNamed(note.name()) || !new CopyNote(inode.dataVersion, inode.size).equals(CopyNote.of(note.value()))) continue;
-            var match = WHOLE_COPY.matcher(new String(note.value(), ISO_8859_1));
-            if (match.matches()) return HexFormat.of().parseHex(match.group(1));
+            // A tier's copy of one part and without holes is noted with its plain SHA-256.
+            var at = CopyNote.location(note.value());
+            if (at != null && at.mapSum().isEmpty() && at.sum().matches("[0-9a-f]{64}")) return HexFormat.of().parseHex(at.sum());
         }
         return null;
     }

@@ -55,7 +55,7 @@ class LastCopyTest {
         volume.run("dd if=f bs=1M skip=8 iflag=direct of=/dev/null").orFail();
         var key = volume.agent.copyOf("f").object();
         var kept = bucket.objects.remove(key);
-        var errors = volume.run("for round in 1 2 3 4; do for i in 1 2 3 4; do get f 2>&1 | cat & done; wait; done").orFail().out();
+        var errors = volume.run("for round in 1 2 3 4; do for i in 1 2 3 4; do echo $(get f 2>&1) & done; wait; done").orFail().out();
         assertThat(errors.lines()).hasSize(16).allMatch(line -> line.contains("Input/output error"));
         assertThat(volume.agent.knowsOfDamage()).isTrue();
         volume.agent.release();
@@ -80,7 +80,7 @@ class LastCopyTest {
         // What is left of the pack moves, and the catalogue has to know.
         archive("for i in $(seq 8); do echo $i > $i; done");
         try (var drill = new TieredVolume(directory, 2, bucket)) {
-            assertThatThrownBy(() -> drill.agent.dir.forget(bucket, "1", false)).hasMessageContaining("--force");
+            assertThatThrownBy(() -> drill.agent.forget("1", false)).hasMessageContaining("--force");
             drill.restore(volume);
             drill.change("echo test > f; rm 1");
             volume.change("echo new > g");
@@ -92,9 +92,9 @@ class LastCopyTest {
             }
             drill.isComplete();
             assertThat(volume.agent.dir.sharedWith()).containsExactly("2");
-            assertThatThrownBy(() -> drill.agent.dir.forget(bucket, "1", false)).hasMessageContaining("after the restore");
+            assertThatThrownBy(() -> drill.agent.forget("1", false)).hasMessageContaining("after the restore");
         }
-        volume.agent.dir.forget(bucket, "2", false);
+        volume.agent.forget("2", false);
         volume.archive();
         var needed = new TreeSet<String>();
         for (var name : volume.names()) needed.addAll(volume.agent.copyOf(name).keys());

@@ -1,8 +1,8 @@
 package dev.cairn.it;
 
-import dev.cairn.tier.Agent;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.TierDirectory;
+import dev.cairn.tier.agent.Agent;
 import dev.cairn.tier.store.Bucket;
 import dev.cairn.tier.store.S3Store;
 import java.io.IOException;

@@ -68,7 +68,7 @@ class TierHistoryTest {
             var gone = living.remove((int) (seed % 2));
             gone.isComplete();
             var survivor = living.getFirst();
-            survivor.agent.dir.forget(bucket, gone.agent.id(), true);
+            survivor.agent.forget(gone.agent.id(), true);
             play(STEPS / 2);
             // Reading ahead and deleting files go on in the background.
             Awaitility.await().pollInSameThread().atMost(Duration.ofMinutes(1)).untilAsserted(() -> {

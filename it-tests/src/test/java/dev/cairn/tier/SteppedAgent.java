@@ -1,32 +1,43 @@
 package dev.cairn.tier;
 
 import dev.cairn.linux.Libc;
-import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.StatMoreReply;
+import dev.cairn.proto.TakeWaits;
+import dev.cairn.tier.agent.Actors;
+import dev.cairn.tier.copy.Copier;
+import dev.cairn.tier.reclaim.BucketSweep;
+import dev.cairn.tier.reclaim.Expiry;
+import dev.cairn.tier.reclaim.Releaser;
+import dev.cairn.tier.restore.TreeWriter;
+import dev.cairn.tier.stage.Fetcher;
+import dev.cairn.tier.stage.StageCore;
 import dev.cairn.tier.store.Bucket;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.ObjectStore;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.security.SecureRandom;
 import java.time.Duration;
 import java.time.Instant;
+import java.time.InstantSource;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
-import org.awaitility.Awaitility;
 
 /// An agent whose tasks a test runs one step at a time. Only staging runs by itself, until the mount is gone.
 public final class SteppedAgent implements AutoCloseable {
     private static final Policy.Copying ALL = new Policy.Copying(Duration.ZERO, List.of(), List.of(), 0, Long.MAX_VALUE, Set.of());
 
+    private static final Policy.Releasing NEVER = new Policy.Releasing(null, 0);
+
     public final TierDirectory dir;
     private final MountedVolume volume;
     private final Tier tier;
     private final ObjectStore store;
-    private final AgentStatus status = new AgentStatus();
-    private final List<Thread> threads = new ArrayList<>();
-    private Instant now = Instant.now();
+    private final TierContext context;
+    private final List<Actors> staging = new ArrayList<>();
+    private volatile Duration ahead = Duration.ZERO;
 
     /// Makes the tier if it is missing. Nothing connects to the bucket that its policy names.
     public SteppedAgent(Path mount, String name, ObjectStore store) throws IOException {
@@ -35,44 +46,37 @@ public final class SteppedAgent implements AutoCloseable {
         if (!dir.exists()) dir.make(Bucket.of("s3://memory", "http://127.0.0.1:0", "us-east-1", "", ""));
         tier = dir.tier();
         volume = MountedVolume.of(mount);
-    }
-
-    private interface Loop {
-        void run() throws IOException, InterruptedException;
+        context = TierContext.of(volume, tier, store, InstantSource.system(), new SecureRandom());
     }
 
     public SteppedAgent serveReaders() throws IOException {
-        var report = AgentReport.newBuilder().setTier(tier.name()).build();
-        var stager = new Stager(volume, dir.path(), tier, store, 8, () -> true, status, () -> report);
-        stager.tell();
-        for (var loop : List.<Loop>of(stager::takeWaits, () -> stager.bringParts(false), () -> stager.bringParts(true))) {
-            threads.add(Thread.ofPlatform().daemon().start(() -> {
-                try {
-                    loop.run();
-                } catch (IOException | InterruptedException ended) {
-                    // With the mount.
-                }
-            }));
-        }
+        long agent = new SecureRandom().nextLong() | 1;
+        volume.takeWaits(TakeWaits.newBuilder().setAgent(agent).setReport(context.status().report(tier, store)).build());
+        var fetcher = new Fetcher(context, agent, () -> NEVER, () -> {});
+        staging.add(new Actors());
+        staging.getLast().spawn("stage", new StageCore(2, 8), fetcher);
+        staging.getLast().failure().whenComplete((_, _) -> fetcher.close());
         return this;
     }
 
+    /// Postponed work is due by a clock that is ahead.
     private Batches batches() throws IOException {
-        return new Batches(volume, dir.path(), () -> now);
+        return new Batches(volume, context.state(), () -> Instant.now().plus(ahead), new SecureRandom());
     }
 
     /// Works on one batch as a new process would, and returns whether there was one.
     public boolean copyBatch() throws IOException {
         var batches = batches();
         try (var batch = batches.next(Duration.ZERO, ALL.fingerprint())) {
-            if (batch != null) new Copier(volume, tier, store, batches, status).work(batch, ALL, () -> {});
+            if (batch != null) new Copier(context).work(batch, ALL, () -> {});
             return batch != null;
         }
     }
 
     /// Does all batches, with those that were postponed before.
     public void copy() throws IOException {
-        now = now.plus(Duration.ofHours(1));
+        ahead = ahead.plusHours(1);
+        new Copier(context).queueDamaged();
         for (int i = 0; i < 200; i++) if (!copyBatch()) return;
         throw new AssertionError("copying does not end");
     }
@@ -80,25 +84,29 @@ public final class SteppedAgent implements AutoCloseable {
     public void release() throws IOException {
         // A file that was used since it was listed only moves in the list at first.
         for (int i = 0; i < 3; i++) {
-            new Releaser(volume, dir.path(), tier, store, batches(), status).round(new Policy.Releasing(null, 0), Long.MAX_VALUE);
+            new Releaser(context).round(NEVER, Long.MAX_VALUE);
         }
     }
 
     /// One round of the releaser that wants so many bytes free.
     public void releaseUntilFree(long bytes) throws IOException {
-        new Releaser(volume, dir.path(), tier, store, batches(), status).round(new Policy.Releasing(null, 0), bytes);
+        new Releaser(context).round(NEVER, bytes);
     }
 
     public String trouble() {
-        return status.trouble();
+        return context.status().report(tier, store).getTrouble();
     }
 
     public void expire() throws IOException {
-        new Expiry(volume, tier, batches()).round(Duration.ofMinutes(-1));
+        new Expiry(context).round(Duration.ofMinutes(-1));
     }
 
     public void findLeftovers() throws IOException {
-        new BucketSweep(volume, dir, tier, store, batches()).look(Instant.MAX);
+        new BucketSweep(context).look(Instant.MAX);
+    }
+
+    public void forget(String other, boolean force) throws IOException {
+        new BucketSweep(context).forget(other, force);
     }
 
     public String id() throws IOException {
@@ -114,31 +122,30 @@ public final class SteppedAgent implements AutoCloseable {
     }
 
     public StatMoreReply stat(String name) throws IOException {
-        return volume.look(Libc.stat(volume.root.resolve(name).toString()).stat().inode());
+        return volume.stat(Libc.stat(volume.root.resolve(name).toString()).stat().inode());
     }
 
     public TierCopy copyOf(String name) throws IOException {
-        return tier.copy(stat(name));
+        return tier.copy(TierFile.of(stat(name)));
     }
 
     public int extents(String name) throws IOException {
-        return volume.extents(stat(name).getIno(), 0, Long.MAX_VALUE).size();
+        return volume.extents(stat(name).getIno(), 0, Long.MAX_VALUE, false).size();
     }
 
     public boolean knowsOfDamage() throws IOException {
-        return volume.has(tier.damaged());
+        return volume.having(tier.damaged(), _ -> false);
     }
 
     /// The staging threads end soon, and close their staging files.
     public void stopStaging() {
-        threads.forEach(Thread::interrupt);
+        staging.forEach(Actors::close);
     }
 
     /// After the mount has ended.
     @Override
     public void close() {
         stopStaging();
-        Awaitility.await().pollDelay(Duration.ZERO).atMost(Duration.ofMinutes(1)).until(() -> threads.stream().noneMatch(Thread::isAlive));
         volume.close();
     }
 }

@@ -1,29 +1,26 @@
 package dev.cairn.tier;
 
-import dev.cairn.linux.Libc;
-import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.BatchLine;
 import dev.cairn.proto.ListChanges;
 import dev.cairn.proto.ListChangesReply;
 import dev.cairn.proto.ListChangesReply.Row;
 import dev.cairn.proto.SharedOut;
+import dev.cairn.proto.WriteNotes;
 import dev.cairn.text.Json;
 import dev.cairn.text.Reason;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
-import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
-import java.security.SecureRandom;
 import java.time.Duration;
 import java.time.InstantSource;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.LinkedHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.random.RandomGenerator;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -34,109 +31,103 @@ import org.slf4j.LoggerFactory;
 ///
 /// A batch is there before `place` says that its changes have been shared out. History that goes wrong otherwise: an agent moves `place`, is
 /// killed, and nobody ever hears of these files again.
-final class Batches {
+public final class Batches {
     private static final Logger LOG = LoggerFactory.getLogger(Batches.class);
     /// Rows that are cut at once, about.
-    static final int ROWS = 2000;
+    public static final int ROWS = 2000;
     /// A longer path is left out of its line, and looked up when it is needed.
     private static final int PATH_BYTES_MAX = 8192;
     private static final String OWN_FILES = ".cairn/";
     private static final Duration AGAIN_AFTER = Duration.ofMinutes(10);
-    private static final SecureRandom RANDOM = new SecureRandom();
+    static final String PLACE = "place";
+    private static final String DIR = "batches";
 
-    private final MountedVolume volume;
-    private final Path place, dir;
+    /// There was nothing to cut behind `seen`, and that holds while nothing newer than this manifest is committed.
+    private record Quiet(long manifest, SharedOut seen) {}
+
+    private final Volume volume;
+    private final TierState state;
     private final InstantSource clock;
-    /// While nothing has been committed since, there is nothing to cut.
-    private long nothingSince;
-    private SharedOut seen = SharedOut.getDefaultInstance();
+    private final RandomGenerator random;
+    private volatile Quiet quiet;
 
-    Batches(MountedVolume volume, Path tier) throws IOException {
-        this(volume, tier, InstantSource.system());
-    }
-
-    /// @param clock says when postponed work is due
-    Batches(MountedVolume volume, Path tier, InstantSource clock) throws IOException {
-        this.clock = clock;
+    Batches(Volume volume, TierState state, InstantSource clock, RandomGenerator random) throws IOException {
         this.volume = volume;
-        place = tier.resolve("place");
-        dir = tier.resolve("batches");
-        Files.createDirectories(dir);
-        new StateFile(place).create();
+        this.state = state;
+        this.clock = clock;
+        this.random = random;
+        state.create(PLACE);
     }
 
     /// One that this agent works on.
-    final class Batch implements AutoCloseable {
-        final long nr;
-        final List<BatchLine> lines;
-        private final Path file;
-        private final Flock lock;
-        /// Its inode: who notes a copy says that it has to be there still.
-        final long ino;
+    public final class Batch implements AutoCloseable {
+        public final long nr;
+        public final List<BatchLine> lines;
+        private final TierState.Lock lock;
+        /// Objects that perhaps nobody refers to: what a killed agent has left, and what this one stores or replaces.
+        public final Set<String> loose = new LinkedHashSet<>();
         /// What has changed, by inode.
-        final Map<Long, Row> changes = new LinkedHashMap<>();
-        /// By inode, objects that the bucket has lost.
-        final Map<Long, String> missing = new LinkedHashMap<>();
+        public final Map<Long, Row> changes = new LinkedHashMap<>();
         private final Set<Long> filesLater = new TreeSet<>();
         private final Set<String> objectsLater = new TreeSet<>();
 
-        private Batch(Path file, Flock lock, List<BatchLine> lines) {
-            this.file = file;
+        private Batch(long nr, TierState.Lock lock) throws IOException {
+            this.nr = nr;
             this.lock = lock;
-            this.lines = lines;
-            nr = Long.parseLong(file.getFileName().toString());
-            ino = Libc.stat(lock.fd()).stat().inode();
+            lines = lines(state, nr);
             lines.forEach(this::learn);
         }
 
         private void learn(BatchLine line) {
             if (line.hasChange()) changes.put(line.getChange().getIno(), line.getChange());
             if (line.getDeleted() != 0) changes.putIfAbsent(line.getDeleted(), changed(line.getDeleted()).getChange());
-            if (line.getReplace()) missing.put(line.getChange().getIno(), line.getLoose());
+            if (!line.getLoose().isEmpty()) loose.add(line.getLoose());
         }
 
         /// The line that hands a file to another batch.
-        BatchLine line(long ino) {
-            return BatchLine.newBuilder().setChange(changes.get(ino)).setReplace(missing.containsKey(ino)).setLoose(missing.getOrDefault(ino, "")).build();
+        public BatchLine line(long ino) {
+            return BatchLine.newBuilder().setChange(changes.get(ino)).build();
         }
 
-        List<String> loose() {
-            return lines.stream().map(BatchLine::getLoose).filter(object -> !object.isEmpty()).toList();
+        /// Writes notes only while this batch exists: an agent that was taken for dead must not name an object that has been deleted since.
+        public boolean note(long ino, WriteNotes notes) throws IOException {
+            return volume.note(ino, notes.toBuilder().setWhileExists(lock.ino()).build());
         }
 
         /// A part of a key that no other object ever has: another agent may have taken the batch over, while this one was taken for dead.
-        String newId() {
-            return nr + "." + RANDOM.nextLong(1L << 53);
+        public String newId() {
+            return nr + "." + random.nextLong(1L << 53);
         }
 
         /// Durable when it returns. From then on these objects are found, whoever is killed when.
-        void writeDown(Collection<String> loose) throws IOException {
-            append(loose.stream().map(object -> BatchLine.newBuilder().setLoose(object).build()).toList());
+        public void writeDown(Collection<String> objects) throws IOException {
+            var fresh = objects.stream().distinct().filter(object -> !loose.contains(object)).toList();
+            if (!fresh.isEmpty()) append(fresh.stream().map(object -> BatchLine.newBuilder().setLoose(object).build()).toList());
         }
 
-        void append(List<BatchLine> more) throws IOException {
-            new StateFile(file).append(text(more), volume.hasFormat3());
+        public void append(List<BatchLine> more) throws IOException {
+            state.append(name(nr), text(more));
             more.forEach(this::learn);
         }
 
         /// A file that does not work is tried again later, so that it does not hold up the others.
         ///
         /// @throws IOException when the mount is gone, and nothing works
-        void putOff(long ino, IOException why) throws IOException {
-            volume.look(MountedVolume.ROOT);
+        public void putOff(long ino, IOException why) throws IOException {
+            volume.file(Volume.ROOT);
             if (filesLater.add(ino)) LOG.warn("inode {} ({}) is copied later: {}", ino, changes.get(ino).getPath().toStringUtf8(), Reason.of(why));
         }
 
         /// Nobody can say yet whether a file refers to this object.
-        void putOff(String object) {
+        public void putOff(String object) {
             objectsLater.add(object);
         }
 
-        void done() throws IOException {
+        public void done() throws IOException {
             var later = BatchLine.newBuilder().setNotBefore(clock.millis() / 1000 + AGAIN_AFTER.toSeconds()).build();
             add(filesLater.stream().map(ino -> later.toBuilder().mergeFrom(line(ino)).build()).toList());
             add(objectsLater.stream().map(object -> later.toBuilder().setLoose(object).build()).toList());
-            Files.delete(file);
+            state.delete(name(nr));
         }
 
         @Override
@@ -145,7 +136,33 @@ final class Batches {
         }
     }
 
-    static BatchLine changed(long ino) {
+    /// Collects lines, and makes a batch of every thousand.
+    public final class Queue {
+        private final List<BatchLine> lines = new ArrayList<>();
+
+        /// Returns true, so that a walk goes on.
+        public boolean add(BatchLine line) throws IOException {
+            lines.add(line);
+            if (lines.size() == 1000) flush();
+            return true;
+        }
+
+        public void flush() throws IOException {
+            Batches.this.add(lines);
+            lines.clear();
+        }
+    }
+
+    /// The name that a change has told, or the present one: a batch leaves out very long paths.
+    public static Volume.Name name(Volume volume, Row change) throws IOException {
+        return change.getDir() == 0 ? volume.name(change.getIno(), true) : new Volume.Name(change.getDir(), change.getPath().toStringUtf8());
+    }
+
+    private static String name(long nr) {
+        return DIR + "/" + nr;
+    }
+
+    public static BatchLine changed(long ino) {
         return BatchLine.newBuilder().setChange(Row.newBuilder().setIno(ino)).build();
     }
 
@@ -154,43 +171,38 @@ final class Batches {
     }
 
     /// None when the batch is done.
-    static List<BatchLine> lines(Path dir, long nr) throws IOException {
-        var file = dir.resolve(Long.toString(nr));
+    static List<BatchLine> lines(TierState state, long nr) throws IOException {
         try {
-            return lines(file);
+            var lines = new ArrayList<BatchLine>();
+            for (var line : state.lines(name(nr))) lines.add(Json.read(line, BatchLine.newBuilder()).build());
+            return lines;
         } catch (IOException e) {
-            if (Files.notExists(file)) return List.of();
+            if (!exists(state, nr)) return List.of();
             throw e;
         }
     }
 
-    private static List<BatchLine> lines(Path file) throws IOException {
-        var lines = new ArrayList<BatchLine>();
-        for (var line : new StateFile(file).lines()) lines.add(Json.read(line, BatchLine.newBuilder()).build());
-        return lines;
-    }
-
     /// Objects that a batch is replacing. The catalogue in the bucket may still need them, even if no file does.
-    Set<String> beingReplaced() throws IOException {
+    public Set<String> beingReplaced() throws IOException {
         var objects = new TreeSet<String>();
-        for (long nr : numbers(dir)) {
-            var lines = lines(dir, nr);
+        for (long nr : numbers(state)) {
+            var lines = lines(state, nr);
             if (lines.stream().anyMatch(BatchLine::hasChange) && !lines.getLast().getCatalogued()) lines.forEach(line -> objects.add(line.getLoose()));
         }
         return objects;
     }
 
-    interface RowSink {
+    public interface RowSink {
         void row(Row change) throws IOException;
     }
 
     /// Every change that agents have not finished, in a batch or not yet. Rows may repeat. It takes no lock and writes nothing.
-    static void unfinished(MountedVolume volume, Path tier, String copying, RowSink sink) throws IOException {
+    public static void unfinished(Volume volume, TierState state, String copying, RowSink sink) throws IOException {
         var start = SharedOut.newBuilder().setFrom(1).build();
-        var at = Files.exists(tier.resolve("place")) ? read(tier.resolve("place")) : start;
+        var at = read(state, 0);
         if (!at.getCopying().equals(copying)) at = start;
-        for (long nr : numbers(tier.resolve("batches")))
-            for (var line : lines(tier.resolve("batches"), nr)) if (line.hasChange()) sink.row(line.getChange());
+        for (long nr : numbers(state))
+            for (var line : lines(state, nr)) if (line.hasChange()) sink.row(line.getChange());
         while (true) {
             var reply = changes(volume, at, 0);
             for (var row : reply.getRowsList()) if (!isOwn(row)) sink.row(row);
@@ -200,89 +212,106 @@ final class Batches {
     }
 
     /// Whether a batch is being worked on, or waits for that.
-    boolean exists(long nr) {
-        return !Files.notExists(dir.resolve(Long.toString(nr)));
+    public static boolean exists(TierState state, long nr) {
+        return state.exists(name(nr));
     }
 
-    static List<Long> numbers(Path dir) throws IOException {
-        if (!Files.isDirectory(dir)) return List.of();
-        try (var files = Files.list(dir)) {
-            return files.map(file -> file.getFileName().toString()).filter(name -> name.matches("[0-9]+")).map(Long::valueOf).sorted().toList();
-        }
+    public boolean isEmpty() throws IOException {
+        return numbers(state).isEmpty();
+    }
+
+    /// How many batches have changed files.
+    public static int withChanges(TierState state) throws IOException {
+        int count = 0;
+        for (long nr : numbers(state)) if (lines(state, nr).stream().anyMatch(BatchLine::hasChange)) count++;
+        return count;
+    }
+
+    /// No batch of this tier has a lower number.
+    public long firstNumber() throws IOException {
+        return state.createdSeconds(PLACE);
+    }
+
+    private static List<Long> numbers(TierState state) throws IOException {
+        return state.list(DIR).stream().filter(name -> name.matches("[0-9]{1,18}")).map(Long::valueOf).sorted().toList();
     }
 
     /// Null when there is nothing that can be done now.
     ///
     /// @param copying says which files are copied: when that has changed, all of them are looked at again
-    synchronized Batch next(Duration quietFor, String copying) throws IOException {
-        for (long nr : numbers(dir)) {
-            var batch = take(dir.resolve(Long.toString(nr)));
-            if (batch == null) continue;
-            if (batch.lines.stream().allMatch(line -> line.getNotBefore() <= clock.millis() / 1000)) return batch;
-            batch.close();
-        }
-        return cut(quietFor, copying);
+    public Batch next(Duration quietFor, String copying) throws IOException {
+        IOException unreadable = null;
+        for (long nr : numbers(state))
+            try {
+                var batch = take(nr);
+                if (batch != null) return batch;
+            } catch (IOException e) {
+                // One batch that cannot be read holds up no other.
+                unreadable = new IOException("cannot read the tier's file " + name(nr) + ": " + Reason.of(e), e);
+            }
+        var batch = cut(quietFor, copying);
+        if (batch == null && unreadable != null) throw unreadable;
+        return batch;
     }
 
-    private Batch take(Path file) throws IOException {
+    /// Null when another agent has the batch, or when it is done or not due.
+    private Batch take(long nr) throws IOException {
+        TierState.Lock lock = null;
         try {
-            var lock = Flock.takeIfFree(file);
-            return lock == null ? null : read(file, lock);
+            lock = state.lock(name(nr), false);
+            var batch = lock == null ? null : new Batch(nr, lock);
+            if (batch == null || !exists(state, nr) || batch.lines.stream().anyMatch(line -> line.getNotBefore() > clock.millis() / 1000)) return null;
+            lock = null;
+            return batch;
         } catch (NoSuchFileException doneMeanwhile) {
             return null;
-        }
-    }
-
-    private Batch read(Path file, Flock lock) throws IOException {
-        try {
-            return new Batch(file, lock, lines(file));
-        } catch (IOException | RuntimeException e) {
-            lock.close();
-            throw e;
+        } finally {
+            if (lock != null) lock.close();
         }
     }
 
     /// More work, for whoever has time.
-    void add(List<BatchLine> lines) throws IOException {
+    public void add(List<BatchLine> lines) throws IOException {
         if (lines.isEmpty()) return;
-        try (var _ = Flock.take(place)) {
-            var now = read(place);
-            write(now.toBuilder().setNextBatch(create(now, lines) + 1).build());
+        try (var _ = state.lock(PLACE, true)) {
+            create(read(state, clock.millis() / 1000), lines);
         }
     }
 
-    private long create(SharedOut now, List<BatchLine> lines) throws IOException {
-        long nr = now.getNextBatch();
+    /// Makes a batch, and then writes `place`.
+    private long create(SharedOut place, List<BatchLine> lines) throws IOException {
+        long nr = place.getNextBatch();
         // Of an agent that was killed before it said so.
-        while (exists(nr)) nr++;
-        var fresh = dir.resolve("new");
-        Files.deleteIfExists(fresh);
-        new StateFile(fresh).create().append(text(lines), volume.hasFormat3());
-        Files.move(fresh, dir.resolve(Long.toString(nr)), StandardCopyOption.ATOMIC_MOVE);
+        while (exists(state, nr)) nr++;
+        var fresh = DIR + "/new";
+        state.delete(fresh);
+        state.create(fresh);
+        state.append(fresh, text(lines));
+        state.rename(fresh, name(nr));
+        state.replace(PLACE, Json.line(place.toBuilder().setNextBatch(nr + 1).build()));
         return nr;
     }
 
     // ---- cutting
 
     private Batch cut(Duration quietFor, String copying) throws IOException {
-        if (nothingSince != 0 && changes(volume, seen, nothingSince).getManifest() == nothingSince) return null;
-        try (var _ = Flock.take(place)) {
-            var now = read(place);
+        var known = quiet;
+        if (known != null && known.seen.getCopying().equals(copying) && changes(volume, known.seen, known.manifest).getManifest() == known.manifest) return null;
+        try (var _ = state.lock(PLACE, true)) {
+            var now = read(state, clock.millis() / 1000);
             if (!now.getCopying().equals(copying)) now = SharedOut.newBuilder().setFrom(1).setNextBatch(now.getNextBatch()).setCopying(copying).build();
             var rows = new ArrayList<BatchLine>();
             var next = collect(now, quietFor, rows);
             if (rows.isEmpty()) return null;
-            nothingSince = 0;
-            long nr = create(next, rows);
-            write(next.toBuilder().setNextBatch(nr + 1).build());
-            return take(dir.resolve(Long.toString(nr)));
+            quiet = null;
+            return take(create(next, rows));
         }
     }
 
-    private static ListChangesReply changes(MountedVolume volume, SharedOut from, long manifest) throws IOException {
+    private static ListChangesReply changes(Volume volume, SharedOut from, long manifest) throws IOException {
         var question = ListChanges.newBuilder().setSince(from.getSince()).setFrom(from.getFrom()).setManifest(manifest);
         if (from.hasAt()) question.setAt(from.getAt());
-        return volume.get(AdminRequest.newBuilder().setListChanges(question)).getListChanges();
+        return volume.changes(question.build());
     }
 
     /// @return what has been shared out with these rows
@@ -304,10 +333,7 @@ final class Batches {
             }
             if (!reply.hasMore()) {
                 at = at.toBuilder().setSince(reply.getNextSince()).setFrom(reply.getNextFrom()).clearAt().build();
-                if (rows.isEmpty()) {
-                    nothingSince = manifest;
-                    seen = at;
-                }
+                if (rows.isEmpty()) quiet = new Quiet(manifest, at);
                 return at;
             }
             at = at.toBuilder().setAt(reply.getMore()).build();
@@ -322,21 +348,17 @@ final class Batches {
     /// Changes come in their order: the first that is young ends the batch. Files that are written all the time stand behind it.
     private boolean isYoung(Row row, Duration quietFor) throws IOException {
         if (quietFor.isZero()) return false;
-        var file = volume.look(row.getIno());
+        var file = volume.file(row.getIno());
         // A time to come is that of a clock which was wrong: nothing waits for it.
-        return file != null && Math.abs(System.currentTimeMillis() / 1000 - file.getCtimeSec()) < quietFor.toSeconds();
+        return file != null && Math.abs(clock.millis() / 1000 - file.changedSeconds()) < quietFor.toSeconds();
     }
 
     // ---- place
 
     /// Numbers of batches are in the keys of objects. The bucket may have those of a volume that this one has been rebuilt from: numbers begin
     /// behind them.
-    private static SharedOut read(Path place) throws IOException {
-        var text = new StateFile(place).line();
-        return text.isEmpty() ? SharedOut.newBuilder().setFrom(1).setNextBatch(System.currentTimeMillis() / 1000).build() : Json.read(text, SharedOut.newBuilder()).build();
-    }
-
-    private void write(SharedOut now) throws IOException {
-        new StateFile(place).replace(Json.line(now), volume.hasFormat3());
+    private static SharedOut read(TierState state, long nowSeconds) throws IOException {
+        var text = state.line(PLACE);
+        return text.isEmpty() ? SharedOut.newBuilder().setFrom(1).setNextBatch(nowSeconds).build() : Json.read(text, SharedOut.newBuilder()).build();
     }
 }

@@ -71,26 +71,29 @@ public final class BucketUsers {
         put(own, HEAD + origin);
     }
 
-    void registerOnce() throws IOException {
-        if (!registered) {
-            register();
+    /// Says that this volume is alive. Unless `again` is set, only the first call asks the store.
+    public void register(boolean again) throws IOException {
+        if (registered && !again) {
+            return;
         }
-    }
-
-    /// Says that this volume is alive.
-    synchronized void register() throws IOException {
         if (!markers(false).containsKey(own)) {
             put(own, HEAD + "-");
         }
         if (forgotten().contains(own)) {
             LOG.error("this volume was declared gone in {}: another volume may have deleted its copies since", store);
-            store.delete(List.of(PREFIX + own + GONE));
+            // Credentials may be unable to delete. A marker that is newer than the declaration overrides it, too.
+            put(own, HEAD + "-");
+            try {
+                store.delete(List.of(PREFIX + own + GONE));
+            } catch (StoreException e) {
+                LOG.warn("the declaration stays: {}", e.getMessage());
+            }
         }
         registered = true;
     }
 
     /// Records that another volume is gone. Without `force` it refuses what looks like a mistake.
-    void forget(String volume, boolean force) throws IOException {
+    public void forget(String volume, boolean force) throws IOException {
         var others = others();
         if (!others.containsKey(volume)) {
             if (!volume.equals(own) && forgotten().contains(volume)) {

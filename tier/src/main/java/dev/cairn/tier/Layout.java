@@ -16,20 +16,20 @@ import java.util.stream.LongStream;
 ///
 ///     cairn-map 1
 ///     OFFSET LENGTH        one line for each data range, ascending
-final class Layout {
+public final class Layout {
     /// Bounds an agent's memory: further holes are stored as zeros.
-    static final int RANGES_MAX = 200_000;
+    public static final int RANGES_MAX = 200_000;
     static final int TEXT_BYTES_MAX = 40 * RANGES_MAX;
     private static final String HEAD = "cairn-map 1";
     private static final long PART = PartSums.PART_BYTES;
 
-    final Ranges data;
+    public final Ranges data;
     private final TreeMap<Long, Range> byStoredOffset = new TreeMap<>();
     private final TreeMap<Long, Long> storedOffsets = new TreeMap<>();
     /// Where each piece begins in the object, and where the last one ends.
     private final long[] cuts;
 
-    Layout(Ranges data) {
+    public Layout(Ranges data) {
         this.data = data;
         var starts = LongStream.builder();
         long stored = 0;
@@ -51,12 +51,12 @@ final class Layout {
         cuts = starts.add(stored).build().toArray();
     }
 
-    static Layout dense(long size) {
+    public static Layout dense(long size) {
         return new Layout(new Ranges().add(0, size));
     }
 
     /// Throws IllegalArgumentException unless the text describes a file of this size.
-    static Layout parse(byte[] text, long size) {
+    public static Layout parse(byte[] text, long size) {
         var lines = new String(text, StandardCharsets.US_ASCII).lines().toList();
         if (lines.isEmpty() || !lines.getFirst().equals(HEAD)) {
             throw new IllegalArgumentException("it does not begin with '" + HEAD + "'");
@@ -72,17 +72,17 @@ final class Layout {
         return new Layout(data);
     }
 
-    byte[] text() {
+    public byte[] text() {
         var text = new StringBuilder(HEAD).append('\n');
         data.forEach(range -> text.append(range.from()).append(' ').append(range.bytes()).append('\n'));
         return text.toString().getBytes(StandardCharsets.US_ASCII);
     }
 
-    static String besides(String object) {
+    public static String besides(String object) {
         return object + ".map";
     }
 
-    long storedBytes() {
+    public long storedBytes() {
         return cuts[pieces()];
     }
 
@@ -100,13 +100,13 @@ final class Layout {
     }
 
     /// How many bytes of data lie before this offset of the file.
-    long storedOffset(long offset) {
+    public long storedOffset(long offset) {
         var start = storedOffsets.floorEntry(offset);
         return start == null ? 0 : start.getValue() + Math.min(offset - start.getKey(), byStoredOffset.get(start.getValue()).bytes());
     }
 
     /// The ranges of the file that a stretch of the object holds.
-    Ranges rangesAt(long storedOffset, long bytes) {
+    public Ranges rangesAt(long storedOffset, long bytes) {
         return bytes == 0 ? new Ranges() : data.within(fileOffset(storedOffset), fileOffset(storedOffset + bytes - 1) + 1);
     }
 

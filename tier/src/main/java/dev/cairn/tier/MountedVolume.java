@@ -1,31 +1,42 @@
 package dev.cairn.tier;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.fuse.admin.AdminIoctl;
+import dev.cairn.fuse.admin.FullVolume;
 import dev.cairn.fuse.admin.Pages;
+import dev.cairn.fuse.admin.StagingFile;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.CatalogueInode;
+import dev.cairn.proto.FailWaits;
 import dev.cairn.proto.ForgetDeleted;
 import dev.cairn.proto.GetSnapshots;
 import dev.cairn.proto.GetTotals;
 import dev.cairn.proto.InoPath;
 import dev.cairn.proto.InodeIndex;
+import dev.cairn.proto.ListChanges;
+import dev.cairn.proto.ListChangesReply;
 import dev.cairn.proto.ListDeleted;
 import dev.cairn.proto.ListDeletedReply;
+import dev.cairn.proto.ListWaits;
 import dev.cairn.proto.MapExtents;
-import dev.cairn.proto.Note;
+import dev.cairn.proto.Release;
 import dev.cairn.proto.SearchXattrs;
 import dev.cairn.proto.SnapshotList;
+import dev.cairn.proto.Space;
 import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatMoreReply;
 import dev.cairn.proto.StatVolume;
 import dev.cairn.proto.StatVolumeReply;
+import dev.cairn.proto.TakeWaits;
 import dev.cairn.proto.TotalCounts;
+import dev.cairn.proto.WaitsTaken;
 import dev.cairn.proto.WalkInodes;
 import dev.cairn.proto.WalkXattrIndex;
 import dev.cairn.proto.WriteNotes;
@@ -33,28 +44,30 @@ import dev.cairn.proto.XattrPosition;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Total;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 
-/// A mounted volume as an agent uses it. Files are called by their inode numbers, whatever their names are meanwhile.
-final class MountedVolume implements AutoCloseable {
-    static final long ROOT = 1;
+/// A volume as its mount offers it to any program: by files, [AdminIoctl] and [StagingFile].
+public final class MountedVolume implements Volume, AutoCloseable {
     private static final int PATH_MAX = 4096;
 
-    final Path root;
+    public final Path root;
     private final int fd;
-    private volatile boolean format3;
+    private final FullVolume full;
+    private volatile int format;
 
     private MountedVolume(Path root, int fd) {
         this.root = root;
         this.fd = fd;
+        full = new FullVolume(root);
     }
 
     /// @param dir any directory of the mount
-    static MountedVolume of(Path dir) throws IOException {
+    public static MountedVolume of(Path dir) throws IOException {
         var root = rootOf(dir);
         int fd = Libc.open(root.toString(), Libc.O_RDONLY | Libc.O_CLOEXEC);
         if (fd < 0) throw new IOException("cannot open " + root + ": " + Libc.reason(-fd));
@@ -79,7 +92,7 @@ final class MountedVolume implements AutoCloseable {
     /// What the volume refuses is in the reply.
     ///
     /// @param ino the file that is meant; 0: none
-    AdminReply ask(long ino, AdminRequest.Builder request) throws IOException {
+    public AdminReply ask(long ino, AdminRequest.Builder request) throws IOException {
         while (true) {
             var reply = AdminIoctl.call(fd, root, request.setIno(ino).build());
             // The mount has begun anew, or a signal has come.
@@ -88,50 +101,65 @@ final class MountedVolume implements AutoCloseable {
     }
 
     /// As [#ask], for what the volume has no reason to refuse.
-    AdminReply get(AdminRequest.Builder request) throws IOException {
+    public AdminReply get(AdminRequest.Builder request) throws IOException {
         var reply = ask(0, request);
         if (reply.getErrno() != 0) throw new IOException(root + ": " + reply.getWhy());
         return reply;
     }
 
-    /// The volume's name in a bucket.
-    String id() throws IOException {
-        return Long.toHexString(volume().getFsid());
+    /// Returns false when the file is gone or has changed, and throws for every other refusal.
+    static boolean succeeded(AdminReply reply, String failure, long ino) throws IOException {
+        if (reply.getErrno() == Errno.ENOENT.number() || reply.getErrno() == Errno.ESTALE.number()) return false;
+        if (reply.getErrno() != 0) throw new IOException(failure + " inode " + ino + ": " + reply.getWhy());
+        return true;
     }
 
-    StatVolumeReply volume() throws IOException {
+    private StatVolumeReply stat() throws IOException {
         return get(AdminRequest.newBuilder().setStatVolume(StatVolume.getDefaultInstance())).getStatVolume();
     }
 
-    /// Whether agents may write what those of format 2 cannot read. A volume's format only rises.
-    boolean hasFormat3() throws IOException {
-        if (!format3 && volume().getFormat() >= Formats.V3) format3 = true;
-        return format3;
+    @Override
+    public String id() throws IOException {
+        return Long.toHexString(stat().getFsid());
     }
 
-    static long wholeBlocks(long bytes) {
-        return Math.ceilDiv(bytes, Sizes.BLOCK_BYTES) * Sizes.BLOCK_BYTES;
+    /// A volume's format only rises.
+    @Override
+    public boolean hasFormat(int wanted) throws IOException {
+        if (format < wanted) format = stat().getFormat();
+        return format >= wanted;
     }
 
-    /// Bytes of a file that have contents.
-    ///
-    /// @param version the data_version at which they were released, if they are offline
-    /// @param inSnapshot false unless it was asked for
-    record Extent(long from, long to, boolean offline, long version, boolean inSnapshot) {}
-
-    /// The extents between two offsets, cut to fit. A file that is gone has none.
-    List<Extent> extents(long ino, long from, long to) throws IOException {
-        return extents(ino, from, to, false);
+    @Override
+    public long commit() throws IOException {
+        return stat().getCommittedSeq();
     }
 
-    /// @param snapshots also find out which of them a snapshot has
-    List<Extent> extents(long ino, long from, long to, boolean snapshots) throws IOException {
+    @Override
+    public Space space() throws IOException {
+        var space = Files.getFileStore(root);
+        return new Space(space.getTotalSpace(), space.getUnallocatedSpace(), space.getUsableSpace());
+    }
+
+    @Override
+    public List<Tier> tiers() throws IOException {
+        var tiers = new ArrayList<Tier>();
+        for (var dir : TierDirectory.all(root)) tiers.add(dir.identity());
+        return tiers;
+    }
+
+    @Override
+    public TierState state(String tier) {
+        return new MountedState(this, TierDirectory.below(root).resolve(tier));
+    }
+
+    @Override
+    public List<Extent> extents(long ino, long from, long to, boolean snapshots) throws IOException {
         var extents = new ArrayList<Extent>();
         for (long at = from; at < to; ) {
             var map = MapExtents.newBuilder().setFirstBlock(at / Sizes.BLOCK_BYTES).setSnapshots(snapshots);
             var reply = ask(ino, AdminRequest.newBuilder().setMapExtents(map));
-            if (isGone(reply)) return List.of();
-            if (reply.getErrno() != 0) throw new IOException("cannot list the extents of inode " + ino + ": " + reply.getWhy());
+            if (!succeeded(reply, "cannot list the extents of", ino)) return List.of();
             for (var row : reply.getMapExtents().getRowsList()) {
                 long start = Math.max(at, row.getLogical() * Sizes.BLOCK_BYTES);
                 at = Math.min(to, (row.getLogical() + row.getCount()) * Sizes.BLOCK_BYTES);
@@ -156,114 +184,143 @@ final class MountedVolume implements AutoCloseable {
         return found;
     }
 
-    interface RowTest<T> {
-        boolean holds(T row) throws IOException;
-    }
-
-    /// Goes through all pages of a list, for as long as `goOn` holds.
-    private <T> void walk(AdminRequest.Builder first, Function<AdminReply, List<T>> rows, RowTest<T> goOn) throws IOException {
+    /// Goes through all pages of a list. Returns whether the visitor ended the walk.
+    private <T> boolean walk(AdminRequest.Builder first, Function<AdminReply, List<T>> rows, Visitor<T> visitor) throws IOException {
         for (var request = first.build(); request != null; ) {
             var page = get(request.toBuilder());
-            for (var row : rows.apply(page)) if (!goOn.holds(row)) return;
+            for (var row : rows.apply(page)) if (!visitor.visit(row)) return true;
             request = Pages.next(request, page);
         }
+        return false;
     }
 
-    /// Walks all regular files, oldest contents first, and returns the first that passes the test, or null.
-    StatMoreReply findFile(RowTest<StatMoreReply> test) throws IOException {
-        var found = new AtomicReference<StatMoreReply>();
+    /// Walks all regular files, oldest contents first, and returns the first for which `test` returns true, or null.
+    TierFile findFile(Visitor<TierFile> test) throws IOException {
+        var found = new AtomicReference<TierFile>();
         var files = WalkInodes.newBuilder().setIndex(InodeIndex.DATA_SEQ).setLastMajor(-1).setLastIno(-1);
         walk(AdminRequest.newBuilder().setWalkInodes(files), page -> page.getWalkInodes().getRowsList(), row -> {
-            var file = look(row.getIno());
-            if (file != null && test.holds(file)) found.set(file);
+            var file = file(row.getIno());
+            if (file != null && test.visit(file)) found.set(file);
             return found.get() == null;
         });
         return found.get();
     }
 
     /// With the notes of all tiers; null when the file is gone.
-    StatMoreReply look(long ino) throws IOException {
+    public StatMoreReply stat(long ino) throws IOException {
         var reply = ask(ino, AdminRequest.newBuilder().setStatMore(StatMore.newBuilder().setNotes(ByteString.copyFromUtf8(Tier.NOTES))));
-        if (isGone(reply)) return null;
-        if (reply.getErrno() != 0) throw new IOException("inode " + ino + ": " + reply.getWhy());
-        return reply.getStatMore();
+        return succeeded(reply, "cannot look at", ino) ? reply.getStatMore() : null;
     }
 
-    /// A path from the volume's root; null when the file has no name any more.
-    String path(long ino) throws IOException {
-        var found = get(AdminRequest.newBuilder().setInoPath(InoPath.newBuilder().setIno(ino))).getInoPath();
-        return found.getFound() ? found.getPath().toStringUtf8() : null;
+    @Override
+    public TierFile file(long ino) throws IOException {
+        var stat = stat(ino);
+        return stat == null ? null : TierFile.of(stat);
     }
 
-    static boolean isGone(AdminReply reply) {
-        return reply.getErrno() == Errno.ENOENT.number() || reply.getErrno() == Errno.ESTALE.number();
+    @Override
+    public Name name(long ino, boolean wholePath) throws IOException {
+        var reply = ask(0, AdminRequest.newBuilder().setInoPath(InoPath.newBuilder().setIno(ino).setOnlyName(!wholePath)));
+        var name = reply.getInoPath();
+        return succeeded(reply, "cannot find the name of", ino) && name.getFound() ? new Name(name.getDir(), name.getPath().toStringUtf8()) : null;
     }
 
-    /// @return false when the file has other contents or another copy by now, or is gone
-    boolean note(StatMoreReply file, List<Note> notes, long whileExists) throws IOException {
-        if (notes.isEmpty()) return true;
-        // Otherwise an agent that moves an old copy to a new pack could overwrite the note of a newer copy.
-        var expected = notes.stream().map(Note::getName).filter(name -> name.toStringUtf8().startsWith(TierCopy.attribute("")))
-                .map(name -> file.getNotesList().stream().filter(seen -> seen.getName().equals(name)).findFirst()
-                        .orElse(Note.newBuilder().setName(name).build())).toList();
-        var reply = ask(file.getIno(), AdminRequest.newBuilder().setWriteNotes(WriteNotes.newBuilder().setDataVersion(file.getDataVersion()).addAllNotes(notes)
-                .addAllExpected(expected).setWhileExists(whileExists)));
-        if (isGone(reply)) return false;
-        if (reply.getErrno() != 0) throw new IOException("cannot note the copy of inode " + file.getIno() + ": " + reply.getWhy());
-        return true;
+    @Override
+    public CatalogueInode describe(long ino, long seq, Tier tier) throws IOException {
+        return new TreeReader(this, tier).read(ino, seq);
     }
 
-    interface InodeSink {
-        void file(long ino) throws IOException;
+    @Override
+    public boolean note(long ino, WriteNotes notes) throws IOException {
+        return notes.getNotesCount() == 0 || succeeded(ask(ino, AdminRequest.newBuilder().setWriteNotes(notes)), "cannot note the copy of", ino);
     }
 
-    /// Files that have an attribute of this name.
-    void having(String attribute, InodeSink sink) throws IOException {
+    @Override
+    public boolean release(TierFile file, Ranges.Range range) throws IOException {
+        var release = Release.newBuilder().setOffset(range.from()).setLength(range.bytes()).setDataVersion(file.version()).setKeepPreallocated(true);
+        return succeeded(ask(file.ino(), AdminRequest.newBuilder().setRelease(release)), "cannot release", file.ino());
+    }
+
+    /// Direct, because a writer that waits for room keeps pages locked, and read-ahead would recall offline blocks.
+    @Override
+    public Reader open(TierFile file) throws IOException {
+        int opened = open(file.ino(), Libc.O_RDONLY | Libc.O_DIRECT | Libc.O_NOATIME | Libc.O_CLOEXEC);
+        return opened < 0 ? null : new MountedFiles.Reader(this, file, opened);
+    }
+
+    @Override
+    public Staging staging(Tier tier) throws IOException {
+        return new MountedFiles.Staging(StagingFile.in(TierDirectory.below(root).resolve(tier.name())));
+    }
+
+    @Override
+    public boolean recall(TierFile file) throws IOException {
+        return MountedFiles.recall(this, file);
+    }
+
+    @Override
+    public boolean having(String attribute, Visitor<Long> visitor) throws IOException {
         var search = SearchXattrs.newBuilder().setName(ByteString.copyFromUtf8(attribute));
-        walk(AdminRequest.newBuilder().setSearchXattrs(search), page -> page.getSearchXattrs().getInosList(), ino -> {
-            sink.file(ino);
-            return true;
-        });
+        return walk(AdminRequest.newBuilder().setSearchXattrs(search), page -> page.getSearchXattrs().getInosList(), visitor);
     }
 
-    boolean has(String attribute) throws IOException {
-        return get(AdminRequest.newBuilder().setSearchXattrs(SearchXattrs.newBuilder().setName(ByteString.copyFromUtf8(attribute)))).getSearchXattrs().getInosCount() > 0;
+    @Override
+    public boolean isInSnapshot(String attribute) throws IOException {
+        return hasFormat(Formats.V3) && get(AdminRequest.newBuilder().setSearchSnapshots(ByteString.copyFromUtf8(attribute))).hasSnapshots();
     }
 
-    /// Whether a file has the attribute, now or in a snapshot. Snapshots come last: one that is made after the first answer lacks it, too.
-    boolean hasOrHad(String attribute) throws IOException {
-        return has(attribute) || hasFormat3()
-                && get(AdminRequest.newBuilder().setSearchSnapshots(ByteString.copyFromUtf8(attribute))).hasSnapshots();
-    }
-
-    /// The schedule and the first page of the snapshots.
-    SnapshotList snapshots() throws IOException {
-        return hasFormat3() ? get(AdminRequest.newBuilder().setGetSnapshots(GetSnapshots.getDefaultInstance())).getSnapshots()
+    @Override
+    public SnapshotList snapshots() throws IOException {
+        return hasFormat(Formats.V3) ? get(AdminRequest.newBuilder().setGetSnapshots(GetSnapshots.getDefaultInstance())).getSnapshots()
                 : SnapshotList.getDefaultInstance();
     }
 
-    /// Files that a tier has a copy of and whose blocks are here, the longest unused first. The minor number is the second of the last use.
-    ///
-    /// @param after the row behind which to begin
-    void here(Tier tier, XattrPosition after, RowTest<XattrPosition> goOn) throws IOException {
+    @Override
+    public void listed(Tier tier, XattrPosition after, Visitor<XattrPosition> visitor) throws IOException {
         var from = after.toBuilder().setMajor(tier.index()).setIno(after.getIno() + 1).build();
         var last = XattrPosition.newBuilder().setMajor(tier.index()).setMinor(-1).setIno(-1).build();
         walk(AdminRequest.newBuilder().setWalkXattrIndex(WalkXattrIndex.newBuilder().setFirst(from).setLast(last)),
-                page -> page.getWalkXattrIndex().getRowsList(), goOn);
+                page -> page.getWalkXattrIndex().getRowsList(), visitor);
     }
 
-    /// Files that can be brought back, those first that were deleted first.
-    void deleted(RowTest<ListDeletedReply.Row> goOn) throws IOException {
-        walk(AdminRequest.newBuilder().setListDeleted(ListDeleted.getDefaultInstance()), page -> page.getListDeleted().getRowsList(), goOn);
+    @Override
+    public void deleted(Visitor<ListDeletedReply.Row> visitor) throws IOException {
+        walk(AdminRequest.newBuilder().setListDeleted(ListDeleted.getDefaultInstance()), page -> page.getListDeleted().getRowsList(), visitor);
     }
 
-    /// Takes what a tier has noted away from a deleted file. With its last copy it is gone for good.
-    void forgetDeleted(long ino, List<ByteString> notes) throws IOException {
+    @Override
+    public void forgetDeleted(long ino, List<ByteString> notes) throws IOException {
         get(AdminRequest.newBuilder().setForgetDeleted(ForgetDeleted.newBuilder().setIno(ino).addAllNotes(notes)));
     }
 
+    @Override
+    public ListChangesReply changes(ListChanges question) throws IOException {
+        return get(AdminRequest.newBuilder().setListChanges(question)).getListChanges();
+    }
+
+    @Override
+    public WaitsTaken takeWaits(TakeWaits request) throws IOException {
+        return get(AdminRequest.newBuilder().setTakeWaits(request)).getWaitsTaken();
+    }
+
+    @Override
+    public void failWaits(FailWaits request) throws IOException {
+        get(AdminRequest.newBuilder().setFailWaits(request));
+    }
+
+    @Override
+    public boolean hasAgent(List<String> tiers) throws IOException {
+        var listed = get(AdminRequest.newBuilder().setListWaits(ListWaits.newBuilder().setAfter(Long.MAX_VALUE))).getWaitsListed();
+        return listed.getAgentsList().stream().anyMatch(agent -> tiers.contains(agent.getTier()));
+    }
+
+    @Override
+    public void awaitFull(boolean roomComes) throws IOException {
+        full.await(roomComes, true);
+    }
+
     /// @return a descriptor; -1 when the file is gone
-    int open(long ino, int flags) throws IOException {
+    public int open(long ino, int flags) throws IOException {
         int file = Libc.openInode(fd, ino, flags);
         if (file == -Errno.ESTALE.number() || file == -Errno.ENOENT.number()) return -1;
         if (file < 0) throw new IOException("cannot open inode " + ino + ": " + Libc.reason(-file)

@@ -1,6 +1,6 @@
 package dev.cairn.tier;
 
-import dev.cairn.fuse.admin.FileDigest;
+import dev.cairn.filesystem.Digests;
 import dev.cairn.tier.store.ObjectStore;
 import java.io.ByteArrayOutputStream;
 import java.lang.foreign.MemorySegment;
@@ -12,11 +12,11 @@ import java.util.HexFormat;
 /// A file of one part has its sum, as sha256sum(1) prints it. That of a longer one is the sum of all its parts' sums, with their number behind it,
 /// as S3 says it of objects that came in parts. The parts' sums themselves, one after the other, are an object beside the contents, [#besides].
 /// With holes a part may have two sums or none: see the pieces of [Layout].
-final class PartSums {
+public final class PartSums {
     /// The store reads whole ones: see [ObjectStore.Contents].
-    static final int PART_BYTES = ObjectStore.PART_BYTES / 2, SUM_BYTES = 32;
+    public static final int PART_BYTES = ObjectStore.PART_BYTES / 2, SUM_BYTES = 32;
     /// So that all sums fit into the memory of an agent, and into one object: no bucket takes a larger one.
-    static final long FILE_BYTES_MAX = 50L << 40;
+    public static final long FILE_BYTES_MAX = 50L << 40;
 
     private PartSums() {}
 
@@ -32,21 +32,21 @@ final class PartSums {
     }
 
     /// Writes the sums of a stretch of an object into the table of all.
-    static void sum(byte[] table, Layout layout, long storedOffset, MemorySegment contents) {
+    public static void sum(byte[] table, Layout layout, long storedOffset, MemorySegment contents) {
         byte[] sums = sums(layout, storedOffset, contents);
         System.arraycopy(sums, 0, table, layout.pieceAt(storedOffset) * SUM_BYTES, sums.length);
     }
 
     /// The key of the object with the parts' sums.
-    static String besides(String object) {
+    public static String besides(String object) {
         return object + ".sums";
     }
 
-    static byte[] table(Layout layout) {
+    public static byte[] table(Layout layout) {
         return new byte[layout.pieces() * SUM_BYTES];
     }
 
-    static String whole(byte[] table) {
+    public static String whole(byte[] table) {
         return table.length == SUM_BYTES ? HexFormat.of().formatHex(table) : of(MemorySegment.ofArray(table)) + "-" + table.length / SUM_BYTES;
     }
 
@@ -56,12 +56,12 @@ final class PartSums {
         return Arrays.equals(table, from, from + sums.length, sums, 0, sums.length);
     }
 
-    static String of(MemorySegment contents) {
+    public static String of(MemorySegment contents) {
         return HexFormat.of().formatHex(digest(contents));
     }
 
     private static byte[] digest(MemorySegment contents) {
-        var digest = FileDigest.sha256();
+        var digest = Digests.sha256();
         digest.update(contents.asByteBuffer());
         return digest.digest();
     }

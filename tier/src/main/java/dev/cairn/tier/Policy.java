@@ -30,7 +30,7 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
     /// @param projects empty: all
     public record Copying(Duration after, List<PathPattern> only, List<PathPattern> except, long sizeMin, long sizeMax, Set<Long> projects) {
         /// Another one means that files are wanted now which were passed over.
-        String fingerprint() {
+        public String fingerprint() {
             return Integer.toHexString((only + "|" + except + "|" + sizeMin + "|" + sizeMax + "|" + new TreeSet<>(projects)).hashCode());
         }
 
@@ -38,7 +38,7 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
             return size >= Math.max(1, sizeMin) && size <= sizeMax && covers(path, project);
         }
 
-        boolean covers(String path, long project) {
+        public boolean covers(String path, long project) {
             return (projects.isEmpty() || projects.contains(project))
                     && (only.isEmpty() || only.stream().anyMatch(pattern -> pattern.matches(path))) && except.stream().noneMatch(pattern -> pattern.matches(path));
         }
@@ -48,12 +48,12 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
     /// @param keepFreePercent of the data device
     public record Releasing(Duration after, int keepFreePercent) {
         /// How much has to be released, in bytes.
-        long wanted(long totalBytes, long freeBytes) {
+        public long wanted(long totalBytes, long freeBytes) {
             return Math.max(0, totalBytes / 100 * keepFreePercent - freeBytes);
         }
 
         /// Files that were last used before this are released, whether room is needed or not.
-        long usedBefore(long nowSeconds) {
+        public long usedBefore(long nowSeconds) {
             return after == null ? -1 : nowSeconds - after.toSeconds();
         }
     }

@@ -4,10 +4,10 @@ import java.util.Iterator;
 import java.util.TreeMap;
 
 /// A set of byte ranges of a file, built in ascending order.
-final class Ranges implements Iterable<Ranges.Range> {
+public final class Ranges implements Iterable<Ranges.Range> {
     /// The bytes from `from` up to, but not including, `to`.
-    record Range(long from, long to) {
-        long bytes() {
+    public record Range(long from, long to) {
+        public long bytes() {
             return to - from;
         }
     }
@@ -15,7 +15,7 @@ final class Ranges implements Iterable<Ranges.Range> {
     private final TreeMap<Long, Range> ranges = new TreeMap<>();
 
     /// Adds a range after all others. Adjacent ranges join, empty ones are ignored.
-    Ranges add(long from, long to) {
+    public Ranges add(long from, long to) {
         if (from >= to) {
             return this;
         }
@@ -29,7 +29,7 @@ final class Ranges implements Iterable<Ranges.Range> {
     }
 
     /// The bytes between two offsets that are in this set.
-    Ranges within(long from, long to) {
+    public Ranges within(long from, long to) {
         var found = new Ranges();
         Long first = ranges.floorKey(from);
         for (var range : ranges.subMap(first == null ? from : first, Math.max(from, to)).values()) {
@@ -39,7 +39,7 @@ final class Ranges implements Iterable<Ranges.Range> {
     }
 
     /// The bytes between two offsets that are not in this set.
-    Ranges gaps(long from, long to) {
+    public Ranges gaps(long from, long to) {
         var found = new Ranges();
         long at = from;
         for (var range : within(from, to)) {
@@ -49,11 +49,11 @@ final class Ranges implements Iterable<Ranges.Range> {
         return found.add(at, to);
     }
 
-    boolean isEmpty() {
+    public boolean isEmpty() {
         return ranges.isEmpty();
     }
 
-    int count() {
+    public int count() {
         return ranges.size();
     }
 

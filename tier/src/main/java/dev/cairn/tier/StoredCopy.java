@@ -9,13 +9,13 @@ import java.util.HexFormat;
 import java.util.function.BooleanSupplier;
 
 /// Reads a [TierCopy] from the bucket, part by part. It returns nothing that does not match its sum. Threads may share it.
-final class StoredCopy {
-    final TierCopy copy;
-    final Layout layout;
+public final class StoredCopy {
+    public final TierCopy copy;
+    public final Layout layout;
     private final ObjectStore store;
     private final byte[] sums;
 
-    StoredCopy(ObjectStore store, TierCopy copy) throws StoreException {
+    public StoredCopy(ObjectStore store, TierCopy copy) throws StoreException {
         this.store = store;
         this.copy = copy;
         try {
@@ -42,7 +42,7 @@ final class StoredCopy {
     /// Reads the data of a part to its offsets within `buffer`. The buffer's other bytes are undefined afterwards.
     ///
     /// @return the number of bytes that came from the bucket
-    long readPart(long part, MemorySegment buffer) throws StoreException {
+    public long readPart(long part, MemorySegment buffer) throws StoreException {
         long start = part * PartSums.PART_BYTES;
         long from = layout.storedOffset(start);
         var stored = buffer.asSlice(0, layout.storedOffset(start + PartSums.PART_BYTES) - from);
@@ -75,7 +75,7 @@ final class StoredCopy {
     }
 
     /// Asks the store to thaw every object of a copy.
-    static void thaw(ObjectStore store, TierCopy copy) throws StoreException {
+    public static void thaw(ObjectStore store, TierCopy copy) throws StoreException {
         for (var key : copy.keys()) {
             store.thaw(key);
         }

@@ -1,169 +1,189 @@
 package dev.cairn.tier;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.proto.CatalogueInode;
 import dev.cairn.proto.Note;
-import dev.cairn.proto.StatMoreReply;
-import java.util.ArrayList;
-import java.util.LinkedHashMap;
+import dev.cairn.proto.WriteNotes;
 import java.util.List;
 import java.util.Map;
+import java.util.TreeMap;
+import java.util.function.Consumer;
 
-/// What a file has noted of its copy in one tier, as hidden attributes that are written together:
+/// A tier, and the notes that it keeps in a file as hidden attributes. The methods that return [WriteNotes] only describe a change.
 ///
 ///     cairn.hide.copy.TIER                             where the copy is: see [TierCopy]
-///     cairn.hide.srch.totl.OBJECT.INDEX.0.0 = SIZE     who has something in an object is found, and what the tier has is summed up
-///     cairn.hide.indx.here.TIER.INDEX.SECONDS          while its blocks are here: in the order of when it was last used
-///     cairn.hide.srch.lost.TIER = VERSION              it had no copy yet when its volume was lost: its offline blocks come from nowhere
-///     cairn.hide.srch.damaged.TIER                     its object was missing or damaged when it was last needed
+///     cairn.hide.srch.totl.OBJECT.INDEX.0.0 = SIZE     finds the files that need an object, and sums up what the tier has
+///     cairn.hide.indx.here.TIER.INDEX.SECONDS          lists the files that can be released, by their last use
+///     cairn.hide.srch.lost.TIER = VERSION              the file had no copy when its volume was lost
+///     cairn.hide.srch.damaged.TIER = PART WHY          the copy is missing or damaged: see [Damage]
+///     cairn.hide.srch.kept.TIER = VERSION              the inode has no contents, and can be undeleted without a copy
 ///
 /// @param index a number from 1 to 255 that no other tier of the volume has
 public record Tier(String name, int index) {
+    public static final String KEPT = "cairn.hide.srch.kept.";
     static final String NOTES = "cairn.hide.";
-    private static final String NAME = "[a-z0-9][a-z0-9-]{0,31}";
+    static final String DAMAGED = "cairn.hide.srch.damaged.";
 
-    public Tier {
-        if (!name.matches(NAME)) throw new IllegalArgumentException("'" + name + "' is not a valid tier name: want up to 32 lowercase letters, digits and dashes");
-        if (index < 1 || index > 255) throw new IllegalArgumentException("the tier's index is " + index + ": want 1 to 255");
+    /// @param part the first part that was found bad, or [#WHOLE] if an object is missing
+    public record Damage(int part, String why) {
+        public static final int WHOLE = -1;
     }
 
-    /// Null when it has none, or one that nobody understands: then it is copied again.
-    TierCopy copy(StatMoreReply file) {
-        var text = notes(file).get(TierCopy.attribute(name));
-        try {
-            return text == null ? null : TierCopy.parse(text);
-        } catch (IllegalArgumentException e) {
-            return null;
+    public Tier {
+        if (!name.matches("[a-z0-9][a-z0-9-]{0,31}")) {
+            throw new IllegalArgumentException(
+                    "'" + name + "' is not a valid tier name: want up to 32 lowercase letters, digits and dashes");
+        }
+        if (index < 1 || index > 255) {
+            throw new IllegalArgumentException("the tier's index is " + index + ": want 1 to 255");
         }
     }
 
-    /// By this attribute is found who has something in an object.
-    String reference(String object) {
+    public String reference(String object) {
         return "cairn.hide.srch.totl." + object + "." + index + ".0.0";
     }
 
-    private String position(long usedSeconds) {
-        return "cairn.hide.indx.here." + name + "." + index + "." + Math.max(0, usedSeconds);
-    }
-
-    /// By this attribute are found files whose contents are lost.
-    String lost() {
+    public String lost() {
         return "cairn.hide.srch.lost." + name;
     }
 
-    /// @param version of the contents that somebody needs
-    boolean hasLost(StatMoreReply file, long version) {
-        return Long.toString(version).equals(notes(file).get(lost()));
+    public String damaged() {
+        return DAMAGED + name;
     }
 
-    /// This attribute finds the files whose copies could not be read.
-    String damaged() {
-        return "cairn.hide.srch.damaged." + name;
+    private String position() {
+        return "cairn.hide.indx.here." + name + "." + index + ".";
     }
 
-    List<Note> unreadable(StatMoreReply file) {
-        return file.getOfflineBlocks() == 0 ? List.of()
-                : List.of(Note.newBuilder().setName(ByteString.copyFromUtf8(damaged())).setValue(ByteString.EMPTY).build());
+    public TierCopy copy(TierFile file) {
+        return file.copy(name);
     }
 
-    /// A part has come from the bucket.
-    ///
-    /// @param mended no other part is known to be damaged
-    List<Note> staged(StatMoreReply file, long usedSeconds, boolean mended) {
-        var wanted = keep(file);
-        wanted.put(position(usedSeconds), "");
-        if (mended) wanted.remove(damaged());
-        return changes(file, wanted);
-    }
-
-    /// Whether the [Releaser] finds the file.
-    boolean hasPosition(StatMoreReply file) {
-        return notes(file).keySet().stream().anyMatch(this::isPosition);
-    }
-
-    /// Whether the file refers to its copy under this tier's index.
-    boolean isReferredToBy(StatMoreReply file) {
+    /// Whether the tier has the file's present contents, in a copy that is not known to be damaged.
+    public boolean hasCurrentCopy(TierFile file) {
         var copy = copy(file);
-        return copy != null && notes(file).containsKey(reference(copy.object()));
+        return copy != null && copy.version() == file.version() && damage(file) == null;
     }
 
-    /// The names of all tiers that have a copy of the file.
-    static List<String> holders(StatMoreReply file) {
-        var prefix = TierCopy.attribute("");
-        return notes(file).keySet().stream().filter(note -> note.startsWith(prefix)).map(note -> note.substring(prefix.length())).toList();
+    /// Null when none is known. Older agents leave the value empty.
+    public Damage damage(TierFile file) {
+        var value = file.notes().get(damaged());
+        if (value == null) {
+            return null;
+        }
+        var words = value.split(" ", 2);
+        return words.length == 2 && words[0].matches("-?[0-9]{1,9}") ? new Damage(Integer.parseInt(words[0]), words[1])
+                : new Damage(Damage.WHOLE, "the copy of inode " + file.ino() + " could not be read");
     }
 
-    /// By name, those of all tiers.
-    static Map<String, String> notes(StatMoreReply file) {
-        var notes = new LinkedHashMap<String, String>();
-        for (var note : file.getNotesList()) notes.put(note.getName().toStringUtf8(), note.getValue().toStringUtf8());
-        return notes;
+    public boolean hasLost(TierFile file, long version) {
+        return Long.toString(version).equals(file.notes().get(lost()));
+    }
+
+    /// Whether the file is in the index of those that can be released.
+    public boolean isListed(TierFile file) {
+        return file.notes().keySet().stream().anyMatch(note -> note.startsWith(position()));
+    }
+
+    /// Adds the file's contents to its line of the catalogue.
+    public void describe(TierFile file, CatalogueInode.Builder line) {
+        line.setSize(file.size()).setDataVersion(file.version());
+        var copy = copy(file);
+        if (copy != null && copy.version() == file.version()) {
+            line.setCopy(copy.toString());
+        } else if (copy != null && file.size() > 0) {
+            line.setOlderCopy(copy.toString());
+        }
+    }
+
+    // ---- changes
+
+    /// The file has a new copy. It enters the index if `usedSeconds` is not negative.
+    public WriteNotes copied(TierFile file, TierCopy copy, long usedSeconds) {
+        return change(file, notes -> {
+            notes.clear();
+            notes.putAll(Map.of(TierCopy.attribute(name), copy.toString(), reference(copy.object()), Long.toString(copy.size())));
+            list(notes, usedSeconds);
+        });
+    }
+
+    /// The same contents are in another object now. The file keeps its place in the index.
+    public WriteNotes moved(TierFile file, TierCopy copy) {
+        return change(file, notes -> {
+            notes.keySet().removeIf(note -> !note.startsWith(position()));
+            notes.putAll(Map.of(TierCopy.attribute(name), copy.toString(), reference(copy.object()), Long.toString(copy.size())));
+        });
+    }
+
+    public WriteNotes listed(TierFile file, long usedSeconds) {
+        return change(file, notes -> list(notes, usedSeconds));
+    }
+
+    public WriteNotes unlisted(TierFile file) {
+        return listed(file, -1);
+    }
+
+    /// A part has come from the store and matched its sum. That refutes what was noted against this part, or against the whole.
+    public WriteNotes staged(TierFile file, int part, long usedSeconds) {
+        var damage = damage(file);
+        return change(file, notes -> {
+            list(notes, usedSeconds);
+            if (damage != null && (damage.part == part || damage.part == Damage.WHOLE)) {
+                notes.remove(damaged());
+            }
+        });
+    }
+
+    /// The copy's own note stays: offline blocks need it when somebody puts the object back.
+    public WriteNotes foundDamaged(TierFile file, Damage damage) {
+        return change(file, notes -> notes.put(damaged(), damage.part + " " + damage.why));
+    }
+
+    public WriteNotes restoredWithoutCopy(TierFile file) {
+        return change(file, notes -> notes.put(lost(), Long.toString(file.version())));
+    }
+
+    public WriteNotes kept(TierFile inode) {
+        return change(inode, notes -> notes.put(KEPT + name, Long.toString(inode.version())));
+    }
+
+    /// Removes all notes of this tier. Never for a file with offline blocks: the note is the only way to them.
+    public WriteNotes forgotten(TierFile file) {
+        if (file.hasOffline()) {
+            throw new IllegalStateException("inode " + file.ino() + " has offline blocks and needs its copy");
+        }
+        return change(file, Map::clear);
+    }
+
+    private void list(Map<String, String> notes, long usedSeconds) {
+        notes.keySet().removeIf(note -> note.startsWith(position()));
+        if (usedSeconds >= 0) {
+            notes.put(position() + usedSeconds, "");
+        }
     }
 
     private boolean isOurs(String note) {
-        return note.equals(TierCopy.attribute(name)) || note.equals(lost()) || note.equals(damaged()) || note.equals(KeptInodes.NOTE + name)
-                || isPosition(note) || note.startsWith("cairn.hide.srch.totl.") && note.endsWith("." + index + ".0.0");
+        return List.of(TierCopy.attribute(name), lost(), damaged(), KEPT + name).contains(note) || note.startsWith(position())
+                || (note.startsWith("cairn.hide.srch.totl.") && note.endsWith("." + index + ".0.0"));
     }
 
-    private boolean isPosition(String note) {
-        return note.startsWith("cairn.hide.indx.here." + name + "." + index + ".");
+    /// The change holds only while the file has the version and the copy that were seen. Otherwise a slow agent could overwrite the
+    /// note of a newer copy, or blame the newer copy for the damage of the older one.
+    private WriteNotes change(TierFile file, Consumer<Map<String, String>> edit) {
+        var before = new TreeMap<>(file.notes());
+        before.keySet().removeIf(note -> !isOurs(note));
+        var after = new TreeMap<>(before);
+        edit.accept(after);
+        var write = WriteNotes.newBuilder().setDataVersion(file.version())
+                .addExpected(note(TierCopy.attribute(name), before.get(TierCopy.attribute(name))));
+        before.keySet().stream().filter(note -> !after.containsKey(note)).forEach(note -> write.addNotes(note(note, null)));
+        after.entrySet().removeAll(before.entrySet());
+        after.forEach((note, value) -> write.addNotes(note(note, value)));
+        return write.build();
     }
 
-    /// Its contents are in the store, and here.
-    List<Note> copied(StatMoreReply file, TierCopy copy, long usedSeconds) {
-        return changes(file, Map.of(TierCopy.attribute(name), copy.toString(), reference(copy.object()), Long.toString(copy.size()), position(usedSeconds), ""));
-    }
-
-    /// Its contents are in the store alone, as another volume had them there.
-    List<Note> restored(StatMoreReply file, TierCopy copy) {
-        return changes(file, Map.of(TierCopy.attribute(name), copy.toString(), reference(copy.object()), Long.toString(copy.size())));
-    }
-
-    /// The copy of these contents is in another object now.
-    List<Note> moved(StatMoreReply file, TierCopy copy) {
-        var wanted = notes(file);
-        wanted.keySet().removeIf(note -> !isPosition(note));
-        wanted.putAll(Map.of(TierCopy.attribute(name), copy.toString(), reference(copy.object()), Long.toString(copy.size())));
-        return changes(file, wanted);
-    }
-
-    /// Another volume had it, and nobody has its contents.
-    List<Note> restoredWithoutCopy(StatMoreReply file) {
-        return changes(file, Map.of(lost(), Long.toString(file.getDataVersion())));
-    }
-
-    /// There is no copy any more. Never for a file with offline blocks: the note is the only way to them.
-    List<Note> forgotten(StatMoreReply file) {
-        if (file.getOfflineBlocks() > 0) throw new IllegalStateException("inode " + file.getIno() + " has offline blocks and needs its copy");
-        return changes(file, Map.of());
-    }
-
-    /// Nothing of it is here any more.
-    List<Note> released(StatMoreReply file) {
-        return changes(file, keep(file));
-    }
-
-    /// Some of it is here.
-    List<Note> online(StatMoreReply file, long usedSeconds) {
-        return staged(file, usedSeconds, false);
-    }
-
-    private Map<String, String> keep(StatMoreReply file) {
-        var kept = notes(file);
-        kept.keySet().removeIf(this::isPosition);
-        return kept;
-    }
-
-    /// What has to be written so that the file has these notes of the tier, and no others.
-    private List<Note> changes(StatMoreReply file, Map<String, String> wanted) {
-        var missing = new LinkedHashMap<>(wanted);
-        var changes = new ArrayList<Note>();
-        for (var note : file.getNotesList()) {
-            var noted = note.getName().toStringUtf8();
-            if (!isOurs(noted)) missing.remove(noted);
-            else if (!wanted.containsKey(noted)) changes.add(Note.newBuilder().setName(note.getName()).build());
-            else if (wanted.get(noted).equals(note.getValue().toStringUtf8())) missing.remove(noted);
-        }
-        missing.forEach((key, value) -> changes.add(Note.newBuilder().setName(ByteString.copyFromUtf8(key)).setValue(ByteString.copyFromUtf8(value)).build()));
-        return changes;
+    private static Note note(String name, String value) {
+        var note = Note.newBuilder().setName(ByteString.copyFromUtf8(name));
+        return (value == null ? note : note.setValue(ByteString.copyFromUtf8(value))).build();
     }
 }

@@ -1,12 +1,11 @@
 package dev.cairn.tier;
 
+import dev.cairn.filesystem.CopyNote;
+import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
 
-/// Where a tier has the contents of a file. The file itself knows it, by the attribute `cairn.hide.copy.TIER`, as a line that an operator can read:
-///
-///     VERSION SIZE OBJECT OFFSET SUM
-///     VERSION SIZE OBJECT OFFSET SUM STORED MAPSUM      with holes, from format 3 on
+/// Where a tier has the contents of a file: a [CopyNote] whose location this module can use.
 ///
 /// @param version the data_version of these contents
 /// @param object  the key of an object in the tier's bucket
@@ -21,15 +20,15 @@ public record TierCopy(long version, long size, String object, long offset, Stri
 
     /// Whether this copy has the contents of blocks that were released at that data_version. Blocks that are still offline have not
     /// changed since, so every later copy has them too.
-    boolean covers(long releasedVersion) {
+    public boolean covers(long releasedVersion) {
         return releasedVersion <= version;
     }
 
-    boolean hasHoles() {
+    public boolean hasHoles() {
         return !mapSum.isEmpty();
     }
 
-    boolean hasSumsObject() {
+    public boolean hasSumsObject() {
         return sum.contains("-") && storedBytes > 0;
     }
 
@@ -47,11 +46,12 @@ public record TierCopy(long version, long size, String object, long offset, Stri
 
     /// Throws IllegalArgumentException. Root can write such a line, and so can who has changed the bucket that a volume is restored from.
     public static TierCopy parse(String text) {
-        var words = text.split(" ", -1);
-        if (words.length != 5 && words.length != 7) throw new IllegalArgumentException("'" + text + "' does not say where a copy is");
-        var copy = new TierCopy(Long.parseLong(words[0]), Long.parseLong(words[1]), words[2], Long.parseLong(words[3]), words[4],
-                Long.parseLong(words[words.length == 5 ? 1 : 5]), words.length == 5 ? "" : words[6]);
-        if (copy.size <= 0 || copy.size > PartSums.FILE_BYTES_MAX || copy.offset < 0 || !Upload.isKey(copy.object)) throw new IllegalArgumentException("'" + text + "' is not a valid location of a copy");
+        var bytes = text.getBytes(StandardCharsets.UTF_8);
+        var contents = CopyNote.of(bytes);
+        var at = CopyNote.location(bytes);
+        if (at == null) throw new IllegalArgumentException("'" + text + "' does not say where a copy is");
+        var copy = new TierCopy(contents.version(), contents.size(), at.object(), at.offset(), at.sum(), at.storedBytes(), at.mapSum());
+        if (copy.size <= 0 || copy.size > PartSums.FILE_BYTES_MAX || !ObjectKeys.isKey(copy.object)) throw new IllegalArgumentException("'" + text + "' is not a valid location of a copy");
         return copy;
     }
 

@@ -1,10 +1,8 @@
 package dev.cairn.tier;
 
-import dev.cairn.fuse.calls.RootNames;
+import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.linux.TrustedPath;
-import dev.cairn.proto.BatchLine;
 import dev.cairn.proto.Note;
-import dev.cairn.proto.StatMoreReply;
 import dev.cairn.text.ConfigText;
 import dev.cairn.text.Reason;
 import dev.cairn.tier.store.Bucket;
@@ -13,10 +11,12 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
 import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.FileAttribute;
 import java.nio.file.attribute.PosixFilePermission;
 import java.nio.file.attribute.PosixFilePermissions;
-import java.time.Instant;
+import java.security.SecureRandom;
+import java.time.InstantSource;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
@@ -24,11 +24,16 @@ import java.util.Set;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 
 /// Where a tier has its policy and its state: `.cairn/tiers/TIER` below the volume's root, for root only.
 public record TierDirectory(Path path) {
     private static final FileAttribute<Set<PosixFilePermission>> FOR_ROOT = PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------"));
     static final int INDEX_MAX = 255;
+    public static final String POLICY = "policy.conf";
+    /// Has the other volumes in the bucket, as an agent saw them last. While there are any, nothing is deleted there.
+    public static final String SHARED = "shared";
+    public static final String RESTORING = "restoring";
     /// An empty file that tiers of older versions lack: see [PolicyValues]. Older agents would refuse a new setting in the policy.
     private static final String STRICT = "strict-policy";
     /// The name of the file that has a tier's name and number.
@@ -40,7 +45,11 @@ public record TierDirectory(Path path) {
     }
 
     private static Path tiers(Path dir) throws IOException {
-        return MountedVolume.rootOf(dir).resolve(RootNames.TIERS_HOME).resolve("tiers");
+        return below(MountedVolume.rootOf(dir));
+    }
+
+    static Path below(Path root) {
+        return root.resolve(Namespace.TIERS_HOME).resolve("tiers");
     }
 
     public static List<TierDirectory> all(Path dir) throws IOException {
@@ -56,7 +65,7 @@ public record TierDirectory(Path path) {
     }
 
     public Path policyFile() {
-        return path.resolve("policy.conf");
+        return path.resolve(POLICY);
     }
 
     public boolean exists() {
@@ -83,13 +92,13 @@ public record TierDirectory(Path path) {
         return tier;
     }
 
-    void requireIndex(Policy policy, Tier tier) throws IOException {
+    public void requireIndex(Policy policy, Tier tier) throws IOException {
         if (policy.index() != 0 && policy.index() != tier.index())
             throw new IOException("%s: index is %d, but this tier has the number %d for good: set index = %3$d".formatted(policyFile(), policy.index(), tier.index()));
     }
 
     /// Name and number are in every note, so no edit may change them. They are the name of an empty file, `identity.NAME.INDEX`.
-    Tier identity() throws IOException {
+    public Tier identity() throws IOException {
         var pinned = pinned();
         if (pinned == null) return identityOfFormat2();
         if (!pinned.name().equals(name()))
@@ -109,8 +118,9 @@ public record TierDirectory(Path path) {
         try (var volume = MountedVolume.of(path)) {
             // The walk is long only when there are copies that no other tier explains.
             if (!Files.exists(path.resolve("place")) && indexesOfOthers().containsAll(volume.indexesWithCopies())) return null;
-            var file = volume.findFile(found -> Tier.holders(found).contains(name()));
-            for (int index = INDEX_MAX; file != null && index > 0; index--) if (new Tier(name(), index).isReferredToBy(file)) return new Tier(name(), index);
+            var file = volume.findFile(found -> found.holders().contains(name()));
+            for (int index = INDEX_MAX; file != null && index > 0; index--)
+                if (file.copy(name()) != null && file.notes().containsKey(new Tier(name(), index).reference(file.copy(name()).object()))) return new Tier(name(), index);
         }
         return null;
     }
@@ -140,44 +150,28 @@ public record TierDirectory(Path path) {
         return used;
     }
 
-    void pin(Tier tier) throws IOException {
-        new StateFile(path.resolve("identity." + tier.name() + "." + tier.index())).create();
+    public void pin(Tier tier) throws IOException {
+        create("identity." + tier.name() + "." + tier.index());
     }
 
-    /// How many batches of changed files agents have before them.
-    public int batches() throws IOException {
-        int count = 0;
-        var dir = path.resolve("batches");
-        for (long nr : Batches.numbers(dir)) if (Batches.lines(dir, nr).stream().anyMatch(BatchLine::hasChange)) count++;
-        return count;
+    private void create(String name) throws IOException {
+        Files.write(path.resolve(name), new byte[0], StandardOpenOption.CREATE, StandardOpenOption.WRITE);
     }
 
-    boolean hasBatches() throws IOException {
-        return !Batches.numbers(path.resolve("batches")).isEmpty();
+    /// Opens the volume for an agent or a command, until the process ends.
+    public TierContext open(ObjectStore store) throws IOException {
+        return TierContext.of(MountedVolume.of(path), tier(), store, InstantSource.system(), new SecureRandom());
     }
 
-    boolean hasBatch(long nr) {
-        return !Files.notExists(path.resolve("batches").resolve(Long.toString(nr)));
-    }
-
-    /// The other volumes in the bucket, as an agent saw them last. While there are any, nothing is deleted there.
     public List<String> sharedWith() throws IOException {
-        var file = path.resolve("shared");
-        var line = Files.exists(file) ? new StateFile(file).line() : "";
-        return line.isEmpty() ? List.of() : List.of(line.split(" "));
+        try (var volume = MountedVolume.of(path)) {
+            return Stream.of(volume.state(name()).line(SHARED).split(" ")).filter(other -> !other.isEmpty()).toList();
+        }
     }
 
     public void sharedWith(List<String> volumes) throws IOException {
-        if (!volumes.equals(sharedWith())) new StateFile(path.resolve("shared")).create().replace(String.join(" ", volumes), true);
-    }
-
-    /// Says that another volume is gone. If it was the last one, agents get the objects that no file here needs to delete.
-    public void forget(ObjectStore store, String other, boolean force) throws IOException {
-        if (isRestoring()) throw new IOException("the restore is not complete: run 'cairn tier restore " + name() + " DIR' again first");
-        var tier = tier();
         try (var volume = MountedVolume.of(path)) {
-            new BucketUsers(store, volume.id()).forget(other, force);
-            new BucketSweep(volume, this, tier, store, new Batches(volume, path)).look(Instant.MAX);
+            volume.state(name()).replace(SHARED, String.join(" ", volumes));
         }
     }
 
@@ -185,20 +179,21 @@ public record TierDirectory(Path path) {
     public void remove() throws IOException {
         var tier = tier();
         try (var volume = MountedVolume.of(path)) {
-            MountedVolume.RowTest<StatMoreReply> needsTier = file -> file.getOfflineBlocks() > 0 && tier.copy(file) != null;
+            Volume.Visitor<TierFile> needsTier = file -> file.offlineBlocks() > 0 && tier.copy(file) != null;
             var offline = volume.findFile(needsTier);
             if (offline == null) offline = volume.findFile(file -> {
-                if (file.getOfflineBlocks() == 0) volume.note(file, tier.forgotten(file), 0);
-                return needsTier.holds(file);
+                if (file.offlineBlocks() == 0) volume.note(file.ino(), tier.forgotten(file));
+                return needsTier.visit(file);
             });
-            if (offline != null) throw new IOException(volume.path(offline.getIno()) + " is offline and needs this tier: 'cairn stage -r DIR' brings it back");
-            volume.having(KeptInodes.NOTE + name(), ino -> {
-                var inode = volume.look(ino);
-                if (inode != null) volume.note(inode, tier.forgotten(inode), 0);
+            if (offline != null) throw new IOException(volume.path(offline.ino()) + " is offline and needs this tier: 'cairn stage -r DIR' brings it back");
+            volume.having(Tier.KEPT + name(), ino -> {
+                var inode = volume.file(ino);
+                if (inode != null) volume.note(ino, tier.forgotten(inode));
+                return true;
             });
             // Nothing would bring them back any more.
             volume.deleted(row -> {
-                var notes = tier.forgotten(StatMoreReply.newBuilder().addAllNotes(row.getNotesList()).build()).stream().map(Note::getName).toList();
+                var notes = tier.forgotten(TierFile.of(row)).getNotesList().stream().map(Note::getName).toList();
                 if (!notes.isEmpty()) volume.forgetDeleted(row.getIno(), notes);
                 return true;
             });
@@ -232,12 +227,8 @@ public record TierDirectory(Path path) {
         Files.deleteIfExists(restoring());
     }
 
-    boolean isRestoring() {
-        return Files.exists(restoring());
-    }
-
     private Path restoring() {
-        return path.resolve("restoring");
+        return path.resolve(RESTORING);
     }
 
     /// Makes a tier with a policy that explains itself.
@@ -253,7 +244,7 @@ public record TierDirectory(Path path) {
         int index = known != null ? known.index() : IntStream.iterate(INDEX_MAX, free -> free > 0, free -> free - 1).filter(free -> !used.contains(free)).findFirst()
                 .orElseThrow(() -> new IOException("the volume has the maximum number of tiers"));
         pin(new Tier(name(), index));
-        new StateFile(path.resolve(STRICT)).create();
+        create(STRICT);
         var fresh = path.resolve("policy.conf.new");
         try {
             Files.writeString(fresh, Policy.text(index, bucket));

@@ -1,7 +1,6 @@
 package dev.cairn.tier;
 
 import com.google.protobuf.ByteString;
-import dev.cairn.filesystem.Inode;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.TreeCalls;
 import dev.cairn.proto.AdminRequest;
@@ -9,50 +8,26 @@ import dev.cairn.proto.CatalogueInode;
 import dev.cairn.proto.CatalogueName;
 import dev.cairn.proto.CatalogueXattr;
 import dev.cairn.proto.InoPath;
-import dev.cairn.tier.Batches.Batch;
 import dev.cairn.tier.store.Catalogue;
 import java.io.IOException;
-import java.util.ArrayList;
-import java.util.List;
 
 /// Says of inodes of a volume what a tier's [Catalogue] has of them. [TreeWriter] does the reverse.
 record TreeReader(MountedVolume volume, Tier tier) {
-    /// The seq is asked for first: what is looked at later has at least that.
-    List<CatalogueInode> read(Batch batch) throws IOException {
-        long seq = volume.volume().getCommittedSeq();
-        var inodes = new ArrayList<CatalogueInode>();
-        for (long ino : batch.changes.keySet())
-            try {
-                inodes.add(read(ino, seq));
-            } catch (IOException e) {
-                batch.putOff(ino, e);
-            }
-        return inodes;
-    }
-
-    private CatalogueInode read(long ino, long seq) throws IOException {
+    CatalogueInode read(long ino, long seq) throws IOException {
         var gone = CatalogueInode.newBuilder().setIno(ino).setSeq(seq).setCtimeSec(System.currentTimeMillis() / 1000).build();
-        var stat = volume.look(ino);
+        var stat = volume.stat(ino);
         if (stat == null) return gone;
         var inode = CatalogueInode.newBuilder().setIno(ino).setSeq(seq).setMode(stat.getMode()).setUid(stat.getUid()).setGid(stat.getGid())
                 .setAtimeSec(stat.getAtimeSec()).setAtimeNsec(stat.getAtimeNsec()).setMtimeSec(stat.getMtimeSec()).setMtimeNsec(stat.getMtimeNsec())
                 .setCtimeSec(stat.getCtimeSec()).setCtimeNsec(stat.getCtimeNsec()).setCrtimeSec(stat.getCrtimeSec()).setCrtimeNsec(stat.getCrtimeNsec())
                 .setDevice(stat.getDevice()).setProject(stat.getProject()).setRetainedUntil(stat.getRetainedUntil()).setTarget(Catalogue.text(stat.getTarget()));
-        if (isFile(stat.getMode())) {
-            inode.setSize(stat.getSize()).setDataVersion(stat.getDataVersion());
-            var copy = tier.copy(stat);
-            if (copy != null && copy.version() == stat.getDataVersion()) inode.setCopy(copy.toString());
-            else if (copy != null && stat.getSize() > 0) inode.setOlderCopy(copy.toString());
-        }
+        var file = TierFile.of(stat);
+        if (file.regular()) tier.describe(file, inode);
         names(inode);
         // It waits for its copy to go, or for a program to close it.
         if (inode.getNamesCount() == 0 && ino != MountedVolume.ROOT) return gone;
         if (stat.getXattrs() > stat.getNotesCount()) xattrs(inode);
         return inode.build();
-    }
-
-    static boolean isFile(int mode) {
-        return (mode & Inode.S_IFMT) == Inode.S_IFREG;
     }
 
     private void names(CatalogueInode.Builder inode) throws IOException {

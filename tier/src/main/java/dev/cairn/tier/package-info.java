@@ -1,8 +1,6 @@
-/// The agents of tiers: files are copied to a bucket, released, and brought back when somebody reads them. They use a mounted volume like any
-/// program, through files, [dev.cairn.fuse.admin.AdminIoctl] and [dev.cairn.fuse.admin.StagingFile], and know nothing of the node.
+/// Tiers keep copies of files outside the volume. Their agents use a mounted volume like any program, and know nothing of the node.
 ///
-/// Start at [Agent]. [Copier], [Releaser] and [Stager] do its three tasks, [Batches] shares them among agents. What they decide by is pure:
-/// [Policy], [Upload], [StagePlan], and [Tier], which says what a file notes of its copy. The bucket is in [dev.cairn.tier.store]; [TreeReader] describes the volume's
-/// tree for its catalogue, and [TreeWriter] rebuilds a lost volume from that.
-/// How it fits together is in docs/internals/tier.md.
+/// This package has what all tasks share: a [TierFile], the notes that a [Tier] keeps in it, the [Policy], the [Volume], and the
+/// [Batches] by which agents divide the work. Each task has a package with a pure core that decides and a worker that does the I/O:
+/// `copy`, `stage`, `reclaim` and `restore`. `agent` schedules them, and `store` is the bucket. See docs/internals/tier.md.
 package dev.cairn.tier;

@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import com.google.protobuf.ByteString;
 import dev.cairn.proto.Note;
 import dev.cairn.proto.StatMoreReply;
+import dev.cairn.proto.WriteNotes;
 import java.util.List;
 import java.util.TreeMap;
 import org.junit.jupiter.api.Test;
@@ -16,15 +17,15 @@ class TierTest {
     private final Tier tier = new Tier("cold", 255);
     private final TreeMap<String, String> notes = new TreeMap<>();
 
-    private StatMoreReply file() {
-        var file = StatMoreReply.newBuilder();
+    private TierFile file() {
+        var file = StatMoreReply.newBuilder().setDataVersion(7);
         notes.forEach((name, value) -> file.addNotes(Note.newBuilder().setName(ByteString.copyFromUtf8(name))
                 .setValue(ByteString.copyFromUtf8(value))));
-        return file.build();
+        return TierFile.of(file.build());
     }
 
-    private void write(List<Note> changes) {
-        for (var note : changes)
+    private void write(WriteNotes changes) {
+        for (var note : changes.getNotesList())
             if (note.hasValue()) notes.put(note.getName().toStringUtf8(), note.getValue().toStringUtf8());
             else assertThat(notes.remove(note.getName().toStringUtf8())).as("what goes was there").isNotNull();
     }
@@ -36,15 +37,15 @@ class TierTest {
         write(tier.copied(file(), NEW, 2000));
         assertThat(tier.copy(file())).isEqualTo(NEW);
         assertThat(notes).containsOnlyKeys("cairn.hide.copy.cold", "cairn.hide.indx.here.cold.255.2000", "cairn.hide.srch.totl.packs/2.0.255.0.0");
-        assertThat(tier.copied(file(), NEW, 2000)).isEmpty();
+        assertThat(tier.copied(file(), NEW, 2000).getNotesList()).isEmpty();
     }
 
     @Test
     void it_stands_in_the_index_while_its_contents_are_here() {
         write(tier.copied(file(), OLD, 1000));
-        write(tier.released(file()));
+        write(tier.unlisted(file()));
         assertThat(notes).containsOnlyKeys("cairn.hide.copy.cold", "cairn.hide.srch.totl.packs/1.0.255.0.0");
-        write(tier.online(file(), 3000));
+        write(tier.listed(file(), 3000));
         assertThat(notes).containsKey("cairn.hide.indx.here.cold.255.3000");
         write(tier.forgotten(file()));
         assertThat(notes).isEmpty();
@@ -61,7 +62,7 @@ class TierTest {
 
     @Test
     void contents_that_are_lost_are_so_until_the_file_is_copied_anew() {
-        write(tier.restoredWithoutCopy(file().toBuilder().setDataVersion(7).build()));
+        write(tier.restoredWithoutCopy(file()));
         assertThat(tier.hasLost(file(), 7)).isTrue();
         assertThat(tier.hasLost(file(), 8)).as("written since").isFalse();
         write(tier.copied(file(), NEW, 2000));

@@ -10,7 +10,6 @@ import dev.cairn.transaction.Errno;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.nio.file.Path;
-import java.security.MessageDigest;
 import java.util.Optional;
 
 /// Computes the SHA-256 of a file on a mount, and has the volume keep it for `cairn sum`.
@@ -19,19 +18,11 @@ public final class FileDigest {
 
     private FileDigest() {}
 
-    public static MessageDigest sha256() {
-        return Digests.sha256();
-    }
-
-    public static boolean isWorthReading(long size, long onlineBlocks, long offlineBlocks) {
-        return Digests.isWorthReading(size, onlineBlocks, offlineBlocks);
-    }
-
     /// Reads the first `size` bytes. Empty when the file ends earlier: it has become shorter, or a write that extends it has not returned.
     ///
     /// @param progress runs after each read
     public static Optional<ByteString> compute(int fd, long size, Runnable progress) throws IOException {
-        var digest = sha256();
+        var digest = Digests.sha256();
         try (var arena = Arena.ofConfined()) {
             var buffer = arena.allocate(Math.min(size, READ_BYTES), Sizes.BLOCK_BYTES);
             long offset = 0;

@@ -10,8 +10,7 @@ import java.util.Arrays;
 
 /// Cairn's own names in the volume's root, which the owner of that directory must not be able to take.
 public final class RootNames {
-    public static final String TIERS_HOME = Namespace.TIERS_HOME;
-    private static final byte[] TIERS_HOME_BYTES = TIERS_HOME.getBytes(StandardCharsets.UTF_8);
+    private static final byte[] TIERS_HOME_BYTES = Namespace.TIERS_HOME.getBytes(StandardCharsets.UTF_8);
 
     private RootNames() {}
 

@@ -8,7 +8,7 @@ import dev.cairn.filesystem.values.Time;
 import dev.cairn.proto.RunRef;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.quorum.state.ServerState;
-import dev.cairn.tier.TierCatalogues;
+import dev.cairn.tier.restore.TierCatalogues;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.SnapshotTx;
 import dev.cairn.transaction.run.RunScrub;

@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.archive;
 
+import dev.cairn.tier.reclaim.BucketSweep;
 import dev.cairn.tier.store.S3Store;
 import java.io.IOException;
 import picocli.CommandLine.Command;
@@ -22,7 +23,7 @@ final class TierForgetCommand extends TierCommand.OfOneTier {
     public void run() throws IOException {
         var tier = tier();
         try (var store = new S3Store(tier.policy().bucket())) {
-            tier.forget(store, volume, force);
+            new BucketSweep(tier.open(store)).forget(volume, force);
             var others = tier.sharedWith();
             print("forgotten  volume %s; %s", volume, others.isEmpty() ? "agents now delete what this volume does not need in " + store
                     : "nothing is deleted yet, because the bucket is still shared with " + String.join(", ", others));

@@ -3,7 +3,7 @@ package dev.cairn.node.cli.archive;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.text.Bytes;
 import dev.cairn.tier.BucketUsers;
-import dev.cairn.tier.TreeWriter;
+import dev.cairn.tier.restore.TreeWriter;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.S3Store;

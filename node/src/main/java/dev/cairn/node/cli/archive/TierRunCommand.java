@@ -2,7 +2,7 @@ package dev.cairn.node.cli.archive;
 
 import dev.cairn.node.LogSetup;
 import dev.cairn.node.NodeConfig;
-import dev.cairn.tier.Agent;
+import dev.cairn.tier.agent.Agent;
 import dev.cairn.tier.store.S3Store;
 import java.io.IOException;
 import picocli.CommandLine.Command;

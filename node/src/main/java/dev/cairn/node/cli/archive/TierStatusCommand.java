@@ -9,7 +9,7 @@ import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.proto.WaitsListed;
 import dev.cairn.text.Bytes;
 import dev.cairn.tier.TierDirectory;
-import dev.cairn.tier.TierHealth;
+import dev.cairn.tier.agent.TierHealth;
 import dev.cairn.transaction.Total;
 import java.io.IOException;
 import java.nio.file.Path;

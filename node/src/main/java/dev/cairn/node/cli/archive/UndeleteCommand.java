@@ -6,8 +6,8 @@ import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.DeletedFile;
 import dev.cairn.proto.ListDeleted;
 import dev.cairn.proto.ListDeletedReply.Row;
-import dev.cairn.tier.KeptInodes;
 import dev.cairn.tier.Policy;
+import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.transaction.Errno;
@@ -58,7 +58,7 @@ final class UndeleteCommand extends VolumeCommand.Printing {
     private void print(Path above, Path path, Row row) {
         if (DeletedTree.isDirectory(row)) return;
         long kept = row.getNotesList().stream().map(note -> note.getName().toStringUtf8())
-                .filter(name -> name.startsWith(TierCopy.attribute("")) || name.startsWith(KeptInodes.NOTE))
+                .filter(name -> name.startsWith(TierCopy.attribute("")) || name.startsWith(Tier.KEPT))
                 .mapToLong(name -> kept(above, name.substring(name.lastIndexOf('.') + 1))).max().orElse(0);
         long until = kept == 0 || kept == Policy.FOREVER.toSeconds() ? 0 : row.getDeletedSec() + kept;
         var file = DeletedFile.newBuilder().setPath(path.toString()).setIno(row.getIno()).setSize(row.getSize()).setDeletedSec(row.getDeletedSec()).setUntilSec(until);

@@ -1,0 +1,23 @@
+package dev.cairn.tier;
+
+import dev.cairn.tier.store.ObjectStore;
+import java.io.IOException;
+import java.time.InstantSource;
+import java.util.random.RandomGenerator;
+
+/// What every worker of one agent uses. Workers reach the outside through nothing else, so a test can simulate all of it.
+public record TierContext(Volume volume, Tier tier, ObjectStore store, Batches batches, AgentStatus status, InstantSource clock) {
+    public static TierContext of(Volume volume, Tier tier, ObjectStore store, InstantSource clock, RandomGenerator random)
+            throws IOException {
+        return new TierContext(volume, tier, store, new Batches(volume, volume.state(tier.name()), clock, random), new AgentStatus(),
+                clock);
+    }
+
+    public TierState state() {
+        return volume.state(tier.name());
+    }
+
+    public long nowSeconds() {
+        return clock.millis() / 1000;
+    }
+}

@@ -1,0 +1,141 @@
+package dev.cairn.tier.agent;
+
+import dev.cairn.tier.AgentStatus;
+import dev.cairn.tier.AgentStatus.Task;
+import dev.cairn.tier.Batches;
+import dev.cairn.tier.Core;
+import dev.cairn.tier.Policy;
+import dev.cairn.tier.TierContext;
+import dev.cairn.tier.TierDirectory;
+import dev.cairn.tier.agent.Schedule.Effect;
+import dev.cairn.tier.agent.Schedule.Event;
+import dev.cairn.tier.agent.Schedule.Outcome;
+import dev.cairn.tier.agent.Schedule.Run;
+import dev.cairn.tier.copy.Copier;
+import dev.cairn.tier.copy.KeptInodes;
+import dev.cairn.tier.reclaim.BucketSweep;
+import dev.cairn.tier.reclaim.Expiry;
+import dev.cairn.tier.reclaim.Releaser;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.Consumer;
+import java.util.function.Supplier;
+
+/// Carries out what the [Schedule] decides.
+public final class Jobs implements Core.Worker<Event, Effect> {
+    private final TierContext context;
+    private final AgentStatus status;
+    private final Supplier<Policy> policy;
+    private final boolean once;
+    private final Copier copier;
+    private final Releaser releaser;
+    private final CompletableFuture<Void> finished = new CompletableFuture<>();
+    /// Batches that were as long as they can be: more changes wait behind them.
+    private final AtomicLong longBatches = new AtomicLong();
+
+    /// @param once a job that fails ends the agent
+    public Jobs(TierContext context, Supplier<Policy> policy, boolean once) throws IOException {
+        this.context = context;
+        this.policy = policy;
+        this.once = once;
+        status = context.status();
+        copier = new Copier(context);
+        releaser = new Releaser(context);
+    }
+
+    CompletableFuture<Void> finished() {
+        return finished;
+    }
+
+    @Override
+    public void perform(Effect effect, Consumer<Event> events) throws IOException {
+        switch (effect) {
+            case Run run -> events.accept(new Schedule.Ended(run.job(), attempt(run, events)));
+            case Schedule.AwaitFull(boolean roomComes) -> {
+                context.volume().awaitFull(roomComes);
+                long done = status.copiedFiles.get() + status.releasedBytes.get() + longBatches.get();
+                events.accept(new Schedule.Full(context.volume().space(), done));
+            }
+            case Schedule.Finish() -> finished.complete(null);
+        }
+    }
+
+    private Outcome attempt(Run run, Consumer<Event> events) throws IOException {
+        var task = switch (run.job()) {
+            case COPY -> Task.COPYING;
+            case RELEASE -> Task.RELEASING;
+            case UPKEEP -> Task.EXPIRY;
+            case DAMAGE -> Task.COUNTING;
+        };
+        try {
+            boolean more = switch (run.job()) {
+                case COPY -> copy(run.freeBytesMin() > 0, events);
+                case RELEASE -> releaser.round(policy.get().release(), run.freeBytesMin());
+                case UPKEEP -> upkeep();
+                case DAMAGE -> countDamage();
+            };
+            // A batch that has failed is there until some agent has done it.
+            if (task != Task.COPYING || more || context.batches().isEmpty()) {
+                status.works(task);
+            }
+            return more ? Outcome.MORE : Outcome.IDLE;
+        } catch (IOException e) {
+            status.fails(task, e);
+            if (once || !context.state().exists(TierDirectory.POLICY)) {
+                throw e;
+            }
+            return Outcome.FAILED;
+        }
+    }
+
+    private boolean copy(boolean hurry, Consumer<Event> events) throws IOException {
+        var wanted = policy.get().copy();
+        try (var batch = context.batches().next(hurry ? Duration.ZERO : wanted.after(), wanted.fingerprint())) {
+            if (batch == null) {
+                if (context.batches().isEmpty()) {
+                    status.works(Task.UPLOADING);
+                }
+                return false;
+            }
+            Runnable progress = () -> events.accept(new Schedule.Progress(batch.nr, false));
+            try {
+                progress.run();
+                copier.work(batch, wanted, progress);
+                longBatches.addAndGet(batch.lines.size() / Batches.ROWS);
+                return true;
+            } finally {
+                events.accept(new Schedule.Progress(batch.nr, true));
+            }
+        }
+    }
+
+    private boolean upkeep() throws IOException {
+        copier.queueDamaged();
+        new Expiry(context).round(policy.get().keepDeleted());
+        var sweep = new BucketSweep(context);
+        if (!sweep.isShared() && !once) {
+            sweep.lookIfDue();
+        }
+        if (!once) {
+            KeptInodes.catchUp(context, policy.get().copy());
+        }
+        return false;
+    }
+
+    /// Any agent or command may have found the damage, and deleting or rewriting a file ends it.
+    private boolean countDamage() throws IOException {
+        var found = new ArrayList<String>();
+        context.volume().having(context.tier().damaged(), ino -> {
+            var file = context.volume().file(ino);
+            if (file != null && file.hasOffline() && context.tier().damage(file) != null) {
+                found.add(context.tier().damage(file).why());
+            }
+            return found.size() < AgentStatus.DAMAGED_MAX;
+        });
+        status.damaged(found);
+        return false;
+    }
+}

@@ -1,0 +1,106 @@
+package dev.cairn.tier.agent;
+
+import com.google.protobuf.ByteString;
+import dev.cairn.proto.AdminRequest;
+import dev.cairn.proto.InoPath;
+import dev.cairn.proto.ListChangesReply.Row;
+import dev.cairn.proto.TierReport;
+import dev.cairn.text.Reason;
+import dev.cairn.tier.Batches;
+import dev.cairn.tier.MountedVolume;
+import dev.cairn.tier.Policy;
+import dev.cairn.tier.Tier;
+import dev.cairn.tier.TierDirectory;
+import java.io.IOException;
+import org.agrona.collections.LongHashSet;
+
+/// Finds out whether a tier has all that its policy wants, and which files cannot be read. It asks only the volume, so it needs neither
+/// an agent nor credentials.
+public final class TierHealth {
+    /// These keep a status quick during a large import, and short after a large loss.
+    private static final int CHANGES_MAX = 20_000;
+    private static final int PATHS_MAX = 20;
+
+    private static final class EnoughSeen extends IOException {
+        private static final long serialVersionUID = 1;
+    }
+
+    private final MountedVolume volume;
+    private final Tier tier;
+    private final TierReport.Builder report;
+    private final boolean all;
+    private final LongHashSet uncopied = new LongHashSet();
+    private long changes;
+
+    private TierHealth(MountedVolume volume, Tier tier, TierReport.Builder report, boolean all) {
+        this.volume = volume;
+        this.tier = tier;
+        this.report = report;
+        this.all = all;
+    }
+
+    /// What cannot be found out becomes a problem in the report: one broken tier hides no other.
+    ///
+    /// @param all count and name every file, however long that takes
+    /// @return null when not even the tier's number is known
+    public static Tier examine(TierDirectory dir, TierReport.Builder report, boolean all) {
+        Tier tier = null;
+        try (var volume = MountedVolume.of(dir.path())) {
+            tier = dir.identity();
+            var health = new TierHealth(volume, tier, report, all);
+            health.findUnreadable();
+            var policy = dir.policy();
+            report.setUrl(policy.bucket().url()).setBatches(Batches.withChanges(volume.state(dir.name())));
+            dir.requireIndex(policy, tier);
+            policy.warnings().forEach(warning -> report.addWarnings(dir.policyFile() + ": " + warning));
+            for (var other : dir.sharedWith()) report.addWarnings(sharedWith(dir.name(), other));
+            Batches.unfinished(volume, volume.state(dir.name()), policy.copy().fingerprint(),
+                    change -> health.count(change, policy.copy()));
+            report.setAllCopied(report.getUncopiedFiles() == 0 && report.getUnreadableFiles() == 0);
+        } catch (EnoughSeen e) {
+            report.setCountIncomplete(true);
+        } catch (IOException e) {
+            report.setCountIncomplete(true).addProblems(Reason.of(e));
+        }
+        return tier;
+    }
+
+    private static String sharedWith(String tier, String fsid) {
+        return "volume " + fsid + " uses this prefix, too, so old copies are not deleted. When that volume is gone for good: "
+                + "'cairn tier forget " + tier + " DIR --volume " + fsid + "'";
+    }
+
+    private void count(Row change, Policy.Copying wanted) throws IOException {
+        if (!all && ++changes > CHANGES_MAX) throw new EnoughSeen();
+        var file = uncopied.contains(change.getIno()) ? null : volume.file(change.getIno());
+        if (file == null || file.links() == 0 || !file.regular()) return;
+        var copy = tier.copy(file);
+        if ((copy != null && copy.version() == file.version()) || tier.hasLost(file, file.version())) return;
+        var path = change.getPath().isEmpty() ? volume.path(file.ino()) : change.getPath().toStringUtf8();
+        if (path == null || !wanted.wants(path, file.size(), file.project())) return;
+        uncopied.add(file.ino());
+        report.setUncopiedFiles(uncopied.size()).setUncopiedBytes(report.getUncopiedBytes() + file.size());
+    }
+
+    private void findUnreadable() throws IOException {
+        findUnreadable(tier.damaged(), "damaged", "the copies of the damaged files are missing or changed: put their objects back "
+                + "(from the bucket's versions or a backup; the agent's log names them), then read the files again");
+        findUnreadable(tier.lost(), "lost", "the lost files had no copy when the volume was restored: write them again or delete them");
+    }
+
+    private void findUnreadable(String note, String why, String advice) throws IOException {
+        long before = report.getUnreadableFiles();
+        volume.having(note, ino -> {
+            var file = volume.file(ino);
+            if (file == null || file.links() == 0 || !file.hasOffline()) return true;
+            report.setUnreadableFiles(report.getUnreadableFiles() + 1);
+            if (!all && report.getUnreadableCount() >= PATHS_MAX) return true;
+            var below = volume.get(AdminRequest.newBuilder().setInoPath(InoPath.newBuilder().setIno(ino))).getInoPath().getPath();
+            var path = ByteString.copyFromUtf8(volume.root + "/").concat(below);
+            var named = report.addUnreadableBuilder().setIno(ino).setWhy(why).setPath(path.toStringUtf8());
+            if (!path.isValidUtf8()) named.setPathBase64(path);
+            return true;
+        });
+        if (report.getUnreadableFiles() > before) report.addProblems(advice);
+    }
+}

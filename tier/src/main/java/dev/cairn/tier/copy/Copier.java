@@ -1,0 +1,304 @@
+package dev.cairn.tier.copy;
+
+import dev.cairn.block.Formats;
+import dev.cairn.proto.CatalogueInode;
+import dev.cairn.text.Reason;
+import dev.cairn.tier.AgentStatus.Task;
+import dev.cairn.tier.Batches;
+import dev.cairn.tier.Batches.Batch;
+import dev.cairn.tier.BucketUsers;
+import dev.cairn.tier.Layout;
+import dev.cairn.tier.PartSums;
+import dev.cairn.tier.Policy;
+import dev.cairn.tier.Tier;
+import dev.cairn.tier.TierContext;
+import dev.cairn.tier.TierCopy;
+import dev.cairn.tier.TierFile;
+import dev.cairn.tier.Volume;
+import dev.cairn.tier.copy.CopyRules.Step;
+import dev.cairn.tier.reclaim.Collector;
+import dev.cairn.tier.reclaim.Repacking;
+import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.ObjectStore;
+import dev.cairn.tier.store.StoreException;
+import java.io.IOException;
+import java.lang.foreign.Arena;
+import java.lang.foreign.MemorySegment;
+import java.nio.file.Path;
+import java.util.ArrayList;
+import java.util.LinkedHashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Objects;
+import java.util.Queue;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.atomic.AtomicInteger;
+import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// Works through batches, several at once:
+///
+///     write down the keys of the new and the replaced objects -> store -> note the copy in each file -> write the catalogue
+///         -> delete what nobody needs -> the batch is done
+///
+/// A copy is noted only if the file still has the data_version that it had before it was read. After a kill at any point, the next
+/// agent does the whole batch again, and deletes the objects that were written down and that no file refers to.
+public final class Copier {
+    private static final Logger LOG = LoggerFactory.getLogger(Copier.class);
+    /// Batches between two looks at whether the catalogue has many small objects.
+    private static final int COMPACT_EVERY = 100;
+
+    private final TierContext context;
+    private final Volume volume;
+    private final Tier tier;
+    private final ObjectStore store;
+    private final Catalogue catalogue;
+    private final BucketUsers users;
+    /// The inode and version of each large file that is being sent. A file that changes is in several batches.
+    private final Set<List<Long>> sending = ConcurrentHashMap.newKeySet();
+    private final AtomicInteger batchesDone = new AtomicInteger();
+
+    public Copier(TierContext context) throws IOException {
+        this.context = context;
+        volume = context.volume();
+        tier = context.tier();
+        store = context.store();
+        catalogue = new Catalogue(store, volume.id());
+        users = new BucketUsers(store, volume.id());
+    }
+
+    /// Throws when the store as a whole does not work. The batch stays then.
+    ///
+    /// @param progress runs whenever contents have been read
+    public void work(Batch batch, Policy.Copying wanted, Runnable progress) throws IOException {
+        // After a failed attempt this fails first while the store is away, so the batch does not grow with each attempt.
+        users.register(!batch.loose.isEmpty());
+        for (var line : batch.lines) {
+            if (line.getDeleted() != 0) {
+                volume.forgetDeleted(line.getDeleted(), line.getNotesList());
+            }
+        }
+        var files = select(batch, wanted);
+        for (var upload : share(batch, files.get(Step.COPY))) {
+            copy(batch, upload, progress);
+        }
+        for (var offline : share(batch, files.get(Step.RECALL))) {
+            for (var upload : Upload.plan(recall(batch, offline.files()))) {
+                copy(batch, upload, progress);
+            }
+        }
+        new Repacking(context).repack(batch, users);
+        if (writeCatalogue(batch)) {
+            new Collector(context).deleteUnused(batch, users);
+        } else {
+            batch.loose.forEach(batch::putOff);
+        }
+        batch.done();
+        if (batchesDone.incrementAndGet() % COMPACT_EVERY == 0) {
+            catalogue.compactIfMany(Path.of("/var/tmp"));
+        }
+    }
+
+    /// Gives every file whose damaged copy can be replaced to a batch. The note of the damage is what remembers that work.
+    public void queueDamaged() throws IOException {
+        var queue = context.batches().new Queue();
+        volume.having(tier.damaged(), ino -> {
+            var file = volume.file(ino);
+            return file == null || decide(file, false) == Step.NOTHING || queue.add(Batches.changed(ino));
+        });
+        queue.flush();
+    }
+
+    private Map<Step, List<TierFile>> select(Batch batch, Policy.Copying wanted) throws IOException {
+        Map<Step, List<TierFile>> files = Map.of(Step.COPY, new ArrayList<>(), Step.RECALL, new ArrayList<>());
+        var kept = new KeptInodes(context, wanted);
+        for (var change : batch.changes.values()) {
+            try {
+                var file = volume.file(change.getIno());
+                var name = file == null ? null : Batches.name(volume, change);
+                if (name == null) {
+                    continue;
+                }
+                kept.changed(file, name);
+                var step = file.regular() ? decide(file, wanted.wants(name.path(), file.size(), file.project())) : Step.NOTHING;
+                if (step == Step.LIST) {
+                    volume.note(file.ino(), tier.listed(file, context.nowSeconds()));
+                } else if (step != Step.NOTHING) {
+                    files.get(step).add(file);
+                }
+            } catch (IOException e) {
+                batch.putOff(change.getIno(), e);
+            }
+        }
+        return files;
+    }
+
+    private Step decide(TierFile file, boolean wanted) throws IOException {
+        return CopyRules.decide(tier, file, wanted, tier.hasCurrentCopy(file) ? List.of() : offline(file), volume.hasFormat(Formats.V3));
+    }
+
+    private List<Volume.Extent> offline(TierFile file) throws IOException {
+        return !file.hasOffline() ? List.of()
+                : volume.extents(file.ino(), 0, file.size(), false).stream().filter(Volume.Extent::offline).toList();
+    }
+
+    /// Returns the first uploads, and leaves the others to new batches.
+    private List<Upload> share(Batch batch, List<TierFile> files) throws IOException {
+        var shares = Upload.shares(Upload.plan(files));
+        for (var other : shares.subList(1, shares.size())) {
+            context.batches().add(other.stream().flatMap(upload -> upload.files().stream()).map(file -> batch.line(file.ino())).toList());
+        }
+        return shares.getFirst();
+    }
+
+    private List<TierFile> recall(Batch batch, List<TierFile> files) throws IOException {
+        var online = new ArrayList<TierFile>();
+        for (var file : files) {
+            try {
+                var suppliers = file.suppliers(CopyRules.newestVersion(offline(file)));
+                boolean served = suppliers.contains(tier.name()) || volume.hasAgent(suppliers);
+                if (!served || !volume.recall(file)) {
+                    throw new IOException("it is offline in tier " + String.join(" or ", suppliers)
+                            + (served ? ", which has not brought it back" : ", which has no agent"));
+                }
+                online.add(file);
+            } catch (IOException e) {
+                putOff(batch, List.of(file), e);
+            }
+        }
+        return online;
+    }
+
+    private void copy(Batch batch, Upload upload, Runnable progress) throws IOException {
+        var first = upload.files().getFirst();
+        var contents = List.of(first.ino(), first.version());
+        if (!upload.isPack() && !sending.add(contents)) {
+            return;
+        }
+        try {
+            if (upload.isPack() || needsCopy(volume.file(first.ino()), first.version())) {
+                store(batch, upload, progress);
+            }
+        } catch (IOException e) {
+            putOff(batch, upload.files(), e);
+        } finally {
+            if (!upload.isPack()) {
+                sending.remove(contents);
+            }
+        }
+    }
+
+    /// The file may have been in two batches, and another agent was faster.
+    private boolean needsCopy(TierFile file, long version) {
+        return file != null && file.version() == version && !tier.hasCurrentCopy(file);
+    }
+
+    /// Trouble with one file or object postpones these files. An empty object of the catalogue shows whether the store as a whole fails.
+    private void putOff(Batch batch, List<TierFile> files, IOException why) throws IOException {
+        if (why instanceof StoreException trouble && trouble.mayWorkLater()) {
+            catalogue.write(List.of());
+            context.status().fails(Task.UPLOADING, why);
+        }
+        for (var file : files) {
+            if (tier.damage(file) != null) {
+                LOG.warn("the damaged copy of inode {} is not replaced yet: {}", file.ino(), Reason.of(why));
+            } else if (!(why instanceof FileContents.Changed)) {
+                batch.putOff(file.ino(), why);
+            }
+        }
+    }
+
+    private void store(Batch batch, Upload upload, Runnable progress) throws IOException {
+        var object = upload.key(batch.newId());
+        var replaced = upload.files().stream().map(tier::copy).filter(Objects::nonNull).map(TierCopy::object);
+        batch.writeDown(Stream.concat(Stream.of(object), replaced).toList());
+        var copies = upload.isPack() ? storePack(batch, object, upload.files(), progress)
+                : Map.of(upload.files().getFirst().ino(), storeFile(object, upload.files().getFirst(), progress));
+        boolean used = false;
+        for (var copy : copies.entrySet()) {
+            used |= note(batch, copy.getKey(), copy.getValue());
+        }
+        if (!used) {
+            new Collector(context).delete(batch, List.of(object));
+        }
+        batch.loose.remove(object);
+    }
+
+    private boolean note(Batch batch, long ino, TierCopy copy) throws IOException {
+        // A second try is needed when another agent moves the old copy at this moment.
+        for (int tries = 0; tries < 2; tries++) {
+            var file = volume.file(ino);
+            if (!needsCopy(file, copy.version())) {
+                return false;
+            }
+            batch.writeDown(Stream.ofNullable(tier.copy(file)).map(TierCopy::object).toList());
+            if (batch.note(ino, tier.copied(file, copy, context.nowSeconds()))) {
+                context.status().copiedFiles.incrementAndGet();
+                context.status().copiedBytes.addAndGet(copy.size());
+                return true;
+            }
+        }
+        batch.putOff(ino, new IOException("another agent works on it"));
+        return false;
+    }
+
+    private Map<Long, TierCopy> storePack(Batch batch, String object, List<TierFile> files, Runnable progress) throws IOException {
+        var copies = new LinkedHashMap<Long, TierCopy>();
+        try (var arena = Arena.ofShared()) {
+            var pack = arena.allocate(files.stream().mapToLong(TierFile::size).sum());
+            long end = 0;
+            for (var file : files) {
+                try (var source = new FileContents(context, file, false, progress)) {
+                    source.read(0, pack.asSlice(end, file.size()));
+                    copies.put(file.ino(), new TierCopy(file.version(), file.size(), object, end, PartSums.whole(source.sums)));
+                    end += file.size();
+                } catch (IOException e) {
+                    putOff(batch, List.of(file), e);
+                }
+            }
+            if (end > 0) {
+                store.put(object, ObjectStore.Contents.of(pack.asSlice(0, end)));
+            }
+        }
+        return copies;
+    }
+
+    private TierCopy storeFile(String object, TierFile file, Runnable progress) throws IOException {
+        try (var contents = new FileContents(context, file, volume.hasFormat(Formats.V3), progress)) {
+            store.put(object, contents);
+            byte[] map = contents.layout.text();
+            var copy = new TierCopy(file.version(), file.size(), object, 0, PartSums.whole(contents.sums), contents.size(),
+                    contents.size() == file.size() ? "" : PartSums.of(MemorySegment.ofArray(map)));
+            if (copy.hasSumsObject()) {
+                store.put(PartSums.besides(object), ObjectStore.Contents.of(contents.sums));
+            }
+            if (copy.hasHoles()) {
+                store.put(Layout.besides(object), ObjectStore.Contents.of(map));
+            }
+            // The note of a copy of one piece has the SHA-256 already. Other parts are sent in parallel, so it takes a second read.
+            if (copy.keys().size() > 1 && volume.hasFormat(Formats.V3)) {
+                contents.online.recordDigest(progress);
+            }
+            return copy;
+        }
+    }
+
+    /// Returns whether the catalogue has every inode of the batch. The seq comes first: whatever is looked at later has at least that.
+    private boolean writeCatalogue(Batch batch) throws IOException {
+        long seq = volume.commit();
+        var inodes = new ArrayList<CatalogueInode>();
+        for (long ino : batch.changes.keySet()) {
+            try {
+                inodes.add(volume.describe(ino, seq, tier));
+            } catch (IOException e) {
+                batch.putOff(ino, e);
+            }
+        }
+        if (!inodes.isEmpty()) {
+            catalogue.write(inodes);
+        }
+        return inodes.size() == batch.changes.size();
+    }
+}

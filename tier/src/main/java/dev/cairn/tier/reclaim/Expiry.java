@@ -1,0 +1,26 @@
+package dev.cairn.tier.reclaim;
+
+import dev.cairn.proto.BatchLine;
+import dev.cairn.proto.Note;
+import dev.cairn.tier.TierContext;
+import dev.cairn.tier.TierFile;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Queue;
+
+/// Gives the files that were deleted longer ago than the policy keeps them to batches. A batch first forgets such a file, which then
+/// cannot be undeleted, and only afterwards deletes its object. Doing it twice does no harm.
+public record Expiry(TierContext context) {
+    public void round(Duration keep) throws IOException {
+        long before = context.nowSeconds() - keep.toSeconds();
+        var queue = context.batches().new Queue();
+        context.volume().deleted(row -> {
+            var file = TierFile.of(row);
+            var notes = context.tier().forgotten(file).getNotesList().stream().map(Note::getName).toList();
+            var copy = context.tier().copy(file);
+            var line = BatchLine.newBuilder().setDeleted(file.ino()).addAllNotes(notes).setLoose(copy == null ? "" : copy.object());
+            return row.getDeletedSec() <= before && (notes.isEmpty() || queue.add(line.build()));
+        });
+        queue.flush();
+    }
+}

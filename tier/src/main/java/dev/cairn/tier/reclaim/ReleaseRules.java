@@ -1,0 +1,49 @@
+package dev.cairn.tier.reclaim;
+
+import dev.cairn.tier.Policy;
+import dev.cairn.tier.Ranges;
+import dev.cairn.tier.Tier;
+import dev.cairn.tier.TierFile;
+import dev.cairn.tier.Volume;
+import java.util.List;
+
+/// Decides how much is released, and what happens to each file in the index.
+final class ReleaseRules {
+    enum Step {
+        /// The file enters the index again when it has been copied or staged.
+        UNLIST,
+        /// The file has been used since it entered the index, and moves back.
+        RELIST,
+        /// The file's blocks go, if the store confirms the copy.
+        RELEASE
+    }
+
+    private ReleaseRules() {}
+
+    /// It goes by the free bytes and not the usable ones: those are 0 while metadata is full, which no release mends.
+    static long wantedBytes(Policy.Releasing policy, Volume.Space space, long freeBytesMin) {
+        return Math.max(policy.wanted(space.totalBytes(), space.freeBytes()), freeBytesMin - space.freeBytes());
+    }
+
+    static long usedSeconds(TierFile file) {
+        return Math.max(0, Math.max(file.changedSeconds(), file.readSeconds()));
+    }
+
+    static Step decide(Tier tier, TierFile file, long listedSeconds) {
+        if (!tier.hasCurrentCopy(file) || (file.onlineBlocks() == 0 && file.hasOffline())) {
+            return Step.UNLIST;
+        }
+        return usedSeconds(file) > listedSeconds ? Step.RELIST : Step.RELEASE;
+    }
+
+    /// Blocks that a snapshot has stay online: see [SnapshotHold].
+    static Ranges releasable(List<Volume.Extent> extents) {
+        var ranges = new Ranges();
+        extents.stream().filter(extent -> !extent.offline() && !extent.inSnapshot()).forEach(one -> ranges.add(one.from(), one.to()));
+        return ranges;
+    }
+
+    static long heldBytes(List<Volume.Extent> extents) {
+        return extents.stream().filter(Volume.Extent::inSnapshot).mapToLong(extent -> extent.to() - extent.from()).sum();
+    }
+}

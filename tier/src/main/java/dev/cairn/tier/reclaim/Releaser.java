@@ -1,0 +1,161 @@
+package dev.cairn.tier.reclaim;
+
+import dev.cairn.proto.XattrPosition;
+import dev.cairn.text.Reason;
+import dev.cairn.tier.AgentStatus.Task;
+import dev.cairn.tier.Batches;
+import dev.cairn.tier.Lookups;
+import dev.cairn.tier.Policy;
+import dev.cairn.tier.Tier;
+import dev.cairn.tier.TierContext;
+import dev.cairn.tier.TierFile;
+import dev.cairn.tier.Volume;
+import dev.cairn.tier.store.StoreException;
+import dev.cairn.tier.store.StoreException.Kind;
+import java.io.IOException;
+import java.time.Duration;
+import java.util.List;
+import java.util.Set;
+import java.util.concurrent.TimeUnit;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// Frees the blocks of files that have a copy, the longest unused first. An index has them in this order, so it looks at no others.
+/// One round runs at a time, also among agents, so that no more is released than has to be.
+public final class Releaser {
+    private static final Logger LOG = LoggerFactory.getLogger(Releaser.class);
+    private static final String LOCK = "releasing";
+    /// A look at the index makes all mounts commit, so without a need for room it is rare.
+    private static final Duration LOOK_EVERY = Duration.ofMinutes(1);
+    /// Writers on a full volume count on an agent that is heard of in between.
+    private static final Duration ROUND = Duration.ofSeconds(5);
+
+    private final TierContext context;
+    private final Volume volume;
+    private final Tier tier;
+    private final SnapshotHold hold = new SnapshotHold();
+    private long lookedMillis;
+
+    public Releaser(TierContext context) throws IOException {
+        this.context = context;
+        volume = context.volume();
+        tier = context.tier();
+        context.state().create(LOCK);
+    }
+
+    /// Returns whether the time was too short for all of it.
+    ///
+    /// @param freeBytesMin what has to be free, even if the policy asks for less
+    public boolean round(Policy.Releasing policy, long freeBytesMin) throws IOException {
+        var round = new Round(ReleaseRules.wantedBytes(policy, volume.space(), freeBytesMin), policy.usedBefore(context.nowSeconds()));
+        if (round.wantedBytes == 0) {
+            context.status().works(Task.FREEING);
+            if (round.usedBefore < 0 || Math.abs(round.beganMillis - lookedMillis) < LOOK_EVERY.toMillis()) {
+                return false;
+            }
+        }
+        try (var lock = context.state().lock(LOCK, false)) {
+            if (lock != null) {
+                round.run();
+                lookedMillis = round.more ? 0 : round.beganMillis;
+            }
+            return round.more;
+        }
+    }
+
+    private long nowNanos() {
+        return TimeUnit.MILLISECONDS.toNanos(context.clock().millis());
+    }
+
+    private final class Round {
+        final long wantedBytes;
+        final long usedBefore;
+        final long beganMillis = context.clock().millis();
+        final Lookups lookups = new Lookups(context.store());
+        boolean spareShared;
+        long freedBytes;
+        boolean more;
+        String refusal;
+
+        Round(long wantedBytes, long usedBefore) {
+            this.wantedBytes = wantedBytes;
+            this.usedBefore = usedBefore;
+        }
+
+        void run() throws IOException {
+            var snapshots = volume.snapshots();
+            spareShared = SnapshotHold.keepsOnline(snapshots, wantedBytes);
+            try {
+                volume.listed(tier, hold.resumeAfter(snapshots, spareShared, nowNanos()), this::visit);
+            } finally {
+                // Blocks are free when their release is committed.
+                volume.commit();
+            }
+            if (refusal != null) {
+                context.status().fails(Task.FREEING, refusal);
+            } else if (!more) {
+                hold.trouble(wantedBytes - freedBytes)
+                        .ifPresentOrElse(what -> context.status().fails(Task.FREEING, what), () -> context.status().works(Task.FREEING));
+            }
+        }
+
+        private boolean visit(XattrPosition row) throws IOException {
+            if (freedBytes >= wantedBytes && row.getMinor() > usedBefore) {
+                return false;
+            }
+            long beganNanos = nowNanos();
+            try {
+                var file = volume.file(row.getIno());
+                switch (file == null ? null : ReleaseRules.decide(tier, file, row.getMinor())) {
+                    case null -> { }
+                    case UNLIST -> volume.note(file.ino(), tier.unlisted(file));
+                    case RELIST -> volume.note(file.ino(), tier.listed(file, ReleaseRules.usedSeconds(file)));
+                    case RELEASE -> release(file, row, beganNanos);
+                }
+            } catch (IOException e) {
+                // One file or object keeps no other file online. But nothing works without the store or the mount.
+                volume.file(Volume.ROOT);
+                if (e instanceof StoreException trouble && Set.of(Kind.UNREACHABLE, Kind.NO_BUCKET).contains(trouble.kind())) {
+                    throw trouble;
+                }
+                refusal = "inode " + row.getIno() + " stays online: " + Reason.of(e);
+                hold.passed(row, 0, nowNanos() - beganNanos);
+            }
+            more = context.clock().millis() - beganMillis > ROUND.toMillis();
+            return !more;
+        }
+
+        private void release(TierFile file, XattrPosition row, long beganNanos) throws IOException {
+            var extents = volume.extents(file.ino(), 0, Volume.wholeBlocks(file.size()), spareShared);
+            var ranges = ReleaseRules.releasable(extents);
+            long heldBytes = ReleaseRules.heldBytes(extents);
+            if (heldBytes == 0 || !ranges.isEmpty()) {
+                if (!confirm(file)) {
+                    return;
+                }
+                for (var range : ranges) {
+                    if (!volume.release(file, range)) {
+                        return;
+                    }
+                    freedBytes += range.bytes();
+                    context.status().releasedBytes.addAndGet(range.bytes());
+                }
+                context.status().releasedFiles.incrementAndGet();
+            }
+            if (heldBytes == 0) {
+                volume.note(file.ino(), tier.unlisted(file));
+            } else {
+                hold.passed(row, heldBytes, nowNanos() - beganNanos);
+            }
+        }
+
+        private boolean confirm(TierFile file) throws IOException {
+            var damage = lookups.find(tier.copy(file));
+            if (damage != null && volume.note(file.ino(), tier.foundDamaged(file, damage))) {
+                LOG.error("inode {} keeps its blocks and is copied again: {}", file.ino(), damage.why());
+                context.batches().add(List.of(Batches.changed(file.ino())));
+            }
+            return damage == null;
+        }
+    }
+}

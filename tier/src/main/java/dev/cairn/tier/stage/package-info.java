@@ -1,0 +1,2 @@
+/// Brings offline contents back. [StageCore] decides which part comes next, and [Fetcher] fetches it.
+package dev.cairn.tier.stage;
