@@ -131,7 +131,9 @@ public final class AllocatorCore {
         if (committed.awaited()) {
             effects.add(new AllocatorEffect.DeferDiscards());
         }
-        Extent.batches(committed.freed(), DISCARD_BLOCKS).forEach(batch -> effects.add(new AllocatorEffect.Discard(batch)));
+        for (var left = new ExtentSet(committed.freed()); !left.isEmpty(); ) {
+            effects.add(new AllocatorEffect.Discard(left.takeLowest(DISCARD_BLOCKS)));
+        }
     }
 
     private void granted(SpaceGrant grant, boolean answersCommit) {

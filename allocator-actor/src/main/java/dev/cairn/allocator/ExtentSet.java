@@ -194,13 +194,13 @@ public final class ExtentSet {
         return taken;
     }
 
-    /// Everything, at most `extentsMax` extents of it; the lowest addresses first.
-    public List<Extent> takeAll(int extentsMax) {
+    /// Takes up to `count` blocks, the lowest addresses first.
+    public List<Extent> takeLowest(long count) {
         var taken = new ArrayList<Extent>();
-        while (blocks > 0 && taken.size() < extentsMax) {
+        for (long kept = Math.max(0, blocks - count); blocks > kept; ) {
             tree.seekBegin();
             tree.next();
-            taken.add(cut(tree.start(), tree.end()));
+            taken.add(cut(tree.start(), Math.min(tree.end(), tree.start() + blocks - kept)));
         }
         return taken;
     }

@@ -222,7 +222,7 @@ public final class MountShare {
     /// For `CommitLog.data_allocated` of the transaction that is being frozen.
     public List<Extent> takeReferred() {
         dataInCommit += dataReferred.blocks();
-        return dataReferred.takeAll(Integer.MAX_VALUE);
+        return dataReferred.takeLowest(Long.MAX_VALUE);
     }
 
     /// Whether a commit would give recalled blocks back.

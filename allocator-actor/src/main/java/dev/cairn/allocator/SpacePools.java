@@ -114,7 +114,7 @@ public final class SpacePools {
     /// that gets half of its blocks writes twice as many runs, each with an index and a filter of its own.
     public List<Extent> chooseMetadataOfBoth(long count, int extentsMax) {
         var chosen = new ArrayList<>(chooseMetadata(count, extentsMax));
-        long missing = count - chosen.stream().mapToLong(Extent::count).sum();
+        long missing = count - Extent.blocks(chosen);
         chosen.addAll(choose(metadataFreed, missing, extentsMax - chosen.size()));
         return chosen;
     }

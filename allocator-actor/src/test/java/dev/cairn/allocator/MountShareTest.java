@@ -7,6 +7,7 @@ import dev.cairn.block.Extent;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.SplittableRandom;
+import java.util.stream.LongStream;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.RepetitionInfo;
 import org.junit.jupiter.api.Test;
@@ -154,7 +155,8 @@ class MountShareTest {
                     if (run_ != null) {
                         long used = random.nextLong(Extent.blocks(run_) + 1);
                         share.returnMetadata(run_, used);
-                        run_.stream().flatMap(extent -> extent.pieces(1).stream()).limit(used).forEach(block -> pools.useMetadata(holder, block));
+                        run_.stream().flatMapToLong(extent -> LongStream.range(extent.start(), extent.end())).limit(used)
+                                .forEach(block -> pools.useMetadata(holder, new Extent(block, 1)));
                     }
                 }
             }

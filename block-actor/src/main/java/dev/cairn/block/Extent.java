@@ -1,6 +1,5 @@
 package dev.cairn.block;
 
-import java.util.ArrayList;
 import java.util.List;
 
 /// Consecutive blocks of one device, in that device's own block size: 64 KiB of metadata, or 4 KiB of data.
@@ -33,34 +32,9 @@ public record Extent(long start, long count) {
         return extents.stream().mapToLong(Extent::count).sum();
     }
 
-    /// The same blocks in order, at most so many in each list.
-    public static List<List<Extent>> batches(List<Extent> extents, long blocksMax) {
-        var batches = new ArrayList<List<Extent>>();
-        long blocks = blocksMax;
-        for (var extent : extents) {
-            for (var piece : extent.pieces(blocksMax)) {
-                if (blocks + piece.count > blocksMax) {
-                    batches.add(new ArrayList<>());
-                    blocks = 0;
-                }
-                batches.getLast().add(piece);
-                blocks += piece.count;
-            }
-        }
-        return batches;
-    }
-
     /// The block after the last one.
     public long end() {
         return start + count;
-    }
-
-    /// The same blocks in order, at most so many in each.
-    public List<Extent> pieces(long most) {
-        if (count <= most) return List.of(this);
-        var pieces = new ArrayList<Extent>();
-        for (long at = start; at < end(); at += most) pieces.add(new Extent(at, Math.min(most, end() - at)));
-        return pieces;
     }
 
     @Override

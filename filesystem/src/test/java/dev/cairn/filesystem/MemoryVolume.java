@@ -600,7 +600,7 @@ public final class MemoryVolume {
         }
 
         @Override
-        public Extent reserveData(long count, long goal) {
+        public Extent reserveData(long count, long goal, long lead, long room) {
             maybe();
             int from = goal > 0 && goal < blocks && random.nextInt(4) > 0 ? (int) goal : 1 + random.nextInt(blocks - 1);
             for (int round = 0; round < 2; round++, from = 1) {
@@ -616,16 +616,11 @@ public final class MemoryVolume {
             throw Errno.ENOSPC.failure();
         }
 
-        @Override
-        public Extent reserveData(long count, long goal, long lead, long room) {
-            return reserveData(count, goal);
-        }
-
         /// There is no overwrite reserve here, and so there are no scratch blocks.
         @Override
         public Extent reserveReplacement(long count, long goal) {
             try {
-                return reserveData(count, goal);
+                return reserveData(count, goal, 0, 0);
             } catch (Errno.Failure full) {
                 return null;
             }

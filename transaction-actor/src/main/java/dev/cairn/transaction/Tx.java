@@ -89,9 +89,8 @@ public interface Tx extends ReadTx {
     /// to the caller until [#referData] or [#returnData]; a crash in between returns them.
     /// Throws ENOSPC's failure when the volume has no data block left, and when this attempt has reserved all that is in hand:
     /// it ends with what it got, and the next one waits for more.
-    Extent reserveData(long count, long goal);
-
-    /// The same, for a file that has more to come: if possible, `room` blocks behind these, and `lead` before them when they
+    ///
+    /// For a file that has more to come: if possible, `room` blocks behind these, and `lead` before them when they
     /// are in a new place, are kept from other files for a while. Nothing has to be given back.
     Extent reserveData(long count, long goal, long lead, long room);
 

@@ -130,7 +130,7 @@ final class DecisionDraft {
                 if (chosen.isEmpty()) continue;
                 grant(rid, chosen, List.of());
                 grantedMetadata.addAll(chosen);
-                missing -= chosen.stream().mapToLong(Extent::count).sum();
+                missing -= Extent.blocks(chosen);
             }
         }
         if (!grantedData.isEmpty()) grant(rid, List.of(), grantedData);

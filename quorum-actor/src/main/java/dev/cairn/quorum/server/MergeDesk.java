@@ -106,7 +106,7 @@ final class MergeDesk {
         var pools = state.pools();
         draft.swapIfDue();
         var space = pools.chooseMetadataOfBoth(job.blocks(), MergePlanner.SPACE_EXTENTS_MAX);
-        if (space.stream().mapToLong(Extent::count).sum() < (job.tidies() ? job.blocks() : MergePlanner.SPACE_BLOCKS_MIN)) return null;
+        if (Extent.blocks(space) < (job.tidies() ? job.blocks() : MergePlanner.SPACE_BLOCKS_MIN)) return null;
         var task = MergeTask.newBuilder().setJobId(state.nextJobId()).setRid(rid)
                 .addAllInputRunIds(job.inputs().stream().map(RunRef::getRunId).toList())
                 .setTargetLevel(job.targetLevel()).setFromKey(job.from()).setThroughKey(job.through())

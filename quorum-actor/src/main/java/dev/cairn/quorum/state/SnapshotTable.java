@@ -119,11 +119,7 @@ public final class SnapshotTable {
 
     public SnapshotInfo withSizes(SnapshotInfo info) {
         int index = index(info.getNr());
-        return info.toBuilder().setUniqueDataBlocks(blocks(pools.dataSnapshots().unique(index)))
-                .setUniqueMetadataBlocks(blocks(pools.metadataSnapshots().unique(index))).build();
-    }
-
-    private static long blocks(List<Extent> extents) {
-        return extents.stream().mapToLong(Extent::count).sum();
+        return info.toBuilder().setUniqueDataBlocks(Extent.blocks(pools.dataSnapshots().unique(index)))
+                .setUniqueMetadataBlocks(Extent.blocks(pools.metadataSnapshots().unique(index))).build();
     }
 }

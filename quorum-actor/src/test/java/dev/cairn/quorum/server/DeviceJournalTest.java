@@ -22,6 +22,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
 import java.util.SplittableRandom;
+import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -116,7 +117,7 @@ class DeviceJournalTest {
         for (long seed = SEED; seed < SEED + (LONG ? 10 : 1); seed++) {
             var history = withRecords(seed);
             var blocks = new ArrayList<>(List.of(0L, 1L, 2L, 3L));
-            history.state.journalBlocks().toList().forEach(extent -> extent.pieces(1).forEach(block -> blocks.add(block.start())));
+            history.state.journalBlocks().toList().forEach(extent -> LongStream.range(extent.start(), extent.end()).forEach(blocks::add));
             for (long block : blocks) {
                 for (var damage : Damage.values()) {
                     var metadata = history.metadata.restart();

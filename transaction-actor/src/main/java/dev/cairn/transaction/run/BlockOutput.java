@@ -29,7 +29,7 @@ final class BlockOutput implements AutoCloseable {
         this.fsid = fsid;
         this.runId = runId;
         this.space = List.copyOf(space);
-        total = space.stream().mapToLong(Extent::count).sum();
+        total = Extent.blocks(space);
     }
 
     long total() {

@@ -63,7 +63,7 @@ public final class MergeRun {
                 if (!output.fits(block.valueLength(at) + GAP_END_BYTES)) {
                     if (output.items() > 0) break;
                     throw new IllegalArgumentException("job %d: its space of %d blocks does not hold one item"
-                            .formatted(job.getJobId(), space.stream().mapToLong(Extent::count).sum()));
+                            .formatted(job.getJobId(), Extent.blocks(space)));
                 }
                 do {
                     heap.topLeaves();

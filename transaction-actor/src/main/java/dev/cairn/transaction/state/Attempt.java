@@ -362,11 +362,6 @@ public final class Attempt implements Tx {
     // ---- data blocks
 
     @Override
-    public Extent reserveData(long count, long goal) {
-        return reserveData(count, goal, 0, 0);
-    }
-
-    @Override
     public Extent reserveData(long count, long goal, long lead, long room) {
         avoidFragments(count + room, goal);
         long spare = mount.share.dataBlocks() + replacements - mount.share.terms().overwriteReserve();

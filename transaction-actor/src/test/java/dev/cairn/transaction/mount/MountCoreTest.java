@@ -200,7 +200,7 @@ class MountCoreTest {
         var commit = commitWithFullVolume();
         var grant = SpaceGrant.newBuilder().setReport(FULL).addData(Extent.newBuilder().setStart(10_000).setCount(60_000));
         on(answer(commit, ServerReply.newBuilder().setCommitted(LogCommitted.newBuilder().setNextSeq(12).setSpace(grant))));
-        on(operation("write", Operation.Hold.ALLOCATE, false, tx -> tx.reserveData(1, 0)));
+        on(operation("write", Operation.Hold.ALLOCATE, false, tx -> tx.reserveData(1, 0, 0, 0)));
         assertThat(answers).isEmpty();
         runAllocator();
         assertThat(answers).containsExactly("fsync null", "write");

@@ -167,7 +167,7 @@ class TransactionsTest {
                     if (random.nextInt(3) == 0) tx.delete(key);
                 }
                 tx.newInodeGroup();
-                tx.referData(tx.reserveData(3, 0));
+                tx.referData(tx.reserveData(3, 0, 0, 0));
                 throw Errno.ENOENT.failure();
             });
         } catch (Errno.Failure _) {
@@ -196,7 +196,7 @@ class TransactionsTest {
             pass();
         }
         operate(tx -> {
-            var blocks = tx.reserveData(3, 0);
+            var blocks = tx.reserveData(3, 0, 0, 0);
             tx.referData(blocks);
             tx.freeData(blocks);
         });
@@ -261,7 +261,7 @@ class TransactionsTest {
         operate(tx -> {
             assertThat(tx.newInodeGroup()).isEqualTo(1024);
             assertThat(tx.newInodeGroup()).isEqualTo(2048);
-            var blocks = tx.reserveData(10, 0);
+            var blocks = tx.reserveData(10, 0, 0, 0);
             tx.referData(blocks);
             taken.add(blocks);
         });
@@ -272,14 +272,14 @@ class TransactionsTest {
 
     @Test
     void a_full_share_waits_for_a_commit_and_fails_only_when_the_server_has_said_that_it_is_low() throws Exception {
-        operate(tx -> tx.referData(tx.reserveData(100, 0)));
+        operate(tx -> tx.referData(tx.reserveData(100, 0, 0, 0)));
         attempt.begin(lacking, null);
-        assertThat(org.assertj.core.api.Assertions.catchThrowable(() -> attempt.reserveData(1, 0))).isSameAs(NotReady.INSTANCE);
+        assertThat(org.assertj.core.api.Assertions.catchThrowable(() -> attempt.reserveData(1, 0, 0, 0))).isSameAs(NotReady.INSTANCE);
         assertThat(lacking.kind).isEqualTo(Prerequisites.Kind.SPACE);
         attempt.undo();
         supply(List.of(), List.of(), Shortage.ENOSPC);
         attempt.begin(lacking, null);
-        assertThat(org.assertj.core.api.Assertions.catchThrowable(() -> attempt.reserveData(1, 0)))
+        assertThat(org.assertj.core.api.Assertions.catchThrowable(() -> attempt.reserveData(1, 0, 0, 0)))
                 .isSameAs(Errno.ENOSPC.failure());
         attempt.undo();
     }
@@ -288,13 +288,13 @@ class TransactionsTest {
     @Test
     void an_attempt_that_has_reserved_all_there_is_gets_on_with_that() {
         attempt.begin(lacking, null);
-        assertThat(attempt.reserveData(1000, 0).count()).isEqualTo(100);
-        assertThatThrownBy(() -> attempt.reserveData(900, 0)).isInstanceOfSatisfying(Errno.Failure.class,
+        assertThat(attempt.reserveData(1000, 0, 0, 0).count()).isEqualTo(100);
+        assertThatThrownBy(() -> attempt.reserveData(900, 0, 0, 0)).isInstanceOfSatisfying(Errno.Failure.class,
                 failure -> assertThat(failure.errno()).isEqualTo(Errno.ENOSPC));
         attempt.referData(new Extent(64, 100));
         attempt.succeed();
         attempt.begin(lacking, null);
-        assertThatThrownBy(() -> attempt.reserveData(900, 0)).isSameAs(NotReady.INSTANCE);
+        assertThatThrownBy(() -> attempt.reserveData(900, 0, 0, 0)).isSameAs(NotReady.INSTANCE);
         assertThat(lacking.kind).isEqualTo(Prerequisites.Kind.SPACE);
         attempt.undo();
     }
