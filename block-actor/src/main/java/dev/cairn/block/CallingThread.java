@@ -27,6 +27,9 @@ public final class CallingThread {
     static final int BATCHES_MAX = 16;
     /// For a thread that nobody waits for: a commit's way through server and journal takes some 20.
     private static final int WAITING_BATCHES_MAX = 100;
+    /// An actor that blocks lets others go first so many times. Otherwise the answer to a commit, on its way through coordinator and
+    /// allocator, would wait for the journal to write the next commit.
+    private static final int OVERTAKES_MAX = 8;
 
     private static final ThreadLocal<Trampoline> TRAMPOLINE = ThreadLocal.withInitial(Trampoline::new);
 
@@ -103,10 +106,15 @@ public final class CallingThread {
 
         private void runBatches() {
             int most = mayWait ? WAITING_BATCHES_MAX : BATCHES_MAX;
-            for (int n = 0; !batches.isEmpty(); n++) {
+            for (int n = 0, overtaken = 0; !batches.isEmpty(); ) {
                 var owner = owners.poll();
                 var batch = batches.poll();
-                if (n < most) batch.run();
+                if (owner.waits && overtaken++ < OVERTAKES_MAX && owners.stream().anyMatch(other -> !other.waits)) {
+                    accept(owner, batch);
+                    continue;
+                }
+                if (owner.waits) overtaken = 0;
+                if (n++ < most) batch.run();
                 else owner.handOver(batch);
             }
         }
