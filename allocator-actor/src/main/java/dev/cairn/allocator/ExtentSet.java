@@ -108,6 +108,17 @@ public final class ExtentSet {
         cut(start, start + count);
     }
 
+    /// Adds those of the blocks that are not in the set.
+    public void include(Extent extent) {
+        if (overlaps(extent)) outside(extent).forEach(this::add);
+        else add(extent);
+    }
+
+    /// Removes those of the blocks that are in the set.
+    public void exclude(Extent extent) {
+        within(extent.start(), extent.end(), Integer.MAX_VALUE).forEach(this::remove);
+    }
+
     /// Whether all blocks of the extent are in the set.
     public boolean contains(long start, long count) {
         checkRange(start, count);

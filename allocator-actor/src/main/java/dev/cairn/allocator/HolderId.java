@@ -4,10 +4,13 @@ package dev.cairn.allocator;
 ///
 /// @param id the mount's rid, or the number of the merge job
 public record HolderId(Kind kind, long id) implements Comparable<HolderId> {
-    public enum Kind { MOUNT, JOB, JOURNAL }
+    public enum Kind { MOUNT, JOB, JOURNAL, UNPLACED }
 
     /// From format 4 on the server's journal lies on the metadata device.
     public static final HolderId JOURNAL = new HolderId(Kind.JOURNAL, 0);
+
+    /// Has the blocks that lie in no chunk.
+    public static final HolderId UNPLACED = new HolderId(Kind.UNPLACED, 0);
 
     public static HolderId mount(long rid) {
         return new HolderId(Kind.MOUNT, rid);
@@ -29,6 +32,7 @@ public record HolderId(Kind kind, long id) implements Comparable<HolderId> {
             case MOUNT -> "mount %016x".formatted(id);
             case JOB -> "merge job " + id;
             case JOURNAL -> "the journal";
+            case UNPLACED -> "no chunk";
         };
     }
 }

@@ -1,6 +1,7 @@
 package dev.cairn.allocator;
 
 import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
@@ -30,7 +31,9 @@ public final class SpacePools {
 
     private record Share(ExtentSet metadata, ExtentSet data) {}
 
+    /// Of the blocks that have a place.
     private ReservePolicy policy;
+    private long metadataEnd, dataEnd;
     private final long metadataFirst;
     private final long dataFirst;
     private ExtentSet metadataAvail = new ExtentSet();
@@ -43,7 +46,7 @@ public final class SpacePools {
 
     /// A fresh volume: everything from the first usable block on is free.
     public SpacePools(long metadataBlocks, long metadataFirst, long dataBlocks, long dataFirst) {
-        policy = new ReservePolicy(metadataBlocks, dataBlocks);
+        resize(metadataBlocks, dataBlocks);
         if (metadataFirst < 0 || metadataFirst >= metadataBlocks || dataFirst < 0 || dataFirst >= dataBlocks)
             throw new IllegalArgumentException("first usable metadata block %d of %d, data block %d of %d"
                     .formatted(metadataFirst, metadataBlocks, dataFirst, dataBlocks));
@@ -57,7 +60,7 @@ public final class SpacePools {
     /// From a snapshot. Shares are added with [#restoreShare]; what is nowhere is used.
     public SpacePools(long metadataBlocks, long metadataFirst, long dataBlocks, long dataFirst,
                       ExtentSet metadataAvail, ExtentSet metadataFreed, ExtentSet dataFree) {
-        policy = new ReservePolicy(metadataBlocks, dataBlocks);
+        resize(metadataBlocks, dataBlocks);
         this.metadataFirst = metadataFirst;
         this.dataFirst = dataFirst;
         this.metadataAvail = metadataAvail;
@@ -72,6 +75,48 @@ public final class SpacePools {
         if (shares.putIfAbsent(holder, new Share(metadata, data)) != null) throw new IllegalStateException(holder + " has a share already");
         metadataUsed -= metadata.blocks();
         dataUsed -= data.blocks();
+        if (holder.equals(HolderId.UNPLACED)) resize(metadataEnd, dataEnd);
+    }
+
+    private void resize(long metadataBlocks, long dataBlocks) {
+        metadataEnd = metadataBlocks;
+        dataEnd = dataBlocks;
+        policy = new ReservePolicy(metadataBlocks - unplaced(Role.METADATA).blocks(), dataBlocks - unplaced(Role.DATA).blocks());
+    }
+
+    /// The block behind the last one of the space.
+    public long end(Role space) {
+        return space == Role.METADATA ? metadataEnd : dataEnd;
+    }
+
+    /// The blocks that lie in no chunk. They are no part of any total. The caller does not change the set.
+    public ExtentSet unplaced(Role space) {
+        var share = shares.get(HolderId.UNPLACED);
+        return share == null ? new ExtentSet() : space == Role.METADATA ? share.metadata : share.data;
+    }
+
+    /// The blocks have got a place, and become free if they had none. Or they have lost it, and have to be free.
+    public void place(Role space, Extent blocks, boolean placed) {
+        long start = Math.max(blocks.start(), space == Role.METADATA ? metadataFirst : dataFirst), end = Math.min(blocks.end(), end(space));
+        if (start >= end || placed && !unplaced(space).overlaps(start, end - start)) return;
+        if (!shares.containsKey(HolderId.UNPLACED)) join(HolderId.UNPLACED);
+        var unplaced = unplaced(space);
+        if (placed) {
+            for (var extent : unplaced.within(start, end, Integer.MAX_VALUE)) {
+                unplaced.remove(extent);
+                (space == Role.METADATA ? metadataAvail : dataFree).add(extent);
+            }
+        } else {
+            for (var extent : unplaced.outside(new Extent(start, end - start))) {
+                if (space == Role.DATA) dataFree.remove(extent);
+                else {
+                    metadataFreed.outside(extent).forEach(metadataAvail::remove);
+                    metadataFreed.exclude(extent);
+                }
+                unplaced.add(extent);
+            }
+        }
+        resize(metadataEnd, dataEnd);
     }
 
     public ReservePolicy policy() {
@@ -198,13 +243,13 @@ public final class SpacePools {
 
     /// The devices have become larger, or stay as they are: what is new is free, and the policy is that of the new size.
     public void grow(long metadataBlocks, long dataBlocks) {
-        long newMetadata = metadataBlocks - policy.metadataBlocks(), newData = dataBlocks - policy.dataBlocks();
+        long newMetadata = metadataBlocks - metadataEnd, newData = dataBlocks - dataEnd;
         if (newMetadata < 0 || newData < 0)
             throw new IllegalStateException("%d metadata and %d data blocks cannot become %d and %d".formatted(
-                    policy.metadataBlocks(), policy.dataBlocks(), metadataBlocks, dataBlocks));
-        if (newMetadata > 0) metadataAvail.add(policy.metadataBlocks(), newMetadata);
-        if (newData > 0) dataFree.add(policy.dataBlocks(), newData);
-        policy = new ReservePolicy(metadataBlocks, dataBlocks);
+                    metadataEnd, dataEnd, metadataBlocks, dataBlocks));
+        if (newMetadata > 0) metadataAvail.add(metadataEnd, newMetadata);
+        if (newData > 0) dataFree.add(dataEnd, newData);
+        resize(metadataBlocks, dataBlocks);
     }
 
     public void grant(HolderId holder, List<Extent> metadata, List<Extent> data) {
@@ -287,13 +332,13 @@ public final class SpacePools {
 
     /// Within the device, behind the labels, and neither free nor in a share.
     public boolean metadataIsUsed(Extent extent) {
-        return extent.start() >= metadataFirst && extent.end() <= policy.metadataBlocks()
+        return extent.start() >= metadataFirst && extent.end() <= metadataEnd
                 && !metadataAvail.overlaps(extent) && !metadataFreed.overlaps(extent) && !metadataSnapshots.kept().overlaps(extent)
                 && shares.values().stream().noneMatch(share -> share.metadata.overlaps(extent));
     }
 
     public boolean dataIsUsed(Extent extent) {
-        return extent.start() >= dataFirst && extent.end() <= policy.dataBlocks() && !dataFree.overlaps(extent) && !dataSnapshots.kept().overlaps(extent)
+        return extent.start() >= dataFirst && extent.end() <= dataEnd && !dataFree.overlaps(extent) && !dataSnapshots.kept().overlaps(extent)
                 && shares.values().stream().noneMatch(share -> share.data.overlaps(extent));
     }
 
@@ -339,7 +384,7 @@ public final class SpacePools {
 
     /// What an operator sees: total = used + free + reserved + held, exactly; the labels are among the used, the journal among the reserved.
     public SpaceReport report(int mounts, long inodes) {
-        long metadataHeld = 0, dataHeld = 0;
+        long metadataHeld = -unplaced(Role.METADATA).blocks(), dataHeld = -unplaced(Role.DATA).blocks();
         for (var share : shares.values()) {
             metadataHeld += share.metadata.blocks();
             dataHeld += share.data.blocks();
@@ -370,7 +415,7 @@ public final class SpacePools {
         long unused = metadata.blocks();
         metadataSnapshots.kept().forEach((start, count) -> place(metadata, "snapshots", start, count));
         usedMetadata.accept((owner, extent) -> place(metadata, owner, extent.start(), extent.count()));
-        var all = new Extent(metadataFirst, policy.metadataBlocks() - metadataFirst);
+        var all = new Extent(metadataFirst, metadataEnd - metadataFirst);
         if (!metadata.contains(all) || metadata.blocks() != all.count())
             throw new IllegalStateException("metadata blocks %s should each have one place, but these have: %s"
                     .formatted(all, metadata));
@@ -383,12 +428,12 @@ public final class SpacePools {
         shares.forEach((holder, share) ->
                 share.data.forEach((start, count) -> place(data, "the share of " + holder, start, count)));
         data.forEach((start, count) -> {
-            if (start < dataFirst || start + count > policy.dataBlocks())
+            if (start < dataFirst || start + count > dataEnd)
                 throw new IllegalStateException("data blocks %s are not of this device".formatted(new Extent(start, count)));
         });
-        if (data.blocks() + dataUsed + dataFirst != policy.dataBlocks())
+        if (data.blocks() + dataUsed + dataFirst != dataEnd)
             throw new IllegalStateException("%d data blocks free or held, %d used and %d for labels are not %d"
-                    .formatted(data.blocks(), dataUsed, dataFirst, policy.dataBlocks()));
+                    .formatted(data.blocks(), dataUsed, dataFirst, dataEnd));
     }
 
     private static void place(ExtentSet placed, String where, long start, long count) {

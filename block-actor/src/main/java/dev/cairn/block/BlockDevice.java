@@ -50,6 +50,11 @@ public interface BlockDevice extends AutoCloseable {
         return 1 << 20;
     }
 
+    /// Carries out a call that the device's actor has admitted.
+    default void serve(DeviceCall call) throws DeviceException {
+        call.operation().applyTo(this);
+    }
+
     @Override
     void close();
 }

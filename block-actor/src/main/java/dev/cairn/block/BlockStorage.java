@@ -32,6 +32,8 @@ final class BlockStorage {
 
     record Fence(long rid, long epoch, Runnable then) implements Command {}
 
+    record RequireMap(long version, Runnable then) implements Command {}
+
     record Drain(Predicate<DeviceCall> which, Runnable then) implements Command {}
 
     /// A step of the discards that wait their turn.
@@ -95,6 +97,7 @@ final class BlockStorage {
                 queue.fence(rid, epoch, then);
                 keepRunning(Timer.FENCES, STUCK);
             }
+            case RequireMap(long version, var then) -> queue.requireMap(version, then);
             case Drain(var which, var then) -> queue.drain(which, then);
             case ForDiscards(var step) -> step.accept(discards);
             case Timer.DEADLINES -> {
@@ -168,7 +171,7 @@ final class BlockStorage {
             }
             Throwable failure = null;
             try {
-                ask.call.operation().applyTo(media.apply(ask.call.user()));
+                media.apply(ask.call.user()).serve(ask.call);
             } catch (DeviceException | RuntimeException | Error e) {
                 failure = e;
             }

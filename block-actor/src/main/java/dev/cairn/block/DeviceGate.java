@@ -22,7 +22,7 @@ import org.slf4j.LoggerFactory;
 ///
 /// Each device has threads of its own, so one that stalls holds up no other. A caller that would only wait lends its thread instead,
 /// which saves two wake-ups for each transfer.
-public final class DeviceGate {
+public final class DeviceGate implements DeviceAccess {
     private static final Logger LOG = LoggerFactory.getLogger(DeviceGate.class);
     /// A link copies the bytes of each call, so a remote device bounds them.
     private static final long REMOTE_BYTES_MAX = 16 << 20;
@@ -72,15 +72,16 @@ public final class DeviceGate {
         return Executors.newCachedThreadPool(Thread.ofPlatform().name("cairn-device-", 0).daemon(true).factory());
     }
 
-    /// Returns at once. The reply comes on a thread that must not block, and the operation's memory must be usable by any thread.
+    @Override
     public CompletableFuture<Void> ask(DeviceCall call) {
         var reply = new CompletableFuture<Void>();
         tell(new BlockStorage.Ask(call, threads, reply));
         return reply;
     }
 
-    /// Asks, and waits for the reply. A call without a deadline is carried out on this thread.
-    private void call(DeviceCall call) throws DeviceException {
+    /// {@inheritDoc} A call without a deadline is carried out on this thread.
+    @Override
+    public void call(DeviceCall call) throws DeviceException {
         var transfer = new CompletableFuture<Runnable>();
         var reply = new CompletableFuture<Void>();
         tell(new BlockStorage.Ask(call, call.deadline().isZero() ? transfer::complete : threads, reply));
@@ -102,9 +103,8 @@ public final class DeviceGate {
         }
     }
 
-    /// The device for one mount: each call asks the actor and waits. It needs no closing.
-    ///
-    /// Only [BlockDevice#readWithoutWaiting] goes round the actor, since it changes nothing and waits for nothing.
+    /// {@inheritDoc} Only [BlockDevice#readWithoutWaiting] goes round the actor, since it changes nothing and waits for nothing.
+    @Override
     public BlockDevice open(DeviceUser user) {
         return open(user, Duration.ZERO);
     }
@@ -140,6 +140,14 @@ public final class DeviceGate {
         }
         var holds = new CompletableFuture<Void>();
         tell(new BlockStorage.Fence(rid, epoch, () -> holds.complete(null)));
+        return holds;
+    }
+
+    /// Refuses calls that were routed under an earlier version of the chunk map. Done when all such calls have ended. The version only
+    /// rises, but for [DeviceCall#ANY_MAP]: that closes a device which has just been opened, until the server has named a version.
+    public CompletionStage<Void> requireMap(long version) {
+        var holds = new CompletableFuture<Void>();
+        tell(new BlockStorage.RequireMap(version, () -> holds.complete(null)));
         return holds;
     }
 

@@ -49,6 +49,7 @@ final class DeviceQueue {
     /// By rid or session, the highest epoch that is refused.
     private final Map<Long, Long> fenced = new HashMap<>();
     private long runningBytes;
+    private long mapVersionMin;
     private DeviceHealth.Failures failures = DeviceHealth.Failures.NONE;
 
     /// @param runningBytesMax a larger call runs alone
@@ -74,6 +75,9 @@ final class DeviceQueue {
     private DeviceException refusal(DeviceCall call) {
         if (isFenced(call)) {
             return new FencedException("%s: mount %016x is fenced (epoch %d)".formatted(name, call.user().rid(), call.user().epoch()));
+        }
+        if (call.mapVersion() < mapVersionMin) {
+            return new FencedException("%s: version %d of the chunk map is too old".formatted(name, call.mapVersion()));
         }
         if (!abandoned.isEmpty() && call.operation().changes()) {
             for (var late : abandoned) {
@@ -141,6 +145,13 @@ final class DeviceQueue {
         fenced.merge(rid, epoch, Math::max);
         dropRefused();
         drain(call -> (call.user().rid() == rid && call.user().epoch() <= epoch) || (rid != 0 && call.session() == rid), then);
+    }
+
+    /// See [DeviceGate#requireMap].
+    void requireMap(long version, Runnable then) {
+        mapVersionMin = mapVersionMin == DeviceCall.ANY_MAP ? version : Math.max(mapVersionMin, version);
+        dropRefused();
+        drain(call -> call.mapVersion() < version, then);
     }
 
     /// `then` runs when the matching calls that are here now have ended.

@@ -1,6 +1,7 @@
 package dev.cairn.block;
 
 import java.util.List;
+import java.util.stream.LongStream;
 
 /// Consecutive blocks of one device, in that device's own block size: 64 KiB of metadata, or 4 KiB of data.
 ///
@@ -30,6 +31,11 @@ public record Extent(long start, long count) {
 
     public static long blocks(List<Extent> extents) {
         return extents.stream().mapToLong(Extent::count).sum();
+    }
+
+    /// The same blocks in order, at most so many in each.
+    public List<Extent> pieces(long blocksMax) {
+        return LongStream.iterate(start, at -> at < end(), at -> at + blocksMax).mapToObj(at -> new Extent(at, Math.min(blocksMax, end() - at))).toList();
     }
 
     /// The block after the last one.

@@ -180,7 +180,8 @@ public final class DeviceService implements LinkService {
                 throw new UnreachableException("the link is lost, or may be", null);
             }
         };
-        session.served.gate.ask(new DeviceCall(session.user, operation, session.id, Duration.ZERO, guard)).whenComplete((_, failure) -> {
+        var call = new DeviceCall(session.user, operation, asked.getMapVersion(), session.id, Duration.ZERO, guard);
+        session.served.gate.ask(call).whenComplete((_, failure) -> {
             body.release();
             session.calls.decrementAndGet();
             if (failure != null) {

@@ -23,7 +23,7 @@ class ModuleMapTest {
                 .layer("linux").definedBy("dev.cairn.linux..")
                 .layer("block").definedBy("dev.cairn.block..")
                 .layer("link").definedBy("dev.cairn.link..")
-                .layer("allocator").definedBy("dev.cairn.allocator..")
+                .layer("allocator").definedBy("dev.cairn.allocator..", "dev.cairn.chunks")
                 .layer("transaction").definedBy("dev.cairn.transaction..")
                 .layer("filesystem").definedBy("dev.cairn.filesystem..")
                 .layer("fuse").definedBy("dev.cairn.fuse..")

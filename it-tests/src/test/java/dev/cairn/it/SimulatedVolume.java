@@ -4,6 +4,7 @@ import dev.cairn.block.DeviceGate;
 import dev.cairn.block.Formats;
 import dev.cairn.block.simulated.Recording;
 import dev.cairn.block.simulated.SimulatedDevice;
+import dev.cairn.chunks.DeviceDirectory;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Directories;
 import dev.cairn.filesystem.SummaryRule;
@@ -127,7 +128,8 @@ final class SimulatedVolume implements AutoCloseable {
     }
 
     private MountClient mount(long incarnation, long cacheBytes, long dirtyBytes, MountListener listener) {
-        return MountClient.start(kit.system(), new MountClient.Options(FSID, "node", incarnation, metadataGate, dataGate,
+        return MountClient.start(kit.system(), new MountClient.Options(FSID, "node", incarnation, DeviceDirectory.ofPair(metadataGate, dataGate),
+                rid -> metadataGate.fence(rid, Long.MAX_VALUE).thenCompose(_ -> dataGate.fence(rid, Long.MAX_VALUE)),
                 () -> CompletableFuture.completedFuture(null), cacheBytes,
                 dirtyBytes, Duration.ofHours(1), 2, SummaryRule.INSTANCE, new SimpleMeterRegistry(), listener));
     }

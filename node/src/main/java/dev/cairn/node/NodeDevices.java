@@ -2,6 +2,7 @@ package dev.cairn.node;
 
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel;
+import dev.cairn.chunks.DeviceDirectory;
 import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.TimeGauge;
@@ -53,6 +54,10 @@ abstract class NodeDevices implements AutoCloseable {
 
     DeviceGate data() {
         return gates.join().data;
+    }
+
+    DeviceDirectory directory() {
+        return DeviceDirectory.ofPair(metadata(), data());
     }
 
     abstract DeviceGate gate(ActorSystem<?> system, DeviceLabel.Role role);

@@ -53,7 +53,7 @@ record RegisteredMount(MountClient mount, VolumeClient client, KernelListener li
         var listener = listener(who, registered);
         long latest = System.nanoTime() + REGISTERED_WITHIN.toNanos();
         var mount = MountClient.start(server.system(), new MountClient.Options(devices.label().fsid(), identity.nodeId(),
-                identity.incarnation(), devices.metadata(), devices.data(), devices::letIn, cacheBytes,
+                identity.incarnation(), devices.directory(), devices::fence, devices::letIn, cacheBytes,
                 Math.max(1 << 20, Runtime.getRuntime().maxMemory() / DIRTY_PART_OF_HEAP), COMMIT_INTERVAL,
                 Math.max(4, 2 * Runtime.getRuntime().availableProcessors()), SummaryRule.INSTANCE, meters, listener));
         try {

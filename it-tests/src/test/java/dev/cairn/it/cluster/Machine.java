@@ -6,11 +6,18 @@ import dev.cairn.allocator.AllocatorCore;
 import dev.cairn.allocator.AllocatorEffect;
 import dev.cairn.allocator.AllocatorEvent;
 import dev.cairn.allocator.HolderId;
+import dev.cairn.block.DeviceAccess;
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.DeviceUser;
 import dev.cairn.block.FencedException;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.WritesLostException;
 import dev.cairn.block.simulated.SimulatedDevice;
+import dev.cairn.chunks.ChunkIo;
+import dev.cairn.chunks.CopyWorker;
+import dev.cairn.chunks.DeviceDirectory;
+import dev.cairn.chunks.MountChunks;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Directories;
 import dev.cairn.filesystem.Inode;
@@ -120,9 +127,10 @@ final class Machine extends Cluster.Process implements MountListener {
         cluster.mounts.put(rid, this);
         var of = process;
         meters = new SimpleMeterRegistry();
-        var metadata = new Fenced(cluster.metadata, rid);
-        mount = new Mount(new MountSettings(Cluster.FSID, rid, "node" + nr, incarnation(), metadata,
-                new TrackedDevice(new Fenced(cluster.data, rid), task -> onIo(of, task)), until -> leaseEndNanos = until, () -> {},
+        var devices = DeviceDirectory.ofPair(DeviceAccess.direct(new Fenced(cluster.metadata, rid)), DeviceAccess.direct(new Fenced(cluster.data, rid)));
+        var chunkIo = new ChunkIo(new MountChunks(), devices, new DeviceUser(rid, 1), () -> {});
+        mount = new Mount(new MountSettings(Cluster.FSID, rid, "node" + nr, incarnation(), chunkIo, chunkIo.device(Role.METADATA),
+                new TrackedDevice(chunkIo.device(Role.DATA), task -> onIo(of, task)), until -> leaseEndNanos = until, () -> {},
                 new BlockCache(new Fenced(cluster.metadata, 0), Cluster.FSID, 1 << 20, new SimpleMeterRegistry(), Tags.empty()), SummaryRule.INSTANCE,
                 task -> onIo(of, task), task -> onIo(of, task), 1 << 20, Duration.ofSeconds(5), 3, new CoordinatorMeters(meters), this));
     }
@@ -293,6 +301,9 @@ final class Machine extends Cluster.Process implements MountListener {
                 case MountEffect.After(var time, var then) -> cluster.at(cluster.now + time.toNanos(), its, () -> take(then));
                 case MountEffect.Load(var needs, var then) -> settings.cache().load(needs, settings.io(), result -> later(then.apply(result)));
                 case MountEffect.WriteCommit commit -> CommitWriter.start(settings, commit, this::later);
+                case MountEffect.Copy(var job, long term) ->
+                        onIo(its, () -> later(new MountEvent.CopyEnded(CopyWorker.run(settings.chunkIo(), job, term, _ -> {}))));
+                case MountEffect.Settle(var then) -> CommitWriter.settle(settings, () -> later(then));
                 case MountEffect.Merge(var job) -> MergeWorker.start(settings, job, this::later);
                 case MountEffect.ToAllocator(var event) -> toAllocator(event);
                 case MountEffect.MountAgain(var operations, var leaseLeft) -> {

@@ -56,7 +56,7 @@ final class DecisionDraft {
     }
 
     void send(long rid, ServerMessage.Builder message) {
-        sends.add(message.setRid(rid).setTerm(state.term()).setFormat(state.format()).build());
+        sends.add(message.setRid(rid).setTerm(state.term()).setFormat(state.format()).setMapVersion(state.chunks().version()).build());
     }
 
     void reply(long rid, long requestNr, ServerReply.Builder reply) {

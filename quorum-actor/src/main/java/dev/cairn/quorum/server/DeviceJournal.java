@@ -4,6 +4,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.block.MetadataBlock;
 import dev.cairn.proto.JournalRecord;
@@ -126,7 +127,7 @@ final class DeviceJournal {
         LongPredicate onDevice = block -> block < metadata.blocks();
         try {
             var durable = LogScan.of(metadata, data, fsid).newest().map(DeviceJournal::stateOf).map(ServerState::pools);
-            return onDevice.and(block -> durable.map(pools -> block >= pools.policy().metadataBlocks()
+            return onDevice.and(block -> durable.map(pools -> block >= pools.end(Role.METADATA)
                     || pools.metadataAvail().contains(block, 1) || pools.metadataFreed().contains(block, 1)).orElse(true));
         } catch (DeviceException e) {
             throw new JournalException("the journal cannot be read: " + e.getMessage(), e);

@@ -126,6 +126,11 @@ final class LeaseDesk {
         fence(draft, rid);
     }
 
+    /// Gives up a mount that needs no further fence.
+    void end(long rid, Cause cause) {
+        givenUp.putIfAbsent(rid, cause);
+    }
+
     /// The devices refuse the mount's node. Its lease is not renewed, and it is fenced when that has ended.
     void shutOut(long rid) {
         if (givenUp.putIfAbsent(rid, Cause.LEASE_ENDED) == null) shutOut.add(rid);

@@ -21,7 +21,7 @@ import java.util.List;
 /// Registers mounts, and frees all that a mount has held when it is gone. [LeaseDesk] decides when a mount is given up.
 record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, FormatDesk formats, LeaseDesk leases,
         HandoverDesk handovers, SlotDesk slots, ManifestNews manifest, LockDesk locks, HorizonDesk horizon, FileLockDesk fileLocks,
-        OpenFilesDesk openFiles, ArchiveDesk archive, FreeingDesk freeing) {
+        OpenFilesDesk openFiles, ArchiveDesk archive, FreeingDesk freeing, ChunkDesks chunks) {
     // ---- coming
 
     void register(DecisionDraft draft, ServerRequest request, RegisterMount register, long nowNanos) {
@@ -61,6 +61,7 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
         draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(rid)
                 .setNodeId(register.getNodeId()).setNodeIncarnation(register.getNodeIncarnation()).setServed(register.getServed())));
         leases.heard(rid, nowNanos);
+        chunks.maps.joined(rid);
         var registered = MountRegistered.newBuilder().setLeaseMillis(settings.lease().toMillis())
                 .setFirstSeq(draft.seq()).setSecondSeq(draft.seq()).setSpace(freeing.grant(draft, rid, true, true, nowNanos))
                 .setInodes(draft.inodes()).setInodeCount(state.totals().inodes()).setLimitsNr(state.limits().setBy())
@@ -152,6 +153,7 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
     /// The processes of these nodes have ended; their own kernels say so. Their FUSE mounts have ended with them, so nobody can read
     /// there what is out of date, and their locks are free as soon as their I/O is refused.
     void processEnded(DecisionDraft draft, List<ProcessEnded.Node> nodes) {
+        chunks.devices.processEnded(draft, nodes);
         for (var mount : List.copyOf(state.mounts().values())) for (var node : nodes)
             if (mount.nodeIncarnation == node.getIncarnation() && mount.nodeId.equals(node.getId()))
                 leases.giveUp(draft, mount.rid, Cause.PROCESS_ENDED);
@@ -164,7 +166,16 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
         draft.reply(request, ServerReply.newBuilder().setMountsSeen(seen(nowNanos)));
     }
 
+    /// Ends the mounts that only the gates of owned devices were in the way of.
+    void endFenced(DecisionDraft draft) {
+        for (long rid : chunks.devices.fencing()) gone(draft, rid, leases.givenUpFor(rid));
+    }
+
+    /// Nothing but an owned device can take a call of the mount any more. It is gone when their gates refuse it, too.
     void gone(DecisionDraft draft, long rid, Cause cause) {
+        if (state.chunks().hasOwnedDevices()) leases.end(rid, cause);
+        if (!chunks.devices.refuses(draft, rid)) return;
+        chunks.devices.drop(rid);
         draft.emit(ServerEvent.newBuilder().setMountGone(ServerEvent.MountGone.newBuilder().setRid(rid).setCause(cause)));
         leases.drop(rid);
         horizon.drop(rid);

@@ -51,6 +51,7 @@ public final class ServerCore {
     private final SlotDesk slots;
     private final ConfirmationDesk confirmations;
     private final SizeDesk size;
+    private final ChunkDesks chunks;
     private final SnapshotDesk snapshots;
     private final FormatDesk formats;
     private final CutDesk cuts;
@@ -82,6 +83,7 @@ public final class ServerCore {
         clock = new ServerClock(state, timeOfDay);
         slots = new SlotDesk(state, settings);
         leases = new LeaseDesk(state, settings, lockTable, slots);
+        chunks = new ChunkDesks(state, settings, leases, timeOfDay);
         size = new SizeDesk(state, capacity);
         snapshots = new SnapshotDesk(state, () -> lockTable.allKnown() ? horizon.now(draft.nextSeq()) : 0);
         formats = new FormatDesk(state);
@@ -89,7 +91,7 @@ public final class ServerCore {
         totals = new TotalsDesk(state);
         commits = new CommitDesk(state, validator, manifest, locks, horizon, freeing, merges, snapshots);
         mounts = new MountDesk(state, settings, clock, formats, leases, handovers, slots, manifest, locks, horizon, fileLocks, openFiles,
-                archive, freeing);
+                archive, freeing, chunks);
         confirmations = new ConfirmationDesk(state, leases, handovers, slots, mounts);
     }
 
@@ -111,6 +113,7 @@ public final class ServerCore {
         draft.skipReservedSeqs();
         locks.startTerm(draft);
         leases.startTerm(nowNanos);
+        chunks.startTerm(draft, nowNanos);
         lastPushes = nowNanos;
         clock.start(nowNanos);
         merges.heardCommit(nowNanos);
@@ -160,12 +163,17 @@ public final class ServerCore {
             case GIVE_UP_NODES -> mounts.giveUpNodes(draft, request, nowNanos);
             case SLOTS_HEARD -> slots.heard(draft, request.getSlotsHeard());
             case PROCESS_ENDED -> mounts.processEnded(draft, request.getProcessEnded().getNodesList());
+            case DEVICES_HEARD -> {
+                draft.reply(request, ServerReply.newBuilder().setGatesWanted(chunks.devices.heard(draft, request.getDevicesHeard())));
+                mounts.endFenced(draft);
+            }
             case REGISTER_MOUNT -> admit(request, request.getRegisterMount(), nowNanos);
             case FAREWELL -> farewell(request, nowNanos);
 
             case RENEW_LEASE -> ofMount(request, nowNanos, () -> mounts.renewLease(draft, request, nowNanos));
             case ACQUIRE_LOCK -> ofMount(request, nowNanos, () -> locks.acquire(draft, request, request.getAcquireLock()));
             case RELEASE_LOCKS -> ofMount(request, nowNanos, () -> locks.releaseLocks(draft, request));
+            case FOLLOW_MAP -> ofMount(request, nowNanos, () -> chunks.follow(draft, request, request.getFollowMap(), nowNanos));
             case GET_HORIZON -> ofMount(request, nowNanos, () -> horizon.ask(draft, rid, nr));
             case EXCHANGE_SEQS -> ofMount(request, nowNanos, () -> horizon.exchange(draft, request));
             case FIND_USERS -> ofMount(request, nowNanos, () -> openFiles.ask(draft, rid, nr, request.getFindUsers()));
@@ -204,6 +212,11 @@ public final class ServerCore {
         }
         leases.heard(rid, nowNanos);
         fileLocks.heard(rid);
+        if (!chunks.maps.reported(draft, request.getWritesList())) {
+            draft.refuse(request, Refused.Kind.WRITES_LOST, "no copy has some of its writes any more");
+            return;
+        }
+        if (request.hasCommitLog()) chunks.committed(nowNanos);
         answer.run();
     }
 
@@ -233,6 +246,8 @@ public final class ServerCore {
             leases.fenceAll(draft, nowNanos);
             handovers.fenceAll(draft, nowNanos);
         }
+        chunks.tick(draft);
+        mounts.endFenced(draft);
         archive.tick(draft, nowNanos);
         freeing.tick(draft, nowNanos);
         clock.tick(draft, nowNanos);
@@ -252,6 +267,7 @@ public final class ServerCore {
         needed.addAll(horizon.awaited());
         needed.addAll(cuts.awaited(nowNanos));
         needed.addAll(fileLocks.awaited());
+        needed.addAll(chunks.awaited());
         if (merges.slowDownPercent() > 0) state.tasks().values().forEach(task -> needed.add(task.getRid()));
         return needed;
     }

@@ -4,8 +4,12 @@ import com.google.protobuf.ByteString;
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.HolderId;
 import dev.cairn.allocator.SpacePools;
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
+import dev.cairn.chunks.Chunk;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.KeptReply;
 import dev.cairn.proto.Manifest;
 import dev.cairn.proto.ManifestDelta;
@@ -42,6 +46,7 @@ public final class ServerState {
     private final LimitTable limits = new LimitTable(totals);
     private SpacePools pools;
     private SnapshotTable snapshots;
+    private final ChunkMap chunks = new ChunkMap();
     private RunTable runs = new RunTable();
     private final TreeMap<Long, MountRecord> mounts = new TreeMap<>(Long::compareUnsigned);
     private final TreeMap<SlotId, SlotNode> slotNodes = new TreeMap<>();
@@ -90,6 +95,7 @@ public final class ServerState {
             case FORMAT_RAISED -> geometry = geometry.toBuilder().setFormat(event.getFormatRaised().getFormat()).build();
             case SLOT_NODE_CHANGED -> slotNodes.put(SlotId.of(event.getSlotNodeChanged()), event.getSlotNodeChanged());
             case JOURNAL_RESIZED -> resizeJournal(event.getJournalResized());
+            case CHUNK_MAP_CHANGED -> changeMap(event.getChunkMapChanged());
             case CLOCK_REACHED -> clockSeconds = event.getClockReached().getUnixSeconds();
             case SNAPSHOT_CREATED -> snapshots.create(event.getSnapshotCreated(), runs.manifest());
             case SNAPSHOT_DELETED -> snapshots.delete(event.getSnapshotDeleted());
@@ -114,6 +120,24 @@ public final class ServerState {
     private void grow(ServerEvent.VolumeGrown grown) {
         pools.grow(grown.getMetadataBlocks(), grown.getDataBlocks());
         geometry = geometry.toBuilder().setMetadataBlocks(grown.getMetadataBlocks()).setDataBlocks(grown.getDataBlocks()).build();
+        withholdUnplaced();
+    }
+
+    private void changeMap(ChunkMapDelta delta) {
+        chunks.apply(delta);
+        delta.getChunksList().stream().map(Chunk::of).forEach(chunk -> pools.place(chunk.space(), chunk.blocks(), !chunk.copies().isEmpty()));
+    }
+
+    /// Keeps the blocks that lie in no chunk out of the free pools.
+    private void withholdUnplaced() {
+        for (var space : Role.values()) unplaced(space).forEach((start, count) -> pools.place(space, new Extent(start, count), false));
+    }
+
+    private ExtentSet unplaced(Role space) {
+        long first = space == Role.METADATA ? geometry.getMetadataFirst() : geometry.getDataFirst();
+        var unplaced = new ExtentSet(List.of(new Extent(first, pools.end(space) - first)));
+        chunks.chunks(space).forEach(chunk -> unplaced.exclude(chunk.blocks()));
+        return unplaced;
     }
 
     private void resizeJournal(ServerEvent.JournalResized resized) {
@@ -212,6 +236,7 @@ public final class ServerState {
             snapshot.setGeometry(geometry).setMetadataAvail(encode(pools.metadataAvail()))
                     .setMetadataFreed(encode(pools.metadataFreed())).setDataFree(encode(pools.dataFree()));
         if (geometry != null) snapshots.store().ifPresent(snapshot::setVolumeSnapshots);
+        if (chunks.version() > 0) snapshot.setChunkMap(chunks.toMessage());
         if (!journalHeads.isEmpty()) snapshot.getJournalBuilder().setBlocks(encode(journalBlocks())).addAllHeads(journalHeads);
         for (var mount : mounts.values()) {
             var holder = HolderId.mount(mount.rid);
@@ -246,6 +271,10 @@ public final class ServerState {
                 made.getDataFirst(), decode(snapshot.getMetadataAvail()), decode(snapshot.getMetadataFreed()),
                 decode(snapshot.getDataFree()));
         state.snapshots = new SnapshotTable(state.pools, snapshot.getVolumeSnapshots());
+        if (snapshot.hasChunkMap()) {
+            state.chunks.apply(snapshot.getChunkMap());
+            state.pools.restoreShare(HolderId.UNPLACED, state.unplaced(Role.METADATA), state.unplaced(Role.DATA));
+        }
         if (snapshot.hasJournal()) {
             state.journalHeads = snapshot.getJournal().getHeadsList();
             state.pools.restoreShare(HolderId.JOURNAL, decode(snapshot.getJournal().getBlocks()), new ExtentSet());
@@ -343,6 +372,11 @@ public final class ServerState {
         return nextJobId;
     }
 
+    /// The caller does not change it.
+    public ChunkMap chunks() {
+        return chunks;
+    }
+
     public SpacePools pools() {
         return pools;
     }
@@ -409,6 +443,7 @@ public final class ServerState {
         pools.verify(this::placeRuns);
         var holders = pools.holders();
         holders.remove(HolderId.JOURNAL);
+        holders.remove(HolderId.UNPLACED);
         for (long rid : mounts.keySet()) holders.remove(HolderId.mount(rid));
         for (long job : tasks.keySet()) holders.remove(HolderId.job(job));
         if (!holders.isEmpty()) throw new IllegalStateException("nobody knows " + holders + ", but they hold blocks");

@@ -3,7 +3,10 @@ package dev.cairn.transaction.client;
 import dev.cairn.allocator.Allocator;
 import dev.cairn.allocator.AllocatorEvent;
 import dev.cairn.block.CallingThread;
+import dev.cairn.block.DeviceGate;
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceUser;
+import dev.cairn.chunks.CopyWorker;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.mount.CommitWriter;
 import dev.cairn.transaction.mount.MergeWorker;
@@ -15,8 +18,10 @@ import dev.cairn.transaction.mount.MountStatus;
 import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.function.LongFunction;
 import org.apache.pekko.actor.typed.ActorRef;
@@ -45,6 +50,7 @@ final class Coordinator {
     private final LongFunction<MountSettings> settingsOf;
     private final MountClient.Options options;
     private final ScheduledExecutorService soon;
+    private final Executor copying;
     private final Consumer<MountStatus> status;
     private final ActorRef<ServerProtocol.ToMount> replies;
     private Mount mount;
@@ -53,23 +59,25 @@ final class Coordinator {
 
     /// @param settings of a mount with this rid: one that was given up goes on with another
     /// @param soon     for waits far below the tick of Pekko's timers; nothing in it blocks
+    /// @param copying  runs copy jobs
     /// @param status   told some times a second
-    static Behavior<Command> create(MountClient.Options options, LongFunction<MountSettings> settings, ScheduledExecutorService soon,
+    static Behavior<Command> create(MountClient.Options options, LongFunction<MountSettings> settings, ScheduledExecutorService soon, Executor copying,
                                     Consumer<MountStatus> status) {
         return Behaviors.setup(context -> Behaviors.withTimers(timers -> {
             timers.startTimerWithFixedDelay(new Submitted(new MountEvent.Tick()), TICK);
-            var coordinator = new Coordinator(context, options, settings, soon, status);
+            var coordinator = new Coordinator(context, options, settings, soon, copying, status);
             coordinator.mount.take(new MountEvent.Start(0));
             return Behaviors.receiveMessage(coordinator::on);
         }));
     }
 
     private Coordinator(ActorContext<Command> context, MountClient.Options options, LongFunction<MountSettings> settings,
-                        ScheduledExecutorService soon, Consumer<MountStatus> status) {
+                        ScheduledExecutorService soon, Executor copying, Consumer<MountStatus> status) {
         this.context = context;
         this.settingsOf = settings;
         this.options = options;
         this.soon = soon;
+        this.copying = copying;
         this.status = status;
         replies = context.messageAdapter(ServerProtocol.ToMount.class, m -> new Submitted(new MountEvent.Heard(m.message())));
         var listings = context.messageAdapter(Receptionist.Listing.class, ServerListed::new);
@@ -114,7 +122,9 @@ final class Coordinator {
         private final DeviceUser caller = new DeviceUser(new SecureRandom().nextLong(), MountClient.EPOCH);
         private final MountSettings settings = settingsOf.apply(caller.rid());
         private final MountCore core = new MountCore(settings, this::later, System.nanoTime());
-        private final ActorRef<AllocatorEvent> allocator = context.spawn(Allocator.create(options.data(), caller,
+        /// Paces the discards of the data space as a whole. Each piece then goes to the devices of its copies.
+        private final DeviceGate discards = DeviceGate.start(context.getSystem(), settings.chunkIo().device(Role.DATA));
+        private final ActorRef<AllocatorEvent> allocator = context.spawn(Allocator.create(discards, caller,
                 message -> later(new MountEvent.FromAllocator(message)), cause -> later(new MountEvent.Broken(cause))),
                 "allocator-%016x".formatted(caller.rid()), DispatcherSelector.sameAsParent());
 
@@ -145,6 +155,9 @@ final class Coordinator {
                 case MountEffect.WriteCommit commit -> CommitWriter.start(settings, commit,
                         written -> CallingThread.tellWaiting(context.getSelf(), new ForMount(this, written)));
                 case MountEffect.Merge(var job) -> MergeWorker.start(settings, job, this::later);
+                case MountEffect.Copy(var job, long term) -> copying.execute(
+                        () -> later(new MountEvent.CopyEnded(CopyWorker.run(settings.chunkIo(), job, term, LockSupport::parkNanos))));
+                case MountEffect.Settle(var then) -> CommitWriter.settle(settings, () -> later(then));
                 case MountEffect.ToAllocator(var event) -> allocator.tell(event);
                 case MountEffect.MountAgain(var operations, var leaseLeft) -> {
                     context.stop(allocator);
@@ -152,8 +165,7 @@ final class Coordinator {
                     operations.forEach(next::take);
                     var leaseEnded = new CompletableFuture<Void>().completeOnTimeout(null, leaseLeft.toNanos(), TimeUnit.NANOSECONDS);
                     // The server takes the next registration as the proof that nothing of this mount is written any more.
-                    options.metadata().fence(caller.rid(), Long.MAX_VALUE).thenCombine(options.data().fence(caller.rid(), Long.MAX_VALUE),
-                            (_, _) -> caller)
+                    discards.fence(caller.rid(), Long.MAX_VALUE).thenCombine(options.fence().apply(caller.rid()), (_, _) -> caller)
                             .thenCompose(_ -> options.letIn().get()).thenAcceptBoth(leaseEnded,
                                     (_, _) -> next.later(new MountEvent.Start(caller.rid())));
                 }

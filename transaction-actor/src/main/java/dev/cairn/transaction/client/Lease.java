@@ -28,14 +28,14 @@ final class Lease {
         return !over && System.nanoTime() - endNanos < 0;
     }
 
-    private void await(BlockDevice device) throws DeviceException {
+    void await() throws DeviceException {
         while (!holds()) {
-            if (over) throw new DeviceException(device.name() + ": the mount has ended, or was given up");
+            if (over) throw new DeviceException("the mount has ended, or was given up");
             LockSupport.parkNanos(LOOK_AGAIN_NANOS);
         }
     }
 
-    /// The device for this mount alone.
+    /// The device for this mount alone. A write may have several transfers, so [ChunkIo] calls [#await] before each.
     BlockDevice guard(BlockDevice device) {
         return new Guarded(device);
     }
@@ -47,7 +47,7 @@ final class Lease {
 
         @Override
         protected void carryOut(DeviceOperation operation) throws DeviceException {
-            if (operation instanceof DeviceOperation.Read || operation instanceof DeviceOperation.Write) await(device);
+            if (operation instanceof DeviceOperation.Read) await();
             operation.applyTo(device);
         }
 

@@ -1,8 +1,11 @@
 package dev.cairn.transaction.client;
 
 import dev.cairn.block.CallingThread;
-import dev.cairn.block.DeviceGate;
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceUser;
+import dev.cairn.chunks.ChunkIo;
+import dev.cairn.chunks.DeviceDirectory;
+import dev.cairn.chunks.MountChunks;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.mount.CoordinatorMeters;
 import dev.cairn.transaction.mount.MountEvent;
@@ -22,6 +25,7 @@ import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.function.LongFunction;
 import java.util.function.Supplier;
 import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.ActorSystem;
@@ -31,13 +35,15 @@ import org.apache.pekko.actor.typed.DispatcherSelector;
 /// and `node`.
 public final class MountClient implements Submitter {
     /// @param nodeIncarnation random, new at each start of the node's process
+    /// @param fence           makes the device actors of this node refuse a rid; done when its calls have ended
     /// @param letIn           asked before a mount that was given up begins anew: others may have closed the devices to this node. Done when
     ///                        it can write again, and nothing that it began earlier is still on its way
     /// @param cacheBytesMax   heap for decoded metadata blocks
     /// @param dirtyBytesMax   heap for uncommitted items: a commit starts when it is reached, operations wait at twice that
     /// @param commitInterval  the longest time that anything stays uncommitted
     /// @param ioThreads       threads that may block on the devices
-    public record Options(long fsid, String nodeId, long nodeIncarnation, DeviceGate metadata, DeviceGate data,
+    public record Options(long fsid, String nodeId, long nodeIncarnation, DeviceDirectory devices,
+                          LongFunction<CompletionStage<Void>> fence,
                           Supplier<CompletionStage<Void>> letIn, long cacheBytesMax, long dirtyBytesMax, Duration commitInterval, int ioThreads,
                           Summary.Rule summaryRule, MeterRegistry meters, MountListener listener) {}
 
@@ -52,6 +58,9 @@ public final class MountClient implements Submitter {
     private final Turnstile turnstile = new Turnstile();
     private final ExecutorService io;
     private final ExecutorService background;
+    private final ExecutorService copying;
+    /// Of the current mount. The cache outlives mounts, and reads by this.
+    private volatile MountChunks chunks = new MountChunks();
     private final ScheduledThreadPoolExecutor soon;
     private volatile MountStatus status = MountStatus.unknown(0);
 
@@ -59,18 +68,21 @@ public final class MountClient implements Submitter {
         io = Executors.newFixedThreadPool(options.ioThreads(), Thread.ofPlatform().name("cairn-io-", 0).daemon(true).factory());
         background = Executors.newSingleThreadExecutor(Thread.ofPlatform().name("cairn-merge").daemon(true).priority(Thread.MIN_PRIORITY)
                 .factory());
+        copying = Executors.newSingleThreadExecutor(Thread.ofPlatform().name("cairn-copy").daemon(true).factory());
         soon = new ScheduledThreadPoolExecutor(1, Thread.ofPlatform().name("cairn-soon").daemon(true).factory());
         soon.setRemoveOnCancelPolicy(true);
-        var cache = new BlockCache(options.metadata().open(READER), options.fsid(), options.cacheBytesMax(), options.meters(), Tags.empty());
+        var reader = ChunkIo.reading(() -> chunks, options.devices(), READER, io::isShutdown).device(Role.METADATA);
+        var cache = new BlockCache(reader, options.fsid(), options.cacheBytesMax(), options.meters(), Tags.empty());
         var meters = new CoordinatorMeters(options.meters());
         coordinator = system.systemActorOf(Coordinator.create(options, rid -> {
             var lease = new Lease();
-            var caller = new DeviceUser(rid, EPOCH);
-            return new MountSettings(options.fsid(), rid, options.nodeId(), options.nodeIncarnation(), lease.guard(options.metadata().open(caller)),
-                    new TrackedDevice(lease.guard(options.data().open(caller)), io), lease::until, lease::end, cache, options.summaryRule(),
+            chunks = new MountChunks();
+            var chunkIo = new ChunkIo(chunks, options.devices(), new DeviceUser(rid, EPOCH), lease::await);
+            return new MountSettings(options.fsid(), rid, options.nodeId(), options.nodeIncarnation(), chunkIo, lease.guard(chunkIo.device(Role.METADATA)),
+                    new TrackedDevice(lease.guard(chunkIo.device(Role.DATA)), io), lease::until, lease::end, cache, options.summaryRule(),
                     io, background, options.dirtyBytesMax(), options.commitInterval(), LOCKS_AT_ONCE,
                     meters, options.listener());
-        }, soon, s -> status = s), "mount-" + UUID.randomUUID(), DispatcherSelector.fromConfig("cairn.calling-thread-dispatcher"));
+        }, soon, copying, s -> status = s), "mount-" + UUID.randomUUID(), DispatcherSelector.fromConfig("cairn.calling-thread-dispatcher"));
     }
 
     /// Starts to look for the server and registers; the listener hears when that is done. Operations may be submitted at once:
@@ -109,6 +121,8 @@ public final class MountClient implements Submitter {
         submit(new MountEvent.Stop(outcome -> {
             io.shutdown();
             background.shutdown();
+            copying.shutdown();
+            chunks.end();
             soon.shutdownNow();
             stopped.complete(outcome);
         }));

@@ -10,6 +10,8 @@ import dev.cairn.transaction.run.InlineRun;
 import dev.cairn.transaction.run.RunWriter;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /// The I/O of a commit, on I/O threads: data flushed, run written and flushed, both at once. Only what it hands on has
 /// reached the devices' media; only then may the server journal it.
@@ -17,6 +19,8 @@ import java.util.function.Consumer;
 /// History that goes wrong with another order: the journal has the commit, the power goes, and the run's blocks or the file's
 /// data were still in a device's cache.
 public final class CommitWriter {
+    private static final Logger log = LoggerFactory.getLogger(CommitWriter.class);
+
     private CommitWriter() {}
 
     /// @param then called once, on an I/O thread
@@ -30,6 +34,19 @@ public final class CommitWriter {
         CompletableFuture.supplyAsync(() -> flushData(settings), io)
                 .thenCombine(CompletableFuture.supplyAsync(() -> run(settings, commit), io), CommitWriter::both)
                 .thenAccept(then);
+    }
+
+    /// See [MountEffect.Settle]. A failed flush fails the next one too, which a commit then reports.
+    public static void settle(MountSettings settings, Runnable then) {
+        settings.io().execute(() -> {
+            try {
+                settings.data().flush();
+                settings.metadata().flush();
+            } catch (DeviceException | RuntimeException e) {
+                log.debug("earlier writes cannot be flushed: {}", e.toString());
+            }
+            then.run();
+        });
     }
 
     private static CommitWritten both(Exception dataError, CommitWritten run) {

@@ -214,7 +214,7 @@ final class Commits {
         commit.addAllMetadataReturned(Extent.messages(transactions.takeMetadataSurplus()));
         var released = transactions.locks.goingWithCommit(transactions.open.seq);
         for (var lock : released) commit.addReleased(LockClient.release(lock));
-        long requestNr = session.send(ServerRequest.newBuilder().setCommitLog(commit));
+        long requestNr = session.send(ServerRequest.newBuilder().setCommitLog(commit).addAllWrites(settings.chunkIo().chunks().reports()));
         for (var lock : released) lock.releasedBy = requestNr;
     }
 

@@ -24,7 +24,8 @@ public final class MergeWorker {
     private static MountEvent merge(MountSettings settings, MergeJob job) {
         try {
             var done = MergeRun.merge(job, settings.metadata(), settings.fsid(), settings.summaryRule(), settings.cache().substitutes::found);
-            return new MountEvent.MergeEnded(ServerRequest.newBuilder().setCompleteMerge(done));
+            return new MountEvent.MergeEnded(ServerRequest.newBuilder().setCompleteMerge(done)
+                    .addAllWrites(settings.chunkIo().chunks().reports()));
         } catch (WritesLostException e) {
             return new MountEvent.WritesLost(e);
         } catch (DeviceException | RuntimeException e) {

@@ -59,6 +59,7 @@ public final class MountCore {
     private final Transactions transactions;
     private final ServerSession session;
     private final Registration registration;
+    private final MapFollower mapFollower;
     private final Manifests manifests;
     private final LimitQuestions limits;
     private final LockRequests lockRequests;
@@ -78,6 +79,7 @@ public final class MountCore {
                 lock -> effects.later(() -> lockUnused(lock)));
         session = new ServerSession(settings.fsid(), settings.rid(), effects);
         registration = new Registration(settings, effects, session, transactions);
+        mapFollower = new MapFollower(settings.chunkIo(), effects, session);
         manifests = new Manifests(settings.meters(), effects, session, transactions);
         limits = new LimitQuestions(session, transactions.limits);
         lockRequests = new LockRequests(session, settings.locksAtOnce());
@@ -131,6 +133,7 @@ public final class MountCore {
                     fail("file data was lost in a flush (" + written.error().getMessage() + "); check the device, then stop and start the node");
             }
             case MountEvent.MergeEnded(var report) -> manifests.mergeEnded(report);
+            case MountEvent.CopyEnded(var outcome) -> mapFollower.jobEnded(outcome);
             case MountEvent.FromAllocator(var message) -> fromAllocator(message);
             case MountEvent.Resume(var step) -> step.run();
             case MountEvent.Broken(var cause) -> broke(cause);
@@ -150,7 +153,9 @@ public final class MountCore {
         transactions.limits.tick();
         registration.tick();
         manifests.reportDamage();
+        mapFollower.tick();
         commits.tick();
+        if (settings.chunkIo().chunks().hasLostWrites()) mountAgain("every device that had some of its unflushed writes has failed or restarted");
     }
 
     private void lockUnused(Lock lock) {
@@ -186,6 +191,7 @@ public final class MountCore {
     private void heard(ServerMessage message) {
         if (message.getRid() != settings.rid() || !session.accepts(message.getTerm())) return;
         transactions.format = Math.max(transactions.format, message.getFormat());
+        mapFollower.heard(message);
         if (active() && registration.serverIsNew()) {
             registration.registerAgain(openFiles.locks.all());
             cuts.end();
@@ -211,6 +217,7 @@ public final class MountCore {
             }
             case ASK_IN_USE -> openFiles.answer(message.getAskInUse());
             case REAP_ORPHANS -> settings.listener().reapOrphans();
+            case MAP_DELTA -> {}        // followed above
             case SERVER_BEGAN -> {}     // the mount has registered again, above
             case PART, BODY_NOT_SET -> log.warn("the server sent a message that this version does not know");
             case null -> {}     // never; with this label the compiler demands a place for every new message
@@ -220,6 +227,7 @@ public final class MountCore {
     private void replied(ServerReply reply) {
         var asked = session.take(reply.getRequestNr());
         if (asked == null) return;
+        if (asked.request.getWritesCount() > 0 && !reply.hasRefused()) settings.chunkIo().chunks().reported(asked.request.getWritesList().getLast().getNr());
         if (asked.asker != null && !reply.hasRefused()) {
             asked.asker.accept(reply);
             return;
@@ -277,15 +285,16 @@ public final class MountCore {
             case LOCKS_RELEASED, IN_USE_TAKEN, FILE_LOCK -> {}
             case FAREWELL_TAKEN, HORIZON, USERS_FOUND, RESIZED, MOUNT_FOUND, MOUNTS_SEEN, STATE_PART, MOUNT_FENCED, TOTALS_READ,
                  TOTALS_MENDED, LIMITS_SET, SNAPSHOTS, SNAPSHOTS_CHANGED, CONTENTS, WAITS_LISTED, WAITS_TAKEN, WAITS_FAILED, VOLUME_FULL,
-                 FORMAT_RAISED, BODY_NOT_SET -> log.warn("the server answered {} with {}", asked.request.getBodyCase(), reply.getBodyCase());
+                 FORMAT_RAISED, MAP_FOLLOWED, GATES_WANTED, BODY_NOT_SET -> log.warn("the server answered {} with {}", asked.request.getBodyCase(), reply.getBodyCase());
             case null -> {}     // as above
         }
     }
 
     private void refused(ServerSession.Asked asked, Refused refused) {
         var request = asked.request;
+        if (refused.getKind() == Refused.Kind.WRITES_LOST) mountAgain(refused.getWhy());
         // The server may have given the job up meanwhile: then its inputs are as they were, and nothing is lost.
-        if (request.hasCompleteMerge() || request.hasAbandonMerge())
+        else if (request.hasCompleteMerge() || request.hasAbandonMerge())
             log.warn("the server takes no report of a merge job: {}", refused.getWhy());
         else if (refused.getKind() == Refused.Kind.UNKNOWN_MOUNT) mountAgain(SILENT);
         // A server of Cairn 0.2 that takes over during a long cut finds the request too old.
@@ -351,6 +360,7 @@ public final class MountCore {
     private List<Operation> close(String why) {
         failure = why;
         settings.leaseEnded().run();
+        settings.chunkIo().chunks().end();
         var waiting = operations.close();
         session.end();
         commits.failAll();
@@ -362,6 +372,7 @@ public final class MountCore {
         var waiting = operations.waits.longest(nowNanos);
         waiting.addAll(revocations.waits(nowNanos));
         commits.waiting(nowNanos).ifPresent(waiting::add);
+        mapFollower.waiting(nowNanos).ifPresent(waiting::add);
         return new MountStatus(settings.rid(), session.term(), registration.serving() && failure == null, registration.leaseEndNanos(), failure,
                 commits.failure(), open == null ? 0 : open.seq, open == null ? 0 : transactions.dirtyHeapBytes(), List.copyOf(waiting),
                 operations.slowDown.percent(), transactions.locks.heldCount(), open == null ? SpaceReport.getDefaultInstance() : transactions.space());

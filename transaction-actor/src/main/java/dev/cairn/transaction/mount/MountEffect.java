@@ -2,6 +2,7 @@ package dev.cairn.transaction.mount;
 
 import dev.cairn.allocator.AllocatorEvent;
 import dev.cairn.block.Extent;
+import dev.cairn.proto.CopyJob;
 import dev.cairn.proto.MergeJob;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.items.Item;
@@ -33,6 +34,12 @@ public sealed interface MountEffect {
 
     /// The allocator gets these in their order, and answers with [MountEvent.FromAllocator].
     record ToAllocator(AllocatorEvent event) implements MountEffect {}
+
+    /// For the [dev.cairn.chunks.CopyWorker]; ends with [MountEvent.CopyEnded].
+    record Copy(CopyJob job, long term) implements MountEffect {}
+
+    /// Flushes both spaces, so that earlier writes can be reported. `then` comes whatever the outcome.
+    record Settle(MountEvent then) implements MountEffect {}
 
     /// This mount cannot go on. A new core takes these operations over; what is still under way here ends with EIO.
     ///

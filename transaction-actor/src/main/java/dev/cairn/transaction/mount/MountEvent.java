@@ -2,6 +2,7 @@ package dev.cairn.transaction.mount;
 
 import dev.cairn.allocator.AllocatorEffect;
 import dev.cairn.block.WritesLostException;
+import dev.cairn.proto.CopyJobEnded;
 import dev.cairn.proto.FileLockAnswer;
 import dev.cairn.proto.LockFile;
 import dev.cairn.proto.RunRef;
@@ -16,7 +17,7 @@ import java.util.function.Consumer;
 public sealed interface MountEvent permits Operation, MountEvent.Commit, MountEvent.FindUsers, MountEvent.FileLocking, MountEvent.Ask,
         MountEvent.StopWaiting, MountEvent.Cancel, MountEvent.Stop, MountEvent.Start, MountEvent.Connected, MountEvent.Heard,
         MountEvent.Tick, MountEvent.CommitWritten, MountEvent.WritesLost, MountEvent.MergeEnded, MountEvent.FromAllocator,
-        MountEvent.Resume, MountEvent.Broken {
+        MountEvent.CopyEnded, MountEvent.Resume, MountEvent.Broken {
     /// Commits everything done so far (fsync, sync, umount). `done` is called once, with null or the error, when all of it is durable.
     record Commit(Consumer<Errno> done) implements MountEvent {}
 
@@ -62,6 +63,8 @@ public sealed interface MountEvent permits Operation, MountEvent.Commit, MountEv
 
     /// @param report what the server has to be told
     record MergeEnded(ServerRequest.Builder report) implements MountEvent {}
+
+    record CopyEnded(CopyJobEnded outcome) implements MountEvent {}
 
     record FromAllocator(AllocatorEffect.ToCoordinator message) implements MountEvent {}
 

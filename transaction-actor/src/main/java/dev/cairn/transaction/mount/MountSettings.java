@@ -1,6 +1,7 @@
 package dev.cairn.transaction.mount;
 
 import dev.cairn.block.BlockDevice;
+import dev.cairn.chunks.ChunkIo;
 import dev.cairn.transaction.run.BlockCache;
 import dev.cairn.transaction.run.Summary;
 import java.time.Duration;
@@ -11,6 +12,7 @@ import java.util.function.LongConsumer;
 ///
 /// @param rid             random, new for each mount
 /// @param nodeIncarnation random, new at each start of the node's process
+/// @param chunkIo         stands behind `metadata` and `data`
 /// @param data            to be used by the I/O of operations as well: commits flush what was written through it
 /// @param leaseRenewed    told until when the mount may use its locks, in nanoseconds of its clock: no I/O may begin later
 /// @param leaseEnded      no I/O may begin any more
@@ -19,7 +21,7 @@ import java.util.function.LongConsumer;
 /// @param dirtyBytesMax   heap for uncommitted items: a commit starts when it is reached, operations wait at twice that
 /// @param commitInterval  the longest time that anything stays uncommitted
 /// @param locksAtOnce     in one message to the server
-public record MountSettings(long fsid, long rid, String nodeId, long nodeIncarnation, BlockDevice metadata, TrackedDevice data,
+public record MountSettings(long fsid, long rid, String nodeId, long nodeIncarnation, ChunkIo chunkIo, BlockDevice metadata, TrackedDevice data,
                             LongConsumer leaseRenewed, Runnable leaseEnded, BlockCache cache, Summary.Rule summaryRule,
                             Executor io, Executor background, long dirtyBytesMax, Duration commitInterval, int locksAtOnce,
                             CoordinatorMeters meters, MountListener listener) {

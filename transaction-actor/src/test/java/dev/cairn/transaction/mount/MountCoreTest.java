@@ -8,6 +8,8 @@ import dev.cairn.allocator.AllocatorEvent;
 import dev.cairn.block.FencedException;
 import dev.cairn.block.WritesLostException;
 import dev.cairn.block.simulated.SimulatedDevice;
+import dev.cairn.chunks.ChunkIo;
+import dev.cairn.chunks.ChunkMap;
 import dev.cairn.proto.Extent;
 import dev.cairn.proto.LeaseRenewed;
 import dev.cairn.proto.LockGranted;
@@ -56,7 +58,8 @@ class MountCoreTest {
         var meters = new SimpleMeterRegistry();
         var deaf = (MountListener) Proxy.newProxyInstance(Tx.class.getClassLoader(), new Class<?>[] {MountListener.class},
                 (_, _, _) -> null);
-        return new MountSettings(1, RID, "node", 1, device, new TrackedDevice(device, Runnable::run), _ -> {}, () -> {},
+        return new MountSettings(1, RID, "node", 1, ChunkIo.of(new ChunkMap(), device, device), device,
+                new TrackedDevice(device, Runnable::run), _ -> {}, () -> {},
                 new BlockCache(device, 1, 1 << 20, meters, Tags.empty()), null,
                 Runnable::run, Runnable::run, 1 << 20, Duration.ofHours(1), 100,
                 new CoordinatorMeters(meters), deaf);

@@ -51,7 +51,7 @@ class TrackedDeviceTest {
         }, Runnable::run);
         shutOut.write(0, MemorySegment.NULL);
         var outcomes = new ArrayList<MountEvent.CommitWritten>();
-        var settings = new MountSettings(1, 1, "node", 1, device, shutOut, null, null, null, null, Runnable::run, null, 1 << 20, Duration.ofSeconds(5), 1, null, null);
+        var settings = new MountSettings(1, 1, "node", 1, null, device, shutOut, null, null, null, null, Runnable::run, null, 1 << 20, Duration.ofSeconds(5), 1, null, null);
         for (int n = 0; n < 2; n++) CommitWriter.start(settings, new MountEffect.WriteCommit(1, List.of(), null, true), outcomes::add);
         assertThat(outcomes).hasSize(2).allMatch(one -> one.error() != null && !one.dataLost());
     }

@@ -1,0 +1,43 @@
+package dev.cairn.chunks;
+
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.proto.ChunkCopies;
+import java.util.List;
+
+/// Consecutive blocks of one address space, and their copies.
+///
+/// @param leaving those of the copies that are dropped when the others are complete
+public record Chunk(Role space, Extent blocks, List<Copy> copies, List<Copy> leaving) {
+    public Chunk {
+        copies = List.copyOf(copies);
+        leaving = List.copyOf(leaving);
+    }
+
+    public static Chunk of(ChunkCopies message) {
+        return new Chunk(Copy.spaceOf(message.getSpace()), Extent.of(message.getBlocks()), Copy.of(message.getCopiesList()),
+                Copy.of(message.getLeavingList()));
+    }
+
+    /// The part from one block up to another one.
+    public Chunk part(long start, long end) {
+        return new Chunk(space, new Extent(start, end - start), copies, leaving);
+    }
+
+    public Chunk with(List<Copy> otherCopies, List<Copy> otherLeaving) {
+        return new Chunk(space, blocks, otherCopies, otherLeaving);
+    }
+
+    public List<Copy> staying() {
+        return leaving.isEmpty() ? copies : copies.stream().filter(copy -> !leaving.contains(copy)).toList();
+    }
+
+    public long bytes() {
+        return blocks.count() * space.blockBytes();
+    }
+
+    public ChunkCopies toMessage() {
+        return ChunkCopies.newBuilder().setSpace(Copy.message(space)).setBlocks(blocks.toMessage()).addAllCopies(Copy.messages(copies))
+                .addAllLeaving(Copy.messages(leaving)).build();
+    }
+}

@@ -1,0 +1,229 @@
+package dev.cairn.chunks;
+
+import dev.cairn.block.BlockDevice;
+import dev.cairn.block.DeviceAccess;
+import dev.cairn.block.DeviceCall;
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.DeviceOperation;
+import dev.cairn.block.DeviceUser;
+import dev.cairn.block.FencedException;
+import dev.cairn.block.ShutOutException;
+import dev.cairn.block.UnreachableException;
+import dev.cairn.block.WritesLostException;
+import dev.cairn.proto.VolumeDevice;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
+import java.util.function.Supplier;
+
+/// Makes the calls that [MountChunks] has routed, for one user, and waits for them. Safe for many threads, which it blocks.
+///
+/// A call at an owned device is never given up by the mount alone: it is repeated until the device answers or the map says that the
+/// device is out. A call at a device of the pair is made once, and its failure is the caller's.
+public final class ChunkIo {
+    /// A wait looks at the map again after this time.
+    private static final long LOOK_AGAIN_NANOS = 5_000_000;
+
+    /// Keeps a write from beginning when the mount may not write.
+    @FunctionalInterface
+    public interface Admission {
+        void await() throws DeviceException;
+    }
+
+    /// What a thread waits for.
+    ///
+    /// @param devices empty while it waits for the map
+    public record Wait(String what, List<VolumeDevice> devices, long sinceNanos) {}
+
+    record Transfer(VolumeDevice device, DeviceOperation operation) {}
+
+    /// How a transfer has ended.
+    sealed interface Outcome {
+        enum Plain implements Outcome {
+            DONE,
+            /// The device has gone out. The transfer may have happened, and may still happen.
+            ABANDONED,
+            /// The device has refused the call, because the map is too old.
+            STALE
+        }
+
+        record Failed(DeviceException why) implements Outcome {}
+    }
+
+    private final Supplier<MountChunks> chunks;
+    private final DeviceDirectory directory;
+    private final DeviceUser user;
+    private final Admission admission;
+    private final BooleanSupplier ended;
+    private final Map<Thread, Wait> waits = new ConcurrentHashMap<>();
+
+    /// For one mount.
+    public ChunkIo(MountChunks chunks, DeviceDirectory directory, DeviceUser user, Admission admission) {
+        this(() -> chunks, directory, user, admission, chunks::hasEnded);
+    }
+
+    private ChunkIo(Supplier<MountChunks> chunks, DeviceDirectory directory, DeviceUser user, Admission admission, BooleanSupplier ended) {
+        this.chunks = chunks;
+        this.directory = directory;
+        this.user = user;
+        this.admission = admission;
+        this.ended = ended;
+    }
+
+    /// For a reader that outlives mounts, and goes by the view of the current one.
+    public static ChunkIo reading(Supplier<MountChunks> current, DeviceDirectory directory, DeviceUser user, BooleanSupplier ended) {
+        return new ChunkIo(current, directory, user, () -> {
+            throw new IllegalStateException("a reader does not write");
+        }, ended);
+    }
+
+    /// For a program that has a stopped volume for itself.
+    public static ChunkIo of(ChunkMap map, BlockDevice metadata, BlockDevice data) {
+        var directory = DeviceDirectory.ofPair(DeviceAccess.direct(metadata), DeviceAccess.direct(data));
+        return new ChunkIo(MountChunks.of(map), directory, new DeviceUser(0, 0), () -> {});
+    }
+
+    public MountChunks chunks() {
+        return chunks.get();
+    }
+
+    public ChunkedDevice device(Role space) {
+        return new ChunkedDevice(this, space);
+    }
+
+    /// The longest first.
+    public List<Wait> waits() {
+        return waits.values().stream().sorted((a, b) -> Long.signum(a.sinceNanos - b.sinceNanos)).toList();
+    }
+
+    public static String describe(VolumeDevice device) {
+        return "device %d (%s:%s)".formatted(device.getNr(), device.getHost(), device.getPath());
+    }
+
+    BlockDevice open(VolumeDevice device) {
+        return directory.access(device).open(user);
+    }
+
+    /// Waits a moment, in which the map may change. The caller ends the wait with [#endWait].
+    void pause(String what, List<VolumeDevice> devices) throws DeviceException {
+        noteWait(what, devices, System.nanoTime());
+        LockSupport.parkNanos(LOOK_AGAIN_NANOS);
+    }
+
+    void pauseFor(List<VolumeDevice> away) throws DeviceException {
+        pause(away.isEmpty() ? "the chunk map" : describe(away.getFirst()) + ", which is out and has the only copy", List.of());
+    }
+
+    private void noteWait(String what, List<VolumeDevice> devices, long sinceNanos) throws DeviceException {
+        if (ended.getAsBoolean()) {
+            throw new FencedException("the mount has ended, or was given up, while it waited for " + what);
+        }
+        waits.merge(Thread.currentThread(), new Wait(what, devices, sinceNanos), (old, _) -> new Wait(what, devices, old.sinceNanos));
+    }
+
+    void endWait() {
+        if (!waits.isEmpty()) {
+            waits.remove(Thread.currentThread());
+        }
+    }
+
+    /// A hint, whose failure the next flush meets again.
+    void askAndForget(long version, Transfer transfer) {
+        var _ = directory.access(transfer.device).ask(call(version, transfer));
+    }
+
+    /// Carries out the transfers, and returns their outcomes in the same order.
+    ///
+    /// @param memory null: the transfers run on this thread, one after the other. Otherwise they run side by side and can be abandoned,
+    ///               so they use this memory and not the caller's
+    List<Outcome> run(long version, List<Transfer> transfers, TransferMemory memory) throws DeviceException {
+        var outcomes = new ArrayList<Outcome>(transfers.size());
+        long beganNanos = System.nanoTime();
+        var replies = new ArrayList<CompletableFuture<Void>>();
+        for (int i = 0; memory != null && i < transfers.size(); i++) {
+            replies.add(ask(version, transfers.get(i), memory));
+        }
+        for (int i = 0; i < transfers.size(); i++) {
+            var transfer = transfers.get(i);
+            var outcome = memory == null ? callHere(version, transfer) : await(transfer, replies.get(i), beganNanos);
+            while (outcome == null) {
+                noteWait(describe(transfer.device), List.of(transfer.device), beganNanos);
+                LockSupport.parkNanos(LOOK_AGAIN_NANOS);
+                outcome = chunks().hasGoneOut(transfer.device) ? Outcome.Plain.ABANDONED
+                        : memory == null ? callHere(version, transfer) : await(transfer, ask(version, transfer, memory), beganNanos);
+            }
+            outcomes.add(outcome);
+        }
+        return outcomes;
+    }
+
+    private DeviceCall call(long version, Transfer transfer) {
+        return new DeviceCall(user, transfer.operation, version, 0, Duration.ZERO, DeviceCall.Guard.NONE);
+    }
+
+    private Outcome callHere(long version, Transfer transfer) throws DeviceException {
+        admit(transfer);
+        try {
+            directory.access(transfer.device).call(call(version, transfer));
+            return Outcome.Plain.DONE;
+        } catch (DeviceException e) {
+            return outcome(transfer, e);
+        }
+    }
+
+    private void admit(Transfer transfer) throws DeviceException {
+        if (transfer.operation instanceof DeviceOperation.Write) {
+            admission.await();
+        }
+    }
+
+    private CompletableFuture<Void> ask(long version, Transfer transfer, TransferMemory memory) throws DeviceException {
+        admit(transfer);
+        var caller = Thread.currentThread();
+        memory.retain();
+        var reply = directory.access(transfer.device).ask(call(version, transfer));
+        var _ = reply.whenComplete((_, _) -> {
+            memory.close();
+            LockSupport.unpark(caller);
+        });
+        return reply;
+    }
+
+    private Outcome await(Transfer transfer, CompletableFuture<Void> reply, long beganNanos) throws DeviceException {
+        while (!reply.isDone()) {
+            LockSupport.parkNanos(LOOK_AGAIN_NANOS);
+            if (!reply.isDone() && System.nanoTime() - beganNanos > LOOK_AGAIN_NANOS) {
+                if (chunks().hasGoneOut(transfer.device)) {
+                    return Outcome.Plain.ABANDONED;
+                }
+                noteWait(describe(transfer.device), List.of(transfer.device), beganNanos);
+            }
+        }
+        if (!reply.isCompletedExceptionally()) {
+            return Outcome.Plain.DONE;
+        }
+        if (reply.exceptionNow() instanceof DeviceException failure) {
+            return outcome(transfer, failure);
+        }
+        throw new IllegalStateException(describe(transfer.device) + ": a call has failed", reply.exceptionNow());
+    }
+
+    /// Null when the call has to be repeated.
+    private static Outcome outcome(Transfer transfer, DeviceException failure) throws DeviceException {
+        boolean aboutTheMount = failure instanceof FencedException || failure instanceof UnreachableException
+                || failure instanceof ShutOutException || failure instanceof WritesLostException;
+        if (!aboutTheMount) {
+            return new Outcome.Failed(failure);
+        }
+        if (!ChunkMap.isOwned(transfer.device)) {
+            throw failure;
+        }
+        return failure instanceof FencedException ? Outcome.Plain.STALE : null;
+    }
+}

@@ -1,0 +1,249 @@
+package dev.cairn.chunks;
+
+import dev.cairn.block.BlockDevice;
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.DeviceOperation;
+import dev.cairn.block.Extent;
+import dev.cairn.block.WritesLostException;
+import dev.cairn.chunks.ChunkIo.Outcome;
+import dev.cairn.chunks.ChunkIo.Transfer;
+import dev.cairn.chunks.Route.Target;
+import dev.cairn.proto.VolumeDevice;
+import java.lang.foreign.MemorySegment;
+import java.util.ArrayList;
+import java.util.List;
+
+/// One address space of a volume, as a device. A write goes to every copy that is in and does not miss its blocks. After a flush each
+/// earlier write is durable on at least one copy, and [MountChunks#reports] names those that other copies lack.
+public final class ChunkedDevice implements BlockDevice {
+    /// Bounds the memory that an abandoned transfer keeps.
+    static final int PIECE_BYTES_MAX = 1 << 20;
+
+    private final ChunkIo io;
+    private final Role space;
+    private final ChunkReader reader;
+
+    ChunkedDevice(ChunkIo io, Role space) {
+        this.io = io;
+        this.space = space;
+        reader = new ChunkReader(io, space);
+    }
+
+    /// The blocks that these bytes touch.
+    static Extent blocks(Role space, long byteOffset, long bytes) throws DeviceException {
+        if (byteOffset < 0 || byteOffset / space.blockBytes() >= ChunkMap.endMax(space)) {
+            throw new DeviceException("the %s space has no byte %d".formatted(space.word(), byteOffset));
+        }
+        long first = byteOffset / space.blockBytes();
+        return new Extent(first, Math.ceilDiv(byteOffset + bytes, space.blockBytes()) - first);
+    }
+
+    /// Those of the remaining bytes that the route covers.
+    static MemorySegment piece(Route route, long byteOffset, MemorySegment rest) {
+        return rest.asSlice(0, Math.min(rest.byteSize(), route.blocks().end() * route.space().blockBytes() - byteOffset));
+    }
+
+    /// Whether another device could stand in for one that does not answer.
+    static boolean hasAlternatives(List<Target> targets) {
+        var first = targets.getFirst().device();
+        return ChunkMap.isOwned(first) && targets.stream().anyMatch(target -> target.device().getNr() != first.getNr());
+    }
+
+    static DeviceException noCopy(Route route) {
+        return new DeviceException("block %d of the %s space has no copy".formatted(route.blocks().start(), route.space().word()));
+    }
+
+    /// Null when the devices are owned.
+    private BlockDevice pairDevice() {
+        var device = io.chunks().look(map -> map.hasOwnedDevices() ? null : map.device(ChunkMap.pairDevice(space)));
+        return device == null ? null : io.open(device);
+    }
+
+    @Override
+    public String name() {
+        var pair = pairDevice();
+        return pair != null ? pair.name() : "the " + space.word() + " space";
+    }
+
+    @Override
+    public int blockBytes() {
+        return space.blockBytes();
+    }
+
+    @Override
+    public long blocks() {
+        var pair = pairDevice();
+        return pair != null ? pair.blocks() : io.chunks().look(map -> map.end(space));
+    }
+
+    /// {@inheritDoc} Any owned device may be out, and a call then waits for it.
+    @Override
+    public boolean isRemote() {
+        var pair = pairDevice();
+        return pair == null || pair.isRemote();
+    }
+
+    @Override
+    public long discardBytesAtOnce() {
+        var pair = pairDevice();
+        return pair != null ? pair.discardBytesAtOnce() : Long.MAX_VALUE;
+    }
+
+    @Override
+    public void read(long byteOffset, MemorySegment into) throws DeviceException {
+        reader.read(byteOffset, into, false);
+    }
+
+    @Override
+    public void readUncached(long byteOffset, MemorySegment into) throws DeviceException {
+        reader.read(byteOffset, into, true);
+    }
+
+    @Override
+    public boolean readWithoutWaiting(long byteOffset, MemorySegment into) throws DeviceException {
+        return reader.readWithoutWaiting(byteOffset, into);
+    }
+
+    @Override
+    public void write(long byteOffset, MemorySegment from) throws DeviceException {
+        try {
+            for (long done = 0; done < from.byteSize(); ) {
+                done += writePiece(byteOffset + done, from.asSlice(done));
+            }
+        } finally {
+            io.endWait();
+        }
+    }
+
+    /// Returns the number of bytes written; 0 when it has to be tried again.
+    private long writePiece(long byteOffset, MemorySegment rest) throws DeviceException {
+        var chunks = io.chunks();
+        var route = chunks.beginChange(space, blocks(space, byteOffset, Math.min(rest.byteSize(), PIECE_BYTES_MAX)));
+        if (route == null) {
+            io.pauseFor(List.of());
+            return 0;
+        }
+        var piece = piece(route, byteOffset, rest);
+        var holders = new ArrayList<Target>(route.targets().size());
+        List<Outcome> outcomes = List.of();
+        try {
+            if (!route.targets().isEmpty()) {
+                outcomes = transfer(route, byteOffset, piece);
+            }
+            // A copy that has refused the map gets the write under the next one. It would have to be repaired otherwise.
+            for (int i = 0; i < outcomes.size() && !outcomes.contains(Outcome.Plain.STALE); i++) {
+                if (outcomes.get(i) == Outcome.Plain.DONE) {
+                    holders.add(route.targets().get(i));
+                }
+            }
+        } finally {
+            chunks.endChange(route, holders);
+        }
+        if (!holders.isEmpty()) {
+            return piece.byteSize();
+        }
+        if (outcomes.stream().allMatch(Outcome.Failed.class::isInstance) && (!outcomes.isEmpty() || route.away().isEmpty())) {
+            throw outcomes.isEmpty() ? noCopy(route) : ((Outcome.Failed) outcomes.getFirst()).why();
+        }
+        io.pauseFor(outcomes.isEmpty() ? route.away().stream().map(Target::device).toList() : List.of());
+        return 0;
+    }
+
+    private List<Outcome> transfer(Route route, long byteOffset, MemorySegment piece) throws DeviceException {
+        try (var memory = hasAlternatives(route.targets()) ? new TransferMemory(piece.byteSize()) : null) {
+            var bytes = memory == null ? piece : memory.segment().copyFrom(piece);
+            var transfers = new ArrayList<Transfer>(route.targets().size());
+            for (var target : route.targets()) {
+                transfers.add(new Transfer(target.device(), new DeviceOperation.Write(byteOffset + target.copy().shiftBytes(), bytes)));
+            }
+            return io.run(route.version(), transfers, memory);
+        }
+    }
+
+    @Override
+    public void flush() throws DeviceException {
+        var chunks = io.chunks();
+        var flush = chunks.beginFlush(space);
+        try {
+            while (true) {
+                var step = chunks.next(flush);
+                if (chunks.hasLostWrites()) {
+                    throw new WritesLostException("every device that had some unflushed writes has failed or restarted");
+                }
+                if (step.devices().isEmpty() && step.away().isEmpty()) {
+                    return;
+                }
+                if (step.devices().isEmpty() || !flushDevices(flush, step)) {
+                    io.pauseFor(step.devices().isEmpty() ? step.away() : List.of());
+                }
+            }
+        } finally {
+            io.endWait();
+        }
+    }
+
+    /// Returns false when a device wants a newer map.
+    private boolean flushDevices(MountChunks.Flush flush, MountChunks.FlushStep step) throws DeviceException {
+        var devices = step.devices();
+        try (var memory = devices.size() > 1 ? new TransferMemory(0) : null) {
+            var transfers = devices.stream().map(device -> new Transfer(device, new DeviceOperation.Flush())).toList();
+            var outcomes = io.run(step.version(), transfers, memory);
+            for (int i = 0; i < outcomes.size(); i++) {
+                if (outcomes.get(i) instanceof Outcome.Failed(var why) && !ChunkMap.isOwned(devices.get(i))) {
+                    throw why;
+                }
+                if (outcomes.get(i) == Outcome.Plain.DONE || outcomes.get(i) instanceof Outcome.Failed) {
+                    io.chunks().flushed(flush, devices.get(i), outcomes.get(i) == Outcome.Plain.DONE);
+                }
+            }
+            return !outcomes.contains(Outcome.Plain.STALE);
+        }
+    }
+
+    @Override
+    public void startWriteBack() throws DeviceException {
+        for (VolumeDevice device : io.chunks().dirtyDevices(space)) {
+            var transfer = new Transfer(device, new DeviceOperation.StartWriteBack());
+            if (!ChunkMap.isOwned(device)) {
+                io.open(device).startWriteBack();
+            } else {
+                io.askAndForget(io.chunks().version(), transfer);
+            }
+        }
+    }
+
+    /// {@inheritDoc} A copy that is out or misses the blocks is left alone, and no discard is reported.
+    @Override
+    public void discard(Extent blocks) throws DeviceException {
+        var chunks = io.chunks();
+        for (long at = blocks.start(); at < blocks.end(); ) {
+            var route = chunks.beginChange(space, new Extent(at, blocks.end() - at));
+            if (route == null) {
+                return;
+            }
+            boolean abandonable = !route.targets().isEmpty() && ChunkMap.isOwned(route.targets().getFirst().device());
+            try (var memory = abandonable ? new TransferMemory(0) : null) {
+                var transfers = route.targets().stream().map(target -> discardAt(target, route.blocks())).toList();
+                for (var outcome : io.run(route.version(), transfers, memory)) {
+                    if (outcome instanceof Outcome.Failed(var why)) {
+                        throw why;
+                    }
+                }
+            } finally {
+                chunks.endChange(route, List.of());
+                io.endWait();
+            }
+            at = route.blocks().end();
+        }
+    }
+
+    private Transfer discardAt(Target target, Extent blocks) {
+        int deviceBlockBytes = io.open(target.device()).blockBytes();
+        return new Transfer(target.device(), new DeviceOperation.Discard(new Extent(
+                target.copy().byteOffset(blocks.start()) / deviceBlockBytes, blocks.count() * space.blockBytes() / deviceBlockBytes)));
+    }
+
+    @Override
+    public void close() {}
+}

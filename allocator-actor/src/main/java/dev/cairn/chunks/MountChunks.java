@@ -1,0 +1,238 @@
+package dev.cairn.chunks;
+
+import dev.cairn.allocator.ExtentSet;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.chunks.Route.Target;
+import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.CopyBlocks;
+import dev.cairn.proto.VolumeDevice;
+import dev.cairn.proto.WriteReport;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.NavigableMap;
+import java.util.Objects;
+import java.util.TreeMap;
+import java.util.function.Function;
+
+/// One mount's view of where blocks are: the map, less the copies that its own writes have left behind. It routes each call, and
+/// says what the server has to hear. No clock, no I/O; safe for many threads.
+public final class MountChunks {
+    /// Bounds the memory that a ruined device costs. A scrub finds the rest again.
+    private static final int DAMAGE_EXTENTS_MAX = 4096;
+
+    /// The writes that one flush of a space has to make durable.
+    public static final class Flush {
+        private List<OpenWrites.Batch> left;
+    }
+
+    /// What a flush has to do next. It is complete when both lists are empty.
+    ///
+    /// @param away devices that are out, and the only ones to have some write
+    public record FlushStep(long version, List<VolumeDevice> devices, List<VolumeDevice> away) {}
+
+    private final ChunkMap map = new ChunkMap();
+    private final OpenWrites writes = new OpenWrites();
+    /// By map version, the number of writes and discards that are under way.
+    private final NavigableMap<Long, Integer> calls = new TreeMap<>();
+    private final NavigableMap<Copy, ExtentSet> damaged = new TreeMap<>();
+    /// Nothing is routed before the server has named a version.
+    private long requiredVersion = -1;
+    private long term;
+    private boolean ended;
+
+    /// The view of a program that has a stopped volume for itself.
+    public static MountChunks of(ChunkMap map) {
+        var chunks = new MountChunks();
+        chunks.follow(map.toMessage());
+        chunks.require(map.version(), 0);
+        return chunks;
+    }
+
+    // ---- the server's side
+
+    /// A delta that does not fit is ignored: [#isBehind] then has the whole map fetched.
+    public synchronized void follow(ChunkMapDelta delta) {
+        if (delta.getWhole() ? delta.getVersion() > map.version() : delta.getVersion() == map.version() + 1) {
+            map.apply(delta);
+            writes.follow(map);
+        }
+    }
+
+    /// To be called for each message of the server, before the message has any effect. A lock or a manifest may build on this version.
+    public synchronized void require(long version, long serverTerm) {
+        requiredVersion = Math.max(requiredVersion, version);
+        term = serverTerm;
+    }
+
+    public synchronized boolean isBehind() {
+        return requiredVersion < 0 || map.version() < requiredVersion;
+    }
+
+    public synchronized long version() {
+        return map.version();
+    }
+
+    /// Looks at the map, which must not be kept.
+    public synchronized <T> T look(Function<ChunkMap, T> question) {
+        return question.apply(map);
+    }
+
+    /// Every write and discard that began under an earlier version has ended, and is flushed and reported.
+    public synchronized long settledVersion() {
+        return Math.min(Math.min(map.version(), writes.oldestVersion()), calls.isEmpty() ? Long.MAX_VALUE : calls.firstKey());
+    }
+
+    /// The server has to apply these before any commit or merge that may refer to their blocks.
+    public synchronized List<WriteReport> reports() {
+        return writes.reports();
+    }
+
+    /// The server has answered a request with the reports up to this one, and [#require] has been told of that answer.
+    public synchronized void reported(long throughNr) {
+        writes.reported(throughNr);
+    }
+
+    /// A reader has found these blocks bad in this copy, and good in another one.
+    public synchronized void foundDamaged(Copy copy, Extent blocks) {
+        var set = damaged.computeIfAbsent(copy, _ -> new ExtentSet());
+        if (set.extents() < DAMAGE_EXTENTS_MAX) {
+            set.include(blocks);
+        }
+    }
+
+    public synchronized List<CopyBlocks> takeDamage() {
+        var taken = damaged.entrySet().stream().map(entry -> ChunkMap.message(entry.getKey(), entry.getValue().toList())).toList();
+        damaged.clear();
+        return taken;
+    }
+
+    /// Whether a write that has returned is on no copy any more. The mount has to begin anew then.
+    public synchronized boolean hasLostWrites() {
+        return writes.isLost();
+    }
+
+    /// The mount has stopped, failed or been given up, so no newer map will come.
+    public synchronized void end() {
+        ended = true;
+    }
+
+    public synchronized boolean hasEnded() {
+        return ended;
+    }
+
+    // ---- calls
+
+    /// The route of a read. Null while the map is behind. Blocks that have no place get a route without targets.
+    public synchronized Route route(Role space, Extent blocks) {
+        if (isBehind()) {
+            return null;
+        }
+        var chunk = map.chunkAt(space, blocks.start());
+        if (chunk == null) {
+            return new Route(map.version(), space, blocks, List.of(), List.of(), false);
+        }
+        long start = blocks.start();
+        long end = Math.min(blocks.end(), chunk.blocks().end());
+        var targets = new ArrayList<Target>(chunk.copies().size());
+        var away = new ArrayList<Target>(0);
+        for (var copy : chunk.copies()) {
+            boolean lacks = false;
+            for (var set : lacking(copy)) {
+                for (var first : set.within(start, end, 1)) {
+                    lacks |= first.start() == start;
+                    end = first.start() == start ? first.end() : first.start();
+                }
+            }
+            if (!lacks) {
+                (map.isIn(copy) ? targets : away).add(new Target(copy, map.device(copy.device())));
+            }
+        }
+        return new Route(map.version(), space, new Extent(start, end - start), targets, away, targets.size() == chunk.copies().size());
+    }
+
+    private List<ExtentSet> lacking(Copy copy) {
+        var missing = map.missing(copy);
+        if (writes.partial().isEmpty()) {
+            return missing == null ? List.of() : List.of(missing);
+        }
+        var sets = new ArrayList<ExtentSet>();
+        if (missing != null) {
+            sets.add(missing);
+        }
+        for (var batch : writes.partial()) {
+            if (batch.space == copy.space() && !batch.isHeldBy(copy)) {
+                sets.add(batch.blocks);
+            }
+        }
+        return sets;
+    }
+
+    /// Whether what was read from a target counts. The copy may have been dropped meanwhile, and its place used again.
+    public synchronized boolean stillHolds(Route route, Target target) {
+        if (route.version() == map.version()) {
+            return true;
+        }
+        var chunks = map.chunks(route.space(), route.blocks());
+        return !chunks.isEmpty() && chunks.stream().allMatch(chunk -> chunk.copies().contains(target.copy()))
+                && lacking(target.copy()).stream().noneMatch(set -> set.overlaps(route.blocks()));
+    }
+
+    /// The route of a write or a discard. One that is not null has to be given to [#endChange].
+    public synchronized Route beginChange(Role space, Extent blocks) {
+        var route = route(space, blocks);
+        if (route != null) {
+            calls.merge(route.version(), 1, Integer::sum);
+        }
+        return route;
+    }
+
+    /// As [#beginChange] for a piece of a copy job. The route's targets are the sources.
+    ///
+    /// @return null when the job cannot go on: its server or its copy has gone, or the copy's device is not as `before`
+    public synchronized Route beginCopy(long jobTerm, Copy copy, VolumeDevice before, Extent blocks) {
+        var chunk = map.chunkAt(copy.space(), blocks.start());
+        boolean valid = jobTerm == term && !ended && !hasGoneOut(before) && chunk != null && chunk.copies().contains(copy);
+        return valid ? beginChange(copy.space(), blocks) : null;
+    }
+
+    /// To be called when each target has answered or [has gone out][#hasGoneOut].
+    ///
+    /// @param holders the targets that have acknowledged a write; none for a discard, for a job, and for a write that is tried again
+    public synchronized void endChange(Route route, List<Target> holders) {
+        calls.compute(route.version(), (_, count) -> Objects.requireNonNull(count) == 1 ? null : count - 1);
+        if (!holders.isEmpty()) {
+            writes.add(route, holders, map);
+        }
+    }
+
+    /// Whether a call at this device may be abandoned. The device comes in again only when that call has ended or is refused.
+    public synchronized boolean hasGoneOut(VolumeDevice before) {
+        var now = map.device(before.getNr());
+        return now == null || now.getOut() || now.getSinceVersion() != before.getSinceVersion();
+    }
+
+    public synchronized Flush beginFlush(Role space) {
+        var flush = new Flush();
+        flush.left = writes.seal(space);
+        return flush;
+    }
+
+    /// To be called again after the answers of the step's devices, until nothing is left or [writes are lost][#hasLostWrites].
+    public synchronized FlushStep next(Flush flush) {
+        flush.left = writes.resolve(flush.left, map);
+        var devices = writes.unflushedDevices(flush.left).stream().map(map::device).toList();
+        return new FlushStep(map.version(), devices.stream().filter(device -> !device.getOut()).toList(),
+                devices.stream().filter(VolumeDevice::getOut).toList());
+    }
+
+    /// @param succeeded false when the device has failed the flush, so that its unflushed writes are gone
+    public synchronized void flushed(Flush flush, VolumeDevice device, boolean succeeded) {
+        writes.flushed(flush.left, device.getNr(), device.getOpening(), succeeded);
+    }
+
+    /// The devices that are in, and have unflushed writes of this space.
+    public synchronized List<VolumeDevice> dirtyDevices(Role space) {
+        return writes.unflushedDevices(writes.unresolved(space)).stream().map(map::device).filter(device -> !device.getOut()).toList();
+    }
+}

@@ -1,0 +1,69 @@
+package dev.cairn.quorum.server;
+
+import dev.cairn.proto.FollowMap;
+import dev.cairn.proto.MapFollowed;
+import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.quorum.state.ServerState;
+import java.util.Set;
+import java.util.function.LongSupplier;
+
+/// The desks that keep the chunk map, and the order in which they act. docs/internals/copies.md has their rules.
+final class ChunkDesks {
+    final MapDesk maps;
+    final DeviceDesk devices;
+    final CopyDesk copies;
+
+    /// @param timeOfDay in milliseconds since 1970
+    ChunkDesks(ServerState state, ServerSettings settings, LeaseDesk leases, LongSupplier timeOfDay) {
+        maps = new MapDesk(state, leases::lives);
+        devices = new DeviceDesk(maps, settings, () -> timeOfDay.getAsLong() / 1000);
+        copies = new CopyDesk(state, maps, rid -> leases.lives(rid) && leases.isHeard(rid));
+    }
+
+    void startTerm(DecisionDraft draft, long nowNanos) {
+        maps.startTerm(draft);
+        devices.startTerm();
+        copies.startTerm(nowNanos);
+    }
+
+    void tick(DecisionDraft draft) {
+        if (maps.map().version() == 0) {
+            return;
+        }
+        devices.tick(draft);
+        maps.tick(draft);
+        copies.tick(draft);
+        if (maps.placesAreFree()) {
+            copies.dropLeaving(draft);
+        }
+    }
+
+    void committed(long nowNanos) {
+        devices.committed();
+        copies.committed(nowNanos);
+    }
+
+    void follow(DecisionDraft draft, ServerRequest request, FollowMap follow, long nowNanos) {
+        long rid = request.getRid();
+        var answer = MapFollowed.newBuilder();
+        maps.settled(rid, follow.getSettledVersion());
+        devices.slow(draft, follow.getSlowDevicesList());
+        follow.getDamagedList().forEach(damage -> maps.damaged(draft, damage));
+        copies.ended(draft, rid, follow.getEnded(), nowNanos);
+        if (follow.getClaimsJob()) {
+            copies.claim(rid, nowNanos).ifPresent(answer::setJob);
+        }
+        if (follow.getWantsMap()) {
+            answer.setMap(maps.map().toMessage());
+        }
+        draft.reply(request, ServerReply.newBuilder().setMapFollowed(answer));
+    }
+
+    /// The mounts that repair waits for. Only owned devices can fence a mount without an operator, so nobody else is given up for it.
+    Set<Long> awaited() {
+        var map = maps.map();
+        boolean repairs = !maps.placesAreFree() || map.missing().keySet().stream().anyMatch(map::isIn);
+        return map.hasOwnedDevices() && repairs ? maps.lagging() : Set.of();
+    }
+}

@@ -1,0 +1,243 @@
+package dev.cairn.quorum.server;
+
+import dev.cairn.allocator.ExtentSet;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.chunks.Chunk;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Copy;
+import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.CopyJob;
+import dev.cairn.proto.CopyJobEnded;
+import dev.cairn.quorum.state.Runs;
+import dev.cairn.quorum.state.ServerState;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.TreeMap;
+import java.util.function.LongPredicate;
+
+/// Empties the missing sets by copy jobs, and drops the copies that are leaving. Soft state: a new server knows no job.
+///
+/// A missing block belongs to repair alone once the version in which it became missing is settled. From then on each write skips the
+/// copy and is reported, so a job clears its blocks less those that were reported meanwhile. A later report makes them missing again.
+final class CopyDesk {
+    static final long JOB_BYTES_MAX = 64 << 20;
+    static final long BYTES_PER_SECOND = 200 << 20;
+    private static final int JOB_EXTENTS_MAX = 1024;
+    private static final Duration RETRY_AFTER = Duration.ofSeconds(10);
+    /// Jobs yield for so long after a commit.
+    private static final Duration BUSY_FOR = Duration.ofSeconds(6);
+
+    /// @param unspoiled the job's blocks that nobody has reported since it was given out
+    private record Job(CopyJob message, Copy copy, ExtentSet unspoiled) {}
+
+    /// The last job for a copy has failed.
+    ///
+    /// @param nextBlock the next job begins here, so that a bad block does not hold up those behind it
+    record Trouble(String why, long retryAtNanos, long nextBlock) {}
+
+    private record Candidate(Copy copy, List<Extent> blocks, long sources, int distance) {}
+
+    private final ServerState state;
+    private final MapDesk maps;
+    private final LongPredicate works;
+    /// By rid.
+    private final Map<Long, Job> jobs = new TreeMap<>();
+    private final Map<Copy, Trouble> troubles = new TreeMap<>();
+    private long jobsGiven;
+    private long copiedBytes;
+    private long nextJobAtNanos;
+    private long busyUntilNanos;
+
+    /// @param works whether a mount is heard and not given up
+    CopyDesk(ServerState state, MapDesk maps, LongPredicate works) {
+        this.state = state;
+        this.maps = maps;
+        this.works = works;
+        maps.onTouched((copy, blocks) -> jobs.values().stream().filter(job -> job.copy.space() == copy.space())
+                .forEach(job -> job.unspoiled.exclude(blocks)));
+    }
+
+    void startTerm(long nowNanos) {
+        nextJobAtNanos = nowNanos;
+        busyUntilNanos = nowNanos;
+    }
+
+    void committed(long nowNanos) {
+        busyUntilNanos = nowNanos + BUSY_FOR.toNanos();
+    }
+
+    /// What jobs have copied in this term.
+    long copiedBytes() {
+        return copiedBytes;
+    }
+
+    Map<Copy, Trouble> troubles() {
+        return troubles;
+    }
+
+    void tick(DecisionDraft draft) {
+        jobs.keySet().retainAll(state.mounts().keySet());
+        troubles.keySet().retainAll(maps.map().missing().keySet());
+        var change = ChunkMapDelta.newBuilder();
+        for (var copy : repairable()) {
+            var free = freeAndMissing(copy);
+            if (!free.isEmpty()) {
+                change.addCleared(ChunkMap.message(copy, free));
+            }
+        }
+        if (change.getClearedCount() > 0) {
+            maps.change(draft, change);
+        }
+    }
+
+    /// The copies whose missing blocks no mount and no job writes.
+    private List<Copy> repairable() {
+        var map = maps.map();
+        long settled = maps.settledVersion();
+        return map.missing().keySet().stream().filter(copy -> map.isIn(copy) && maps.missingSince(copy) <= settled
+                && jobs.values().stream().noneMatch(job -> job.copy.equals(copy))).toList();
+    }
+
+    private List<ExtentSet> freePools(Role space) {
+        var pools = state.pools();
+        return space == Role.DATA ? List.of(pools.dataFree()) : List.of(pools.metadataAvail(), pools.metadataFreed());
+    }
+
+    /// Free blocks need no I/O. Those in a share do: a write may be flushed by one commit and referred to by the next.
+    private List<Extent> freeAndMissing(Copy copy) {
+        var free = new ArrayList<Extent>();
+        maps.map().missing().get(copy).forEach((start, count) -> {
+            for (var pool : freePools(copy.space())) {
+                free.addAll(pool.within(start, start + count, Math.max(0, MapDesk.EXTENTS_MAX - free.size())));
+            }
+        });
+        return free;
+    }
+
+    // ---- jobs
+
+    /// The job that the mount has, or a new one: the blocks with the fewest copies first, and of those the nearest to the mount.
+    Optional<CopyJob> claim(long rid, long nowNanos) {
+        if (!jobs.containsKey(rid) && nowNanos - nextJobAtNanos >= 0) {
+            var node = state.mounts().get(rid).nodeId;
+            repairable().stream().filter(copy -> !troubles.containsKey(copy) || nowNanos - troubles.get(copy).retryAtNanos >= 0)
+                    .flatMap(copy -> candidate(copy, node).stream())
+                    .min(Comparator.comparingLong(Candidate::sources).thenComparing(one -> one.copy.space())
+                            .thenComparingInt(Candidate::distance))
+                    .ifPresent(best -> give(rid, best, nowNanos));
+        }
+        return Optional.ofNullable(jobs.get(rid)).map(Job::message);
+    }
+
+    private long bytesPerSecond() {
+        long set = maps.map().policy().getRepairBytesPerSecond();
+        return set == 0 ? BYTES_PER_SECOND : set;
+    }
+
+    private Optional<Candidate> candidate(Copy copy, String node) {
+        var map = maps.map();
+        var missing = map.missing().get(copy);
+        long from = troubles.containsKey(copy) && troubles.get(copy).nextBlock < missing.end() ? troubles.get(copy).nextBlock : 0;
+        for (var next = missing.within(from, missing.end(), 1); !next.isEmpty(); ) {
+            var chunk = map.chunkAt(copy.space(), next.getFirst().start());
+            var sources = chunk.copies().stream().filter(other -> !other.equals(copy) && map.isIn(other)).toList();
+            var blocks = chunk.leaving().contains(copy) ? List.<Extent>of()
+                    : obtainable(sources, missing.within(next.getFirst().start(), chunk.blocks().end(), MapDesk.EXTENTS_MAX), copy.space());
+            if (!blocks.isEmpty()) {
+                int distance = distance(copy, sources, node);
+                long complete = sources.stream().filter(source -> !map.missesAny(source, blocks.getFirst())).count();
+                return distance < 0 ? Optional.empty() : Optional.of(new Candidate(copy, blocks, complete, distance));
+            }
+            next = chunk.blocks().end() < missing.end() ? missing.within(chunk.blocks().end(), missing.end(), 1) : List.of();
+        }
+        return Optional.empty();
+    }
+
+    /// Of the missing blocks, as many as make a job: they are not free, and some source has them.
+    private List<Extent> obtainable(List<Copy> sources, List<Extent> missing, Role space) {
+        long blocksLeft = Math.max(1, Math.min(JOB_BYTES_MAX, bytesPerSecond()) / space.blockBytes());
+        var blocks = new ArrayList<Extent>();
+        for (int i = 0; i < missing.size() && blocksLeft > 0 && blocks.size() < JOB_EXTENTS_MAX; i++) {
+            var held = maps.map().heldByAny(sources, missing.get(i));
+            for (var pool : freePools(space)) {
+                pool.within(missing.get(i).start(), missing.get(i).end(), Integer.MAX_VALUE).forEach(held::exclude);
+            }
+            for (var extent : held.within(0, Long.MAX_VALUE, JOB_EXTENTS_MAX - blocks.size())) {
+                if (blocksLeft > 0) {
+                    blocks.add(new Extent(extent.start(), Math.min(blocksLeft, extent.count())));
+                    blocksLeft -= blocks.getLast().count();
+                }
+            }
+        }
+        return blocks;
+    }
+
+    /// 0 when the mount's node has the target, 1 when it has a source, 2 when the bytes would cross the network twice. In that case it is
+    /// -1 if the target's node has a mount that can do better.
+    private int distance(Copy copy, List<Copy> sources, String node) {
+        var owner = maps.map().device(copy.device()).getNodeId();
+        if (owner.isEmpty() || owner.equals(node)) {
+            return 0;
+        }
+        if (sources.stream().anyMatch(source -> maps.map().device(source.device()).getNodeId().equals(node))) {
+            return 1;
+        }
+        return state.mounts().values().stream().anyMatch(mount -> mount.nodeId.equals(owner) && works.test(mount.rid)) ? -1 : 2;
+    }
+
+    private void give(long rid, Candidate best, long nowNanos) {
+        var job = CopyJob.newBuilder().setId((state.term() << 32) | ++jobsGiven).setTarget(ChunkMap.message(best.copy, best.blocks))
+                .setYields(nowNanos - busyUntilNanos < 0);
+        jobs.put(rid, new Job(job.build(), best.copy, new ExtentSet(best.blocks)));
+        long bytes = Extent.blocks(best.blocks) * best.copy.space().blockBytes();
+        nextJobAtNanos = nowNanos + bytes * Duration.ofSeconds(1).toNanos() / bytesPerSecond();
+    }
+
+    void ended(DecisionDraft draft, long rid, CopyJobEnded ended, long nowNanos) {
+        var job = jobs.get(rid);
+        if (job == null || job.message.getId() != ended.getId()) {
+            return;
+        }
+        jobs.remove(rid);
+        var cleared = new ArrayList<Extent>();
+        for (var extent : ended.getCopiedList().stream().filter(one -> !Runs.badExtent(one)).map(Extent::of).toList()) {
+            cleared.addAll(job.unspoiled.within(extent.start(), extent.end(), Integer.MAX_VALUE));
+            copiedBytes += extent.count() * job.copy.space().blockBytes();
+        }
+        if (!cleared.isEmpty()) {
+            maps.change(draft, ChunkMapDelta.newBuilder().addCleared(ChunkMap.message(job.copy, cleared)));
+        }
+        if (ended.getTrouble().isEmpty()) {
+            troubles.remove(job.copy);
+        } else {
+            long end = Extent.of(job.message.getTarget().getBlocksList().getLast()).end();
+            troubles.put(job.copy, new Trouble(ended.getTrouble(), nowNanos + RETRY_AFTER.toNanos(), end));
+        }
+    }
+
+    // ---- drops
+
+    /// Drops the leaving copies of each chunk whose other copies are in and complete, and have been so since a settled version. A write
+    /// under an earlier version may be on the leaving copy alone.
+    void dropLeaving(DecisionDraft draft) {
+        var map = maps.map();
+        long settled = maps.settledVersion();
+        var change = ChunkMapDelta.newBuilder();
+        for (var space : Role.values()) {
+            for (Chunk chunk : map.chunks(space)) {
+                if (!chunk.leaving().isEmpty() && !chunk.staying().isEmpty() && chunk.staying().stream().allMatch(
+                        copy -> map.isIn(copy) && !map.missesAny(copy, chunk.blocks()) && maps.unchangedSince(copy) <= settled)) {
+                    change.addChunks(chunk.with(chunk.staying(), List.of()).toMessage());
+                }
+            }
+        }
+        if (change.getChunksCount() > 0) {
+            maps.change(draft, change);
+        }
+    }
+}

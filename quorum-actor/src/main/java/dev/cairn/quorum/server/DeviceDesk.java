@@ -1,0 +1,215 @@
+package dev.cairn.quorum.server;
+
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.DevicesHeard;
+import dev.cairn.proto.GatesWanted;
+import dev.cairn.proto.ProcessEnded;
+import dev.cairn.proto.VolumeDevice;
+import java.time.Duration;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.function.LongSupplier;
+import java.util.stream.Stream;
+
+/// Puts owned devices out and in, and fences mounts at their gates.
+///
+///     in --[its node is silent, has restarted or reports a failure; a mount waits for it]--> out --[its gate has risen]--> in
+///
+/// A gate refuses calls under older versions of the map, and confirms a version when no such call is running. Nobody calls a device under
+/// a version in which it is out. So when a device comes in, no call that was abandoned can land any more. A mount that is given up hears
+/// of no newer version, so it is fenced when each device has confirmed one or is out.
+final class DeviceDesk {
+    /// Six reports of its node.
+    static final Duration SILENCE = Duration.ofMillis(1500);
+    /// A device that mounts wait for stays out for so long, and twice as long each time that this happens again soon.
+    private static final Duration HOLD_MIN = Duration.ofSeconds(5);
+    private static final Duration HOLD_MAX = Duration.ofMinutes(5);
+    /// An image of a device that is younger than this may pass for the device.
+    private static final Duration GENERATION_EVERY = Duration.ofSeconds(5);
+
+    /// Times are counted in ticks, so that a pause of the server is nobody's silence.
+    private static final class Watch {
+        long heardAtTick;
+        long gateVersion;
+        long heldUntilTick;
+        long holdTicks;
+        long generationAtTick;
+        long generationCommits;
+    }
+
+    private final MapDesk maps;
+    private final Duration tick;
+    private final LongSupplier unixSeconds;
+    private final Map<Integer, Watch> watches = new HashMap<>();
+    /// By rid of a mount that is given up, the first version that it cannot know.
+    private final Map<Long, Long> fences = new HashMap<>();
+    private long gateVersion;
+    private long ticks;
+    private long commits;
+
+    DeviceDesk(MapDesk maps, ServerSettings settings, LongSupplier unixSeconds) {
+        this.maps = maps;
+        this.unixSeconds = unixSeconds;
+        tick = settings.tick();
+    }
+
+    private Watch watch(VolumeDevice device) {
+        return watches.computeIfAbsent(device.getNr(), _ -> {
+            var watch = new Watch();
+            watch.heardAtTick = ticks;
+            return watch;
+        });
+    }
+
+    private List<VolumeDevice> ownedAndIn() {
+        return maps.map().devices().stream().filter(device -> ChunkMap.isOwned(device) && !device.getOut()).toList();
+    }
+
+    void startTerm() {
+        ownedAndIn().forEach(this::watch);
+    }
+
+    void committed() {
+        commits++;
+    }
+
+    void tick(DecisionDraft draft) {
+        ticks++;
+        for (var device : ownedAndIn()) {
+            if (ticks - watch(device).heardAtTick > SILENCE.dividedBy(tick)) {
+                putOut(draft, device.toBuilder(), "its node is silent");
+            }
+        }
+    }
+
+    void processEnded(DecisionDraft draft, List<ProcessEnded.Node> nodes) {
+        for (var device : ownedAndIn()) {
+            if (nodes.stream().anyMatch(node -> node.getId().equals(device.getNodeId())
+                    && node.getIncarnation() == device.getNodeIncarnation())) {
+                putOut(draft, device.toBuilder(), "its node has ended");
+            }
+        }
+    }
+
+    /// A mount has waited too long for these. A device that has the only copy of something stays in, because all would wait for it then.
+    void slow(DecisionDraft draft, List<Integer> numbers) {
+        for (var device : ownedAndIn()) {
+            if (numbers.contains(device.getNr()) && !isNeeded(device)) {
+                var watch = watch(device);
+                boolean again = watch.holdTicks > 0 && ticks - watch.heldUntilTick < HOLD_MAX.dividedBy(tick);
+                watch.holdTicks = again ? Math.min(2 * watch.holdTicks, HOLD_MAX.dividedBy(tick)) : HOLD_MIN.dividedBy(tick);
+                watch.heldUntilTick = ticks + watch.holdTicks;
+                putOut(draft, device.toBuilder(), "it has not answered a mount");
+            }
+        }
+    }
+
+    /// Whether some chunk on the device has no complete copy on another device that is in.
+    private boolean isNeeded(VolumeDevice device) {
+        var map = maps.map();
+        return Stream.of(Role.values()).flatMap(space -> map.chunks(space).stream())
+                .anyMatch(chunk -> chunk.copies().stream().anyMatch(copy -> copy.device() == device.getNr())
+                        && chunk.copies().stream().noneMatch(copy -> copy.device() != device.getNr() && map.isIn(copy)
+                                && !map.missesAny(copy, chunk.blocks())));
+    }
+
+    private void putOut(DecisionDraft draft, VolumeDevice.Builder device, String why) {
+        if (!device.getOut()) {
+            device.setOutSinceUnixSeconds(unixSeconds.getAsLong());
+        }
+        maps.change(draft, ChunkMapDelta.newBuilder().addDevices(device.setOut(true).setWhyOut(why).setSinceVersion(maps.nextVersion())));
+    }
+
+    GatesWanted heard(DecisionDraft draft, DevicesHeard report) {
+        var wanted = GatesWanted.newBuilder();
+        for (var heard : report.getDevicesList()) {
+            known(heard.getDevice()).ifPresent(device -> {
+                follow(draft, device, heard);
+                var now = maps.map().device(device.getNr());
+                var watch = watch(now);
+                wanted.addGatesBuilder().setUuid(now.getUuid()).setNr(now.getNr()).setVersion(Math.max(gateVersion, now.getSinceVersion()))
+                        .setStoreGeneration(!now.getOut() && watch.generationCommits != commits
+                                && ticks - watch.generationAtTick >= GENERATION_EVERY.dividedBy(tick));
+            });
+        }
+        return wanted.build();
+    }
+
+    /// A second node that reports a device which is in use has a clone of it, and is not listened to.
+    private Optional<VolumeDevice> known(VolumeDevice reported) {
+        return maps.map().devices().stream().filter(device -> ChunkMap.isOwned(device) && device.getUuid().equals(reported.getUuid())
+                && !reported.getNodeId().isEmpty() && (device.getOut() || device.getNodeId().equals(reported.getNodeId()))).findFirst();
+    }
+
+    private void follow(DecisionDraft draft, VolumeDevice device, DevicesHeard.Device heard) {
+        var reported = heard.getDevice();
+        var watch = watch(device);
+        watch.heardAtTick = ticks;
+        if (reported.getOpening() != device.getOpening()) {
+            watch.gateVersion = 0;
+            openedAnew(draft, device, reported);
+            return;
+        }
+        watch.gateVersion = Math.max(watch.gateVersion, heard.getGateVersion());
+        if (!heard.getFailure().isEmpty()) {
+            if (!device.getOut()) {
+                putOut(draft, device.toBuilder(), heard.getFailure());
+            }
+        } else if (device.getOut()) {
+            boolean risen = watch.gateVersion >= Math.max(gateVersion, device.getSinceVersion());
+            if (risen && (ticks >= watch.heldUntilTick || isNeeded(device))) {
+                maps.change(draft, ChunkMapDelta.newBuilder().addDevices(device.toBuilder().setOut(false).clearWhyOut()
+                        .clearOutSinceUnixSeconds().setSinceVersion(maps.nextVersion())));
+            }
+        } else if (reported.getGeneration() > device.getGeneration()) {
+            watch.generationAtTick = ticks;
+            watch.generationCommits = commits;
+            maps.change(draft, ChunkMapDelta.newBuilder().addDevices(device.toBuilder().setGeneration(reported.getGeneration())));
+        }
+    }
+
+    /// The new opening enters the map while the device is out, so each mount knows of it before the gate lets that mount in.
+    private void openedAnew(DecisionDraft draft, VolumeDevice device, VolumeDevice reported) {
+        boolean oldImage = reported.getGeneration() < device.getGeneration();
+        putOut(draft, device.toBuilder().setOpening(reported.getOpening()).setGeneration(reported.getGeneration())
+                .setNodeId(reported.getNodeId()).setNodeIncarnation(reported.getNodeIncarnation()).setHost(reported.getHost())
+                .setLinkAddress(reported.getLinkAddress()).setLinkPort(reported.getLinkPort()).setPath(reported.getPath()),
+                oldImage ? "it is older than it was" : "its node has just opened it");
+        if (oldImage) {
+            for (var space : Role.values()) {
+                for (var chunk : List.copyOf(maps.map().chunks(space))) {
+                    chunk.copies().stream().filter(copy -> copy.device() == device.getNr())
+                            .forEach(copy -> maps.damaged(draft, ChunkMap.message(copy, List.of(chunk.blocks()))));
+                }
+            }
+        }
+    }
+
+    // ---- fencing
+
+    /// Whether no owned device takes a call of this mount any more. The mount has to be given up. The first question raises the gates.
+    boolean refuses(DecisionDraft draft, long rid) {
+        if (!maps.map().hasOwnedDevices()) {
+            return true;
+        }
+        if (!fences.containsKey(rid)) {
+            maps.change(draft, ChunkMapDelta.newBuilder());
+            gateVersion = maps.map().version();
+            fences.put(rid, gateVersion);
+        }
+        return ownedAndIn().stream().allMatch(device -> watch(device).gateVersion >= fences.get(rid));
+    }
+
+    /// The mounts whose fences have been asked for.
+    List<Long> fencing() {
+        return fences.keySet().stream().sorted().toList();
+    }
+
+    void drop(long rid) {
+        fences.remove(rid);
+    }
+}

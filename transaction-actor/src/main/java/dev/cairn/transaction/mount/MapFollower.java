@@ -1,0 +1,125 @@
+package dev.cairn.transaction.mount;
+
+import dev.cairn.chunks.ChunkIo;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.MountChunks;
+import dev.cairn.proto.CopyJobEnded;
+import dev.cairn.proto.FollowMap;
+import dev.cairn.proto.ServerMessage;
+import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.VolumeDevice;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+
+/// Keeps the mount's chunk map up to date, tells the server how far the mount has followed it, and claims copy jobs, one at a time.
+final class MapFollower {
+    /// A healthy disk under load answers within a second or two.
+    private static final Duration SLOW_AFTER = Duration.ofSeconds(5);
+    /// Writes under an old map hold up repair, so they are flushed after this time, unless a commit has come first.
+    private static final Duration SETTLE_AFTER = Duration.ofMillis(750);
+
+    private final ChunkIo io;
+    private final MountChunks chunks;
+    private final Effects effects;
+    private final ServerSession session;
+    private boolean asking;
+    private boolean flushing;
+    private boolean copying;
+    private CopyJobEnded endedJob;
+    private long toldVersion;
+    private long toldTerm;
+    private long settledVersion;
+    private long settledAtNanos;
+
+    MapFollower(ChunkIo io, Effects effects, ServerSession session) {
+        this.io = io;
+        this.effects = effects;
+        this.session = session;
+        chunks = io.chunks();
+    }
+
+    /// Comes first for each message, because whatever else it says may build on its version of the map.
+    void heard(ServerMessage message) {
+        chunks.require(message.getMapVersion(), message.getTerm());
+        if (message.hasMapDelta()) {
+            chunks.follow(message.getMapDelta());
+        }
+        if (message.getReply().getMapFollowed().hasMap()) {
+            chunks.follow(message.getReply().getMapFollowed().getMap());
+        }
+        if (chunks.isBehind()) {
+            ask(false);
+        }
+    }
+
+    void tick() {
+        long settled = chunks.settledVersion();
+        if (settled != settledVersion || settled == chunks.version()) {
+            settledVersion = settled;
+            settledAtNanos = effects.nowNanos;
+        } else if (!flushing && effects.nowNanos - settledAtNanos > SETTLE_AFTER.toNanos()) {
+            flushing = true;
+            effects.add(new MountEffect.Settle(new MountEvent.Resume(() -> {
+                flushing = false;
+                ask(true);
+            })));
+        }
+        ask(true);
+    }
+
+    void jobEnded(CopyJobEnded ended) {
+        copying = false;
+        endedJob = ended;
+        ask(true);
+    }
+
+    private void ask(boolean mayClaim) {
+        if (asking || chunks.hasEnded() || (chunks.version() == 0 && !chunks.isBehind())) {
+            return;
+        }
+        var follow = FollowMap.newBuilder().setWantsMap(chunks.isBehind()).addAllSlowDevices(slowDevices())
+                .addAllDamaged(chunks.takeDamage()).setClaimsJob(mayClaim && !copying && chunks.look(MapFollower::hasWork));
+        if (endedJob != null) {
+            follow.setEnded(endedJob);
+            endedJob = null;
+        }
+        long settled = chunks.settledVersion();
+        var reports = chunks.reports();
+        if (follow.build().equals(FollowMap.getDefaultInstance()) && reports.isEmpty() && settled == toldVersion
+                && session.term() == toldTerm) {
+            return;
+        }
+        asking = true;
+        toldVersion = settled;
+        toldTerm = session.term();
+        session.ask(ServerRequest.newBuilder().setFollowMap(follow.setSettledVersion(settled)).addAllWrites(reports), this::answered);
+    }
+
+    private static boolean hasWork(ChunkMap map) {
+        return map.missing().keySet().stream().anyMatch(map::isIn);
+    }
+
+    private List<Integer> slowDevices() {
+        return io.waits().stream().filter(wait -> effects.nowNanos - wait.sinceNanos() > SLOW_AFTER.toNanos())
+                .flatMap(wait -> wait.devices().stream()).map(VolumeDevice::getNr).distinct().toList();
+    }
+
+    private void answered(ServerReply reply) {
+        asking = false;
+        if (reply.getMapFollowed().hasJob() && !chunks.hasEnded()) {
+            copying = true;
+            effects.add(new MountEffect.Copy(reply.getMapFollowed().getJob(), session.term()));
+        }
+        if (chunks.isBehind() || endedJob != null) {
+            ask(true);
+        }
+    }
+
+    Optional<MountStatus.Wait> waiting(long nowNanos) {
+        var waits = io.waits();
+        return waits.stream().findFirst().map(longest -> new MountStatus.Wait("a transfer", longest.what(), waits.size(),
+                Duration.ofNanos(nowNanos - longest.sinceNanos())));
+    }
+}
