@@ -2,12 +2,14 @@ package dev.cairn.quorum.access;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.FenceMount;
 import dev.cairn.proto.FindMount;
 import dev.cairn.proto.FormatRaised;
 import dev.cairn.proto.GetMounts;
 import dev.cairn.proto.GetTotals;
 import dev.cairn.proto.GiveUpNodes;
+import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.MendTotals;
 import dev.cairn.proto.MountFound;
 import dev.cairn.proto.MountsSeen;
@@ -150,6 +152,17 @@ public final class ServerQuestion {
     /// Lets the volume use more of its devices. The open devices and their labels have followed when the answer comes.
     public Resized resize(Resize sizes, Duration within) {
         return answer(ServerRequest.newBuilder().setResize(sizes), within).getResized();
+    }
+
+    /// Adds or removes devices, or sets the policy of copies, and returns how things stand then.
+    public CopiesReport manage(ManageCopies order, Duration within) {
+        return answer(ServerRequest.newBuilder().setManageCopies(order), within).getCopiesReport();
+    }
+
+    /// The devices, and how well the volume is protected. Fails when no server answers in time.
+    public CompletionStage<CopiesReport> copies(Duration within) {
+        return ask(ServerRequest.newBuilder().setManageCopies(ManageCopies.getDefaultInstance()), within)
+                .thenApply(reply -> unlessRefused(reply).getCopiesReport());
     }
 
     /// Raises the volume's format. The labels have followed when the answer comes.

@@ -13,12 +13,14 @@ final class ChunkDesks {
     final MapDesk maps;
     final DeviceDesk devices;
     final CopyDesk copies;
+    final OperatorDesk operators;
 
     /// @param timeOfDay in milliseconds since 1970
     ChunkDesks(ServerState state, ServerSettings settings, LeaseDesk leases, LongSupplier timeOfDay) {
         maps = new MapDesk(state, leases::lives);
         devices = new DeviceDesk(maps, settings, () -> timeOfDay.getAsLong() / 1000);
         copies = new CopyDesk(state, maps, rid -> leases.lives(rid) && leases.isHeard(rid));
+        operators = new OperatorDesk(maps, () -> timeOfDay.getAsLong() / 1000);
     }
 
     void startTerm(DecisionDraft draft, long nowNanos) {

@@ -167,6 +167,7 @@ public final class ServerCore {
                 draft.reply(request, ServerReply.newBuilder().setGatesWanted(chunks.devices.heard(draft, request.getDevicesHeard())));
                 mounts.endFenced(draft);
             }
+            case MANAGE_COPIES -> chunks.operators.manage(draft, request, request.getManageCopies());
             case REGISTER_MOUNT -> admit(request, request.getRegisterMount(), nowNanos);
             case FAREWELL -> farewell(request, nowNanos);
 
