@@ -7,6 +7,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.regex.Matcher;
@@ -78,6 +79,11 @@ public record MountTable(List<Entry> entries) {
     /// The mount on top at exactly this directory.
     public Optional<Entry> at(Path dir) {
         return entries.stream().filter(entry -> entry.dir.equals(dir)).reduce((_, later) -> later);
+    }
+
+    /// The mount that has a file, whose path must be real.
+    public Optional<Entry> containing(Path file) {
+        return Stream.iterate(file, Objects::nonNull, Path::getParent).flatMap(dir -> at(dir).stream()).findFirst();
     }
 
     public boolean cairnAt(Path dir) {

@@ -158,8 +158,9 @@ class S3StoreTest {
             network.cutReceived(2, 5 << 20);
             assertThat(read(store, "cut", 0, bytes.length)).isEqualTo(bytes);
 
+            // No part arrives, so the upload has no reason to wait.
             network.cutSent(100, 5 << 20);
-            assertThat(failure(() -> store.put("never", Contents.of(bytes))).kind()).isEqualTo(Kind.UNREACHABLE);
+            assertThat(failure(() -> store.put("never", Contents.of(bytes(2 * PART)))).kind()).isEqualTo(Kind.UNREACHABLE);
             network.cutSent(0, 0);
             network.cutReceived(100, 5 << 20);
             assertThat(failure(() -> read(store, "cut", 0, bytes.length)).kind()).isEqualTo(Kind.UNREACHABLE);

@@ -4,7 +4,7 @@ import dev.cairn.tier.Policy;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.agent.Agent;
 import dev.cairn.tier.store.Bucket;
-import dev.cairn.tier.store.S3Store;
+import dev.cairn.tier.store.Stores;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -27,6 +27,6 @@ record TestTier(TierDirectory dir) {
 
     /// @param once until there is nothing to do; else until the mount is gone
     void agentRuns(boolean once) throws IOException, InterruptedException {
-        new Agent(dir, new S3Store(dir.policy().bucket()), SETTINGS).run(once);
+        new Agent(dir, Stores.open(dir.policy().bucket()), SETTINGS).run(once);
     }
 }

@@ -8,7 +8,7 @@ import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.MapExtents;
 import dev.cairn.proto.StatMore;
 import dev.cairn.tier.SteppedAgent;
-import dev.cairn.tier.store.S3Store;
+import dev.cairn.tier.store.Stores;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.file.Files;
@@ -110,7 +110,7 @@ class TierTest extends OnTwoMounts {
     void who_reads_two_small_files_gets_those_behind_them() throws Exception {
         for (int i = 0; i < 40; i++) write("small/" + (10 + i), 700 * i + 1);
         // One agent has to get both waits. One that has run in this JVM would go on taking them, so this one serves no readers.
-        try (var store = new S3Store(tier.dir().policy().bucket()); var archiver = new SteppedAgent(a, "cold", store)) {
+        try (var store = Stores.open(tier.dir().policy().bucket()); var archiver = new SteppedAgent(a, "cold", store)) {
             archiver.copy();
             archiver.release();
         }

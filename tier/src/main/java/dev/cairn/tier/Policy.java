@@ -103,7 +103,8 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
             var config = ConfigText.parse(text).withFallback(defaults).resolve();
             for (var setting : config.entrySet()) if (!defaults.hasPath(setting.getKey())) throw new Invalid("there is no setting " + setting.getKey(), null);
             var bucket = Bucket.of(config.getString("bucket.url"), config.getString("bucket.endpoint"), config.getString("bucket.region"),
-                    config.getString("bucket.storage-class"), config.getString("bucket.credentials"));
+                    config.getString("bucket.storage-class"), config.getString("bucket.credentials"))
+                    .withId(config.getString("bucket.id")).withKey(config.getString("bucket.key")).withCompression(isCompressed(config));
             var values = new PolicyValues(config, strict);
             var copy = new Copying(values.delay("copy.after"), values.patterns("copy.only"), values.patterns("copy.except"),
                     values.size("copy.size-min", 0), values.size("copy.size-max", Long.MAX_VALUE), Set.copyOf(config.getLongList("copy.projects")));
@@ -117,6 +118,12 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
         }
     }
 
+    private static boolean isCompressed(Config config) {
+        var name = config.getString("bucket.compression");
+        if (!name.equals("zstd") && !name.equals("none")) throw new Invalid("bucket.compression is '" + name + "': want zstd or none", null);
+        return name.equals("zstd");
+    }
+
     private static int percent(Config config, String name) {
         var match = PERCENT.matcher(config.getString(name));
         if (!match.matches()) throw new Invalid(name + " is '" + config.getString(name) + "': want a part of the data device, as in 10%", null);
@@ -125,11 +132,40 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
 
     private static final String DEFAULTS = """
             index = 0
-            bucket { url = "", endpoint = "", region = "us-east-1", storage-class = "", credentials = "" }
+            bucket { url = "", endpoint = "", region = "us-east-1", storage-class = "", credentials = "", id = "", key = "", compression = none }
             copy { after = 1 minute, only = [], except = [], size-min = 0, size-max = "", projects = [] }
             release { after = never, keep-free = 10% }
             deleted { keep = 30 days }
             """;
+
+    /// Older agents refuse a setting that they do not know. So a policy has `key`, `id` and `compression` only if they must stay away.
+    private static String bucketText(Bucket bucket) {
+        var text = "url = " + quoteString(bucket.url()) + "\n";
+        if (bucket.isDirectory()) {
+            text += """
+                    # Agents take the directory for not mounted unless its file cairn-store has this id.
+                    id = %s
+                    """.formatted(quoteString(bucket.id()));
+        } else {
+            text += """
+                    # Empty: Amazon's of the region.
+                    endpoint = %s
+                    region = %s
+                    # For example STANDARD_IA, GLACIER_IR or DEEP_ARCHIVE. What has to thaw is asked for, and readers wait. Empty: the bucket's default.
+                    storage-class = %s
+                    # A file on the agents' machines, as ~/.aws/credentials. Empty: they look where Amazon's tools do, first in the environment.
+                    credentials = %s
+                    """.formatted(quoteString(bucket.endpoint()), quoteString(bucket.region()), quoteString(bucket.storageClass()), quoteString(bucket.credentials()));
+        }
+        if (!bucket.key().isEmpty()) {
+            text += """
+                    # The key file on the agents' machines. Without the key nothing in the bucket can be read.
+                    key = %s
+                    """.formatted(quoteString(bucket.key()));
+        }
+        text += "# With zstd, new copies are compressed. Copies of both kinds stay readable.\n";
+        return (text + (bucket.compressed() ? "compression = zstd" : "# compression = zstd")).indent(2).stripTrailing();
+    }
 
     /// The text of a new tier's policy.
     public static String text(int index, Bucket bucket) {
@@ -138,14 +174,7 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
                 # Times need a unit: seconds, minutes, hours, days, weeks, months or years.
 
                 bucket {
-                  url = %s
-                  # Empty: Amazon's of the region.
-                  endpoint = %s
-                  region = %s
-                  # For example STANDARD_IA, GLACIER_IR or DEEP_ARCHIVE. What has to thaw is asked for, and readers wait. Empty: the bucket's default.
-                  storage-class = %s
-                  # A file on the agents' machines, as ~/.aws/credentials. Empty: they look where Amazon's tools do, first in the environment.
-                  credentials = %s
+                %s
                 }
 
                 copy {
@@ -174,6 +203,6 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
 
                 # The tier's number on this volume. It stays as it is.
                 index = %d
-                """.formatted(quoteString(bucket.url()), quoteString(bucket.endpoint()), quoteString(bucket.region()), quoteString(bucket.storageClass()), quoteString(bucket.credentials()), index);
+                """.formatted(bucketText(bucket), index);
     }
 }

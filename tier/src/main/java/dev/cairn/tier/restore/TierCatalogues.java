@@ -21,7 +21,7 @@ import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
-import dev.cairn.tier.store.S3Store;
+import dev.cairn.tier.store.Stores;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
 import java.io.IOException;
@@ -116,7 +116,7 @@ public final class TierCatalogues implements AutoCloseable {
             int index = files.keySet().stream().map(IDENTITY::matcher).filter(Matcher::matches)
                     .map(match -> Integer.parseInt(match.group(2))).findFirst().orElse(policy.index());
             var tier = new Tier(name, index);
-            try (var store = new S3Store(policy.bucket())) {
+            try (var store = Stores.open(policy.bucket())) {
                 trees.put(tier, CatalogueTree.read(new Catalogue(store, Long.toHexString(fsid)), scratch,
                         (read, all) -> progress.accept("reading the catalogue of tier %s: %d of %d objects".formatted(name, read, all))));
             }

@@ -6,8 +6,8 @@ import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.TierFile;
 import dev.cairn.tier.store.ObjectStore;
-import dev.cairn.tier.store.S3Store;
 import dev.cairn.tier.store.StoreException;
+import dev.cairn.tier.store.Stores;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.HashMap;
@@ -42,7 +42,7 @@ public final class BulkThaw implements AutoCloseable {
         var copy = dir.exists() ? TierFile.of(file).copy(dir.name()) : null;
         if (copy == null || !requested.add(copy.object())) return;
         if (requested.size() > REMEMBERED_MAX) requested.removeFirst();
-        if (!stores.containsKey(dir)) stores.put(dir, new S3Store(dir.policy().bucket()));
+        if (!stores.containsKey(dir)) stores.put(dir, Stores.open(dir.policy().bucket()));
         var store = stores.get(dir);
         turns.acquire();
         threads.execute(() -> thaw(store, copy));

@@ -4,8 +4,8 @@ import dev.cairn.tier.PartSums;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.StoredCopy;
 import dev.cairn.tier.TierCopy;
-import dev.cairn.tier.store.S3Store;
 import dev.cairn.tier.store.StoreException;
+import dev.cairn.tier.store.Stores;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
@@ -50,7 +50,7 @@ public final class CopyReader {
         fetched = null;
         if (contents == null) contents = Arena.ofAuto().allocate(PartSums.PART_BYTES);
         // Only the bucket matters here, so a doubtful time prevents no repair.
-        try (var store = new S3Store(Policy.parse(part.policy, false).bucket())) {
+        try (var store = Stores.open(Policy.parse(part.policy, false).bucket())) {
             try {
                 var stored = new StoredCopy(store, copy);
                 stored.readPart(part.nr, contents);

@@ -11,7 +11,6 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.UUID;
-import java.util.stream.Stream;
 import software.amazon.awssdk.services.s3.S3Client;
 import software.amazon.awssdk.services.s3.model.BucketVersioningStatus;
 import software.amazon.awssdk.services.s3.model.ExpirationStatus;
@@ -24,6 +23,7 @@ public final class BucketProbe {
     private static final Map<String, Integer> BILLED_DAYS = Map.of("STANDARD_IA", 30, "ONEZONE_IA", 30, "GLACIER_IR", 90, "GLACIER", 90,
             "DEEP_ARCHIVE", 180, "NEARLINE", 30, "COLDLINE", 90, "ARCHIVE", 365);
     private static final Set<String> THAWING_CLASSES = Set.of("GLACIER", "DEEP_ARCHIVE");
+    private static final List<String> OWN_PREFIXES = List.of("files/", "packs/", Catalogue.PREFIX, Keyring.PREFIX);
 
     public record Findings(List<String> works, List<String> warnings) {}
 
@@ -68,6 +68,7 @@ public final class BucketProbe {
         } finally {
             attempt("delete", "Old copies will stay and cost money, as does " + key, this::delete);
         }
+        checkLock();
         checkRules();
         checkCosts();
         return new Findings(works, warnings);
@@ -122,11 +123,24 @@ public final class BucketProbe {
         }
     }
 
+    private void checkLock() {
+        try {
+            switch (new S3Locks(bucket, client, failures).ask()) {
+                case ENABLED -> works.add("Object Lock");
+                case UNKNOWN -> warnings.add("cannot ask whether the bucket has Object Lock, so the copies of retained files are not "
+                        + "locked: allow s3:GetBucketObjectLockConfiguration if you want that");
+                case DISABLED -> { }
+            }
+        } catch (StoreException e) {
+            warnings.add("cannot ask whether the bucket has Object Lock: " + e.getMessage());
+        }
+    }
+
     private void checkRules() {
         var rules = rules();
         for (var rule : rules) {
             boolean expires = rule.expiration() != null && (rule.expiration().days() != null || rule.expiration().date() != null);
-            if (expires && Stream.of("files/", "packs/", Catalogue.PREFIX).anyMatch(below -> touches(rule, below))) {
+            if (expires && OWN_PREFIXES.stream().anyMatch(below -> touches(rule, below))) {
                 warnings.add("lifecycle rule '" + rule.id() + "' DELETES objects here, and released files have no other copy: remove it");
             }
             if (touches(rule, Catalogue.PREFIX)

@@ -20,16 +20,25 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.LongSummaryStatistics;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.UUID;
-import java.util.stream.LongStream;
+import java.util.function.BiConsumer;
+import java.util.stream.Gatherers;
+import java.util.stream.StreamSupport;
 import java.util.zip.GZIPInputStream;
 import java.util.zip.GZIPOutputStream;
+import org.h2.mvstore.MVMap;
 
 /// The catalogue in a tier's bucket: see `cairn/catalogue.proto`. [CatalogueTree] puts its objects together.
+///
+/// Nothing refers to these objects, so a missing one would silently give an older tree. In an encrypted bucket each has an empty receipt,
+/// `receipts/VOLUME/NAME`, which is stored after it and deleted before it. Other buckets have none, because older agents would leave them.
 public final class Catalogue {
     static final String PREFIX = "catalogue/";
+    private static final String RECEIPTS = "receipts/";
+    private static final int DELETED_AT_ONCE = 1000;
     private static final int FORMAT = 1, INODES_PER_OBJECT = 50_000, SMALL_BYTES = 1 << 20, SMALL_MANY = 200;
     /// An object that was written down late may have a file that others know as gone.
     private static final Duration GONE_REMEMBERED = Duration.ofDays(1);
@@ -37,6 +46,7 @@ public final class Catalogue {
     private final ObjectStore store;
     /// How the keys of its objects begin.
     private final String prefix;
+    private volatile boolean mayNotDelete;
 
     /// @param volume its fsid
     public Catalogue(ObjectStore store, String volume) {
@@ -51,14 +61,30 @@ public final class Catalogue {
             for (var inode : inodes) out.append(Json.sparse(inode)).append('\n');
         }
         long seq = inodes.stream().mapToLong(CatalogueInode::getSeq).max().orElse(0);
-        store.put("%s%016x-%s".formatted(prefix, seq, UUID.randomUUID()), Contents.of(bytes.toByteArray()));
+        var key = "%s%016x-%s".formatted(prefix, seq, UUID.randomUUID());
+        store.put(key, Contents.of(bytes.toByteArray()));
+        if (store.isEncrypted()) store.put(receipt(key), Contents.of(new byte[0]));
     }
 
-    interface Reader {
+    private static String receipt(String key) {
+        return RECEIPTS + key.substring(PREFIX.length());
+    }
+
+    /// Hears of an object that is missing or damaged. It throws to end the reading.
+    public interface Unreadable {
+        Unreadable FAIL = why -> {
+            throw why;
+        };
+
+        void found(IOException why) throws IOException;
+    }
+
+    public interface Reader {
         void inode(CatalogueInode inode) throws IOException;
     }
 
-    void read(StoredObject object, Reader reader) throws IOException {
+    public void read(StoredObject object, Reader reader) throws IOException {
+        if (object.size() > Runtime.getRuntime().maxMemory() / 2) throw new IOException(store + "/" + object.key() + " is too large for a catalogue");
         var bytes = new byte[Math.toIntExact(object.size())];
         store.read(object.key(), 0, MemorySegment.ofArray(bytes));
         // gzip has a sum of its own.
@@ -85,17 +111,60 @@ public final class Catalogue {
         return inode;
     }
 
+    /// Reads all objects into a tree. Their keys are kept in the tree's file, so the memory does not depend on their number.
+    ///
+    /// @param thaws whether cold objects are asked for
+    /// @return the keys of the objects, and whether each may be deleted once its lines are stored elsewhere
+    MVMap<String, Boolean> readAll(CatalogueTree tree, boolean thaws, BiConsumer<Integer, Integer> progress, Unreadable unreadable) throws IOException {
+        MVMap<String, Long> sizes = tree.scratchMap("sizes");
+        MVMap<String, Boolean> settled = tree.scratchMap("settled");
+        // The receipt of a young object may be on its way, and would be left without the object.
+        var old = store.isEncrypted() ? Instant.now().minus(GONE_REMEMBERED) : Instant.MAX;
+        store.list(prefix, object -> {
+            sizes.put(object.key(), object.size());
+            settled.put(object.key(), object.stored().isBefore(old));
+        });
+        MVMap<String, Boolean> unlisted = tree.scratchMap("unlisted");
+        if (store.isEncrypted())
+            store.list(receipt(prefix), receipt -> {
+                var key = PREFIX + receipt.key().substring(RECEIPTS.length());
+                (sizes.containsKey(key) ? settled : unlisted).put(key, true);
+            });
+        for (var key : CatalogueTree.keys(unlisted))
+            // Another agent may have written or deleted both since the first listing.
+            if (store.size(key) < 0 && store.size(receipt(key)) >= 0)
+                unreadable.found(new StoreException(StoreException.Kind.GONE, store + "/" + key + " is missing: somebody has deleted a part of the catalogue", null));
+        int done = 0;
+        for (var key : CatalogueTree.keys(sizes)) {
+            progress.accept(done++, sizes.size());
+            var object = new StoredObject(key, sizes.get(key), Instant.EPOCH);
+            try {
+                try {
+                    read(object, tree::add);
+                } catch (StoreException e) {
+                    if (!thaws || e.kind() != StoreException.Kind.COLD) throw e;
+                    thaw(CatalogueTree.keys(sizes));
+                    read(object, tree::add);
+                }
+            } catch (IOException e) {
+                if (e instanceof StoreException trouble && (trouble.mayWorkLater() || trouble.kind() == StoreException.Kind.COLD)) throw e;
+                unreadable.found(e);
+            }
+        }
+        return settled;
+    }
+
     /// Asks for all cold objects at once.
     ///
     /// @throws StoreException when some cannot be read yet
-    void thaw(List<StoredObject> objects) throws StoreException {
+    private void thaw(Iterable<String> keys) throws StoreException {
         int coming = 0;
-        for (var object : objects) if (store.thaw(object.key()) == ObjectStore.Thaw.COMING) coming++;
+        for (var key : keys) if (store.thaw(key) == ObjectStore.Thaw.COMING) coming++;
         if (coming > 0) throw new StoreException(StoreException.Kind.COLD, coming + " objects of the catalogue in " + store
                 + " are thawing from a cold storage class: run this command again in some hours, and within three days", null);
     }
 
-    List<StoredObject> objects() throws StoreException {
+    public List<StoredObject> objects() throws StoreException {
         var objects = new ArrayList<StoredObject>();
         store.list(prefix, objects::add);
         return objects;
@@ -113,16 +182,33 @@ public final class Catalogue {
     ///
     /// @param scratch as for [#compact]
     public void compactIfMany(Path scratch) throws IOException {
-        var objects = objects();
-        var small = objects.stream().mapToLong(StoredObject::size).filter(bytes -> bytes < SMALL_BYTES).toArray();
-        long all = objects.stream().mapToLong(StoredObject::size).sum();
-        if (small.length < SMALL_MANY || LongStream.of(small).sum() < all / 2) return;
+        if (mayNotDelete) return;
+        var all = new LongSummaryStatistics();
+        var small = new LongSummaryStatistics();
+        store.list(prefix, object -> {
+            all.accept(object.size());
+            if (object.size() < SMALL_BYTES) small.accept(object.size());
+        });
+        if (small.getCount() < SMALL_MANY || small.getSum() < all.getSum() / 2) return;
         try {
+            // Without the right to delete, each compaction would only add another copy of the catalogue.
+            delete(List.of(prefix + "none"));
             compact(scratch);
         } catch (StoreException e) {
             // Another agent has just done it, and deleted what this one was about to read. Or a lifecycle rule has made
             // objects cold: a thaw costs more than compacting saves.
-            if (e.kind() != StoreException.Kind.GONE && e.kind() != StoreException.Kind.COLD) throw e;
+            if (e.kind() != StoreException.Kind.GONE && e.kind() != StoreException.Kind.COLD && !mayNotDelete) throw e;
+        }
+    }
+
+    private void delete(List<String> keys) throws StoreException {
+        boolean hasReceipts = store.isEncrypted();
+        try {
+            if (hasReceipts) store.delete(keys.stream().map(Catalogue::receipt).toList());
+            store.delete(keys);
+        } catch (StoreException e) {
+            mayNotDelete = e.kind() == StoreException.Kind.DENIED;
+            throw e;
         }
     }
 
@@ -130,9 +216,8 @@ public final class Catalogue {
     ///
     /// @param scratch a directory with room for all of it
     public void compact(Path scratch) throws IOException {
-        var objects = objects();
         try (var tree = new CatalogueTree(scratch)) {
-            for (var object : objects) read(object, tree::add);
+            var objects = readAll(tree, false, (_, _) -> {}, Unreadable.FAIL);
             long forgotten = Instant.now().minus(GONE_REMEMBERED).getEpochSecond();
             var some = new ArrayList<CatalogueInode>();
             for (var inodes = tree.inodes(); inodes.hasNext(); ) {
@@ -143,8 +228,9 @@ public final class Catalogue {
                     some.clear();
                 }
             }
+            var replaced = StreamSupport.stream(CatalogueTree.keys(objects).spliterator(), false).filter(objects::get);
+            for (var keys = replaced.gather(Gatherers.windowFixed(DELETED_AT_ONCE)).iterator(); keys.hasNext(); ) delete(keys.next());
         }
-        store.delete(objects.stream().map(StoredObject::key).toList());
     }
 
     // ---- names

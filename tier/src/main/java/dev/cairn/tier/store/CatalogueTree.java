@@ -2,13 +2,14 @@ package dev.cairn.tier.store;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.proto.CatalogueInode;
-import dev.cairn.tier.store.ObjectStore.StoredObject;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Iterator;
+import java.util.Objects;
 import java.util.function.BiConsumer;
+import java.util.stream.Stream;
 import org.h2.mvstore.MVMap;
 import org.h2.mvstore.MVStore;
 
@@ -36,26 +37,30 @@ public final class CatalogueTree implements AutoCloseable {
     /// @param scratch  a directory with room for it: some hundred bytes for each file
     /// @param progress is told how many objects of how many have been read
     public static CatalogueTree read(Catalogue catalogue, Path scratch, BiConsumer<Integer, Integer> progress) throws IOException {
-        var objects = catalogue.objects();
+        return read(catalogue, scratch, progress, Catalogue.Unreadable.FAIL);
+    }
+
+    /// Leaves out the objects that are missing or damaged, if `unreadable` returns.
+    public static CatalogueTree read(Catalogue catalogue, Path scratch, BiConsumer<Integer, Integer> progress, Catalogue.Unreadable unreadable) throws IOException {
         var tree = new CatalogueTree(scratch);
         try {
-            int read = 0;
-            for (StoredObject object : objects) {
-                progress.accept(read++, objects.size());
-                try {
-                    catalogue.read(object, tree::add);
-                } catch (StoreException e) {
-                    if (e.kind() != StoreException.Kind.COLD) throw e;
-                    catalogue.thaw(objects);
-                    catalogue.read(object, tree::add);
-                }
-            }
+            catalogue.readAll(tree, true, progress, unreadable);
             tree.nameAll();
             return tree;
         } catch (IOException | RuntimeException e) {
             tree.close();
             throw e;
         }
+    }
+
+    /// A map in the same file, for what else must not depend on the memory.
+    public <K, V> MVMap<K, V> scratchMap(String name) {
+        return tree.openMap("scratch-" + name);
+    }
+
+    /// A cursor would hold on to pages that the file may give up while other maps are written for hours.
+    static <K> Iterable<K> keys(MVMap<K, ?> map) {
+        return () -> Stream.iterate(map.firstKey(), Objects::nonNull, map::higherKey).iterator();
     }
 
     void add(CatalogueInode inode) {
@@ -73,7 +78,7 @@ public final class CatalogueTree implements AutoCloseable {
 
     /// All of them, also those that are gone.
     Iterator<CatalogueInode> inodes() {
-        return inodes.values().stream().map(CatalogueTree::parse).iterator();
+        return Stream.iterate(inodes.firstKey(), Objects::nonNull, inodes::higherKey).map(inodes::get).map(CatalogueTree::parse).iterator();
     }
 
     private void nameAll() {

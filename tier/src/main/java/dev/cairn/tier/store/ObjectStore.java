@@ -4,12 +4,16 @@ import java.io.IOException;
 import java.lang.foreign.MemorySegment;
 import java.time.Instant;
 import java.util.List;
+import java.util.Optional;
 import java.util.function.Consumer;
 
 /// Where the copies of a tier are: objects, each stored whole under its key. Keys are relative to the tier's place in its bucket.
-/// All calls may come from several threads, and each of them may be repeated. None takes longer than its deadlines allow.
+/// All calls may come from several threads, and each of them may be repeated. A call that waits for long says so in [#trouble].
+/// Sizes and offsets are those of the contents as they were given, however they are stored.
 public interface ObjectStore extends AutoCloseable {
     /// Stores an object whole or not at all, in place of one that had the key. The store has confirmed its sum when this returns.
+    ///
+    /// A large object waits for the end of an outage, so that its parts are not sent again.
     ///
     /// @throws StoreException when the store is why it did not work; what `contents` throws comes through as it is
     void put(String key, Contents contents) throws IOException;
@@ -20,16 +24,37 @@ public interface ObjectStore extends AutoCloseable {
     /// @return in bytes; -1 when there is no such object
     long size(String key) throws StoreException;
 
-    /// Those that are not there are gone already.
+    /// Those that are not there are gone already. If some are refused, it deletes the others and then throws DENIED.
     void delete(List<String> keys) throws StoreException;
 
-    /// All objects whose keys begin with `prefix`, in the order of their keys as bytes of UTF-8.
+    /// All objects whose keys begin with `prefix`, in any order. For file contents the size may be the compressed one.
     void list(String prefix, Consumer<StoredObject> each) throws StoreException;
 
     /// Whether the object can be read now. What lies in a cold storage class is asked for, once: call again until it is there.
     Thaw thaw(String key) throws StoreException;
 
-    /// How the store is called in messages: `s3://BUCKET/PREFIX`.
+    /// Whether [#retain] works.
+    default boolean hasObjectLock() throws StoreException {
+        return false;
+    }
+
+    /// Has the store refuse to delete or replace an object before a date, or before 99 years have passed. It never shortens a lock.
+    ///
+    /// @param compliance whether the lock also holds against the bucket's administrator
+    default void retain(String key, Instant until, boolean compliance) throws StoreException {
+        throw new StoreException(StoreException.Kind.OTHER, this + " has no Object Lock", null);
+    }
+
+    default boolean isEncrypted() throws StoreException {
+        return false;
+    }
+
+    /// Why a call has been waiting, as one sentence for an operator.
+    default Optional<String> trouble() {
+        return Optional.empty();
+    }
+
+    /// How the store is called in messages: `s3://BUCKET/PREFIX`, or the directory.
     @Override
     String toString();
 

@@ -36,6 +36,11 @@ record S3Failures(Bucket bucket) {
         return e.getCause() instanceof S3Exception answer ? details(answer).map(AwsErrorDetails::errorCode).orElse("") : "";
     }
 
+    /// Whether the same request is likely to work when the network is back. Temporary credentials expire during a long outage.
+    static boolean isOutage(StoreException e) {
+        return e.kind() == Kind.UNREACHABLE || e.getCause() instanceof S3Clients.NoCredentials || code(e).equals("ExpiredToken");
+    }
+
     static boolean isUnsupported(StoreException e) {
         return e.kind() == Kind.OTHER && e.getCause() instanceof S3Exception answer && Set.of(400, 405, 501).contains(answer.statusCode());
     }

@@ -1,38 +1,26 @@
 package dev.cairn.tier.store;
 
-import com.google.protobuf.UnsafeByteOperations;
 import dev.cairn.tier.store.StoreException.Kind;
 import java.io.IOException;
 import java.io.InputStream;
-import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
 import java.net.HttpURLConnection;
-import java.nio.ByteBuffer;
-import java.security.MessageDigest;
-import java.security.NoSuchAlgorithmException;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
-import java.util.Base64;
 import java.util.List;
+import java.util.Optional;
 import java.util.Set;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.Executors;
-import java.util.concurrent.Future;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.locks.LockSupport;
-import java.util.function.BiFunction;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
-import java.util.regex.Pattern;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import software.amazon.awssdk.awscore.AwsRequestOverrideConfiguration;
 import software.amazon.awssdk.core.exception.RetryableException;
-import software.amazon.awssdk.core.sync.RequestBody;
 import software.amazon.awssdk.services.s3.S3Client;
-import software.amazon.awssdk.services.s3.model.CompletedPart;
 import software.amazon.awssdk.services.s3.model.GetObjectResponse;
 import software.amazon.awssdk.services.s3.model.HeadObjectResponse;
 import software.amazon.awssdk.services.s3.model.MultipartUpload;
@@ -45,21 +33,14 @@ import software.amazon.awssdk.services.s3.model.Tier;
 ///
 /// Each request has a deadline that grows with its bytes, and is made three times at most. The server checks the sum of whatever it is sent.
 /// That is a Content-MD5, the only checksum that all servers accept.
-public final class S3Store implements ObjectStore {
+public final class S3Store implements StreamingStore {
     private static final Logger LOG = LoggerFactory.getLogger(S3Store.class);
 
-    /// What S3 allows. The parts of large objects are larger.
-    private static final int PARTS_MAX = 10_000, KEYS_AT_ONCE = 1000;
-    private static final int PARTS_AT_ONCE = 8, MIB = 1 << 20, MEMORY_MIB = 256;
-    /// A part is one ByteBuffer, so it stays below 2 GiB.
-    private static final long OBJECT_BYTES_MAX = (long) PARTS_MAX * (Integer.MAX_VALUE / PART_BYTES * PART_BYTES);
+    private static final int KEYS_AT_ONCE = 1000;
     /// Some servers say nothing while they join the parts of an upload.
     private static final Duration SILENCE = Duration.ofSeconds(30), SILENCE_WHILE_JOINING = Duration.ofMinutes(30);
     private static final int DELETE_TRIES = 3;
     private static final Set<String> TRANSIENT_CODES = Set.of("InternalError", "SlowDown", "ServiceUnavailable", "OperationAborted");
-    /// Only file contents get the tier's storage class. Checksums and the catalogue must be readable at once.
-    private static final Pattern CONTENTS_KEY = Pattern.compile("(packs|files/[0-9]+)/[0-9]+\\.[0-9]+");
-    private static final Pattern OWN_KEY = Pattern.compile(CONTENTS_KEY + "(\\.[a-z]+)?|catalogue/[0-9a-f]+/[0-9a-f]{16}-[0-9a-f-]{36}");
     private static final int SLOWEST_BYTES_PER_SECOND = 128 << 10;
     /// Of a copy that has thawed. Whoever asked for it is waiting.
     private static final int THAWED_DAYS = 3;
@@ -68,18 +49,26 @@ public final class S3Store implements ObjectStore {
     private final Bucket bucket;
     private final S3Client client, joiningClient;
     private final S3Failures failures;
-    /// For what is being sent. One part may be larger than all of it: then it is sent alone.
-    private final Semaphore memory = new Semaphore(MEMORY_MIB, true);
+    private final S3Upload.Context uploads;
+    private final S3Locks locks;
+    private final Waits waits;
     private volatile boolean deletesOneByOne;
     private volatile Instant lookedForLeftBehind = Instant.EPOCH;
 
     /// Connects to nothing yet.
     public S3Store(Bucket bucket) {
+        this(bucket, new Waits());
+    }
+
+    S3Store(Bucket bucket, Waits waits) {
         this.bucket = bucket;
+        this.waits = waits;
         var credentials = S3Clients.credentials(bucket.credentials(), System.getenv());
         client = S3Clients.create(bucket, credentials, SILENCE);
         joiningClient = S3Clients.create(bucket, credentials, SILENCE_WHILE_JOINING);
         failures = new S3Failures(bucket);
+        uploads = new S3Upload.Context(this, bucket, client, joiningClient, failures, new Semaphore(S3Upload.MEMORY_MIB, true));
+        locks = new S3Locks(bucket, client, failures);
     }
 
     /// Tries what a tier needs of the bucket: see [BucketProbe].
@@ -87,119 +76,24 @@ public final class S3Store implements ObjectStore {
         return new BucketProbe(bucket, this, client, failures).run();
     }
 
-    /// Null: the bucket's default.
-    private String storageClass(String key) {
-        return bucket.storageClass().isEmpty() || !CONTENTS_KEY.matcher(key).matches() ? null : bucket.storageClass();
-    }
-
     private String full(String key) {
         return bucket.prefix() + key;
     }
 
-    private static Consumer<AwsRequestOverrideConfiguration.Builder> patience(long bytes) {
+    static Consumer<AwsRequestOverrideConfiguration.Builder> patience(long bytes) {
         return request -> request.apiCallAttemptTimeout(S3Clients.ANSWER.plusSeconds(bytes / SLOWEST_BYTES_PER_SECOND));
     }
 
     // ---- storing
 
     @Override
-    public void put(String key, Contents contents) throws IOException {
-        if (contents.size() > OBJECT_BYTES_MAX)
-            throw failures.of(Kind.TOO_LARGE, "", "takes no file above 19.3 TiB: split the file, or exclude it with copy.size-max", null);
-        if (contents.size() > PART_BYTES) {
-            putParts(key, contents);
-            return;
+    public void write(String key, long bytesMax, Source source) throws IOException {
+        if (bytesMax > S3Upload.OBJECT_BYTES_MAX) {
+            throw failures.of(Kind.TOO_LARGE, "", "takes no file above 19 TiB: split the file, or exclude it with copy.size-max", null);
         }
-        send(key, contents, 0, contents.size(), (body, md5) -> client.putObject(put -> put.bucket(bucket.name()).key(full(key))
-                .contentMD5(md5).storageClass(storageClass(key)).overrideConfiguration(patience(contents.size())), body));
-    }
-
-    /// @param request gets the body and its MD5
-    private <T> T send(String key, Contents contents, long offset, long length, BiFunction<RequestBody, String, T> request) throws IOException {
-        int mib = (int) Math.min(MEMORY_MIB, Math.ceilDiv(length, MIB));
-        memory.acquireUninterruptibly(mib);
-        try (var arena = Arena.ofConfined()) {
-            var bytes = arena.allocate(Math.max(1, length)).asSlice(0, length);
-            contents.read(offset, bytes);
-            var body = RequestBody.fromContentProvider(() -> UnsafeByteOperations.unsafeWrap(bytes.asByteBuffer()).newInput(), length, "application/octet-stream");
-            return call(key, () -> request.apply(body, md5(bytes.asByteBuffer())));
-        } finally {
-            memory.release(mib);
-        }
-    }
-
-    private static String md5(ByteBuffer bytes) {
-        try {
-            var digest = MessageDigest.getInstance("MD5");
-            digest.update(bytes);
-            return Base64.getEncoder().encodeToString(digest.digest());
-        } catch (NoSuchAlgorithmException e) {
-            throw new AssertionError("every JDK has MD5", e);
-        }
-    }
-
-    // ---- storing in parts
-
-    private void putParts(String key, Contents contents) throws IOException {
-        long size = contents.size(), partBytes = Math.ceilDiv(Math.ceilDiv(size, PARTS_MAX), (long) PART_BYTES) * PART_BYTES;
-        var upload = call(key, () -> client.createMultipartUpload(create -> create.bucket(bucket.name()).key(full(key))
-                .storageClass(storageClass(key)))).uploadId();
-        try {
-            complete(key, upload, sendParts(key, upload, contents, partBytes), size);
-        } catch (ExecutionException | InterruptedException | IOException e) {
-            abort(key, upload, e);
-            switch (e) {
-                case ExecutionException failed when failed.getCause() instanceof IOException cause -> throw cause;
-                case IOException failed -> throw failed;
-                default -> throw new IOException("storing " + key + " was given up", e);
-            }
-        }
-        abortLeftBehind();
-    }
-
-    private void complete(String key, String upload, List<CompletedPart> parts, long size) throws StoreException {
-        try {
-            call(key, () -> joiningClient.completeMultipartUpload(complete -> complete.bucket(bucket.name()).key(full(key)).uploadId(upload)
-                    .multipartUpload(all -> all.parts(parts)).overrideConfiguration(patience(size / PARTS_AT_ONCE))));
-        } catch (StoreException e) {
-            // The answer may have been lost. Tiers never use a key twice, so an object of the right size is this upload.
-            boolean mayBeDone = e.kind() == Kind.UNREACHABLE || S3Failures.code(e).equals("NoSuchUpload");
-            if (!mayBeDone || size(key) != size) throw e;
-        }
-    }
-
-    /// Nobody reads `contents` any more when it returns: then they may be closed.
-    private List<CompletedPart> sendParts(String key, String upload, Contents contents, long partBytes) throws ExecutionException, InterruptedException {
-        long size = contents.size();
-        try (var threads = Executors.newFixedThreadPool(PARTS_AT_ONCE, Thread.ofPlatform().daemon().name("s3-part-", 0).factory())) {
-            var sent = new ArrayList<Future<CompletedPart>>();
-            for (long offset = 0; offset < size; offset += partBytes) {
-                long from = offset;
-                int number = sent.size() + 1;
-                sent.add(threads.submit(() -> sendPart(key, upload, number, contents, from, Math.min(partBytes, size - from))));
-            }
-            try {
-                var completed = new ArrayList<CompletedPart>();
-                for (var part : sent) completed.add(part.get());
-                return completed;
-            } finally {
-                // When one has failed the others are in vain.
-                threads.shutdownNow();
-            }
-        }
-    }
-
-    private CompletedPart sendPart(String key, String upload, int number, Contents contents, long offset, long length) throws IOException {
-        var answer = send(key, contents, offset, length, (body, md5) -> client.uploadPart(part -> part.bucket(bucket.name()).key(full(key))
-                .uploadId(upload).partNumber(number).contentMD5(md5).overrideConfiguration(patience(length)), body));
-        return CompletedPart.builder().partNumber(number).eTag(answer.eTag()).build();
-    }
-
-    private void abort(String key, String upload, Exception why) {
-        try {
-            call(key, () -> client.abortMultipartUpload(abort -> abort.bucket(bucket.name()).key(full(key)).uploadId(upload)));
-        } catch (StoreException e) {
-            why.addSuppressed(e);
+        boolean inParts = new S3Upload(uploads, key, bytesMax).run(source);
+        if (inParts) {
+            abortLeftBehind();
         }
     }
 
@@ -224,7 +118,7 @@ public final class S3Store implements ObjectStore {
 
     /// Other programs may use the same bucket.
     private boolean isOwn(String fullKey) {
-        return fullKey.startsWith(bucket.prefix()) && OWN_KEY.matcher(fullKey.substring(bucket.prefix().length())).matches();
+        return fullKey.startsWith(bucket.prefix()) && KeyKinds.isOwn(fullKey.substring(bucket.prefix().length()));
     }
 
     private Instant lastPart(MultipartUpload upload) {
@@ -324,16 +218,18 @@ public final class S3Store implements ObjectStore {
 
     @Override
     public void delete(List<String> keys) throws StoreException {
+        var refused = new ArrayList<StoreException>();
         for (int from = 0; from < keys.size(); from += KEYS_AT_ONCE) {
             var some = keys.subList(from, Math.min(keys.size(), from + KEYS_AT_ONCE));
-            if (!deletesOneByOne && deleteTogether(some)) continue;
-            for (var key : some) deleteOne(key);
+            if (!deletesOneByOne && deleteTogether(some, refused)) continue;
+            for (var key : some) deleteOne(key, refused);
             deletesOneByOne = true;
         }
+        if (!refused.isEmpty()) throw refused.getFirst();
     }
 
     /// @return false when the server does not take DeleteObjects
-    private boolean deleteTogether(List<String> keys) throws StoreException {
+    private boolean deleteTogether(List<String> keys, List<StoreException> refused) throws StoreException {
         var left = keys.stream().map(this::full).toList();
         for (int tries = 1; !left.isEmpty(); tries++) {
             var objects = left.stream().map(key -> ObjectIdentifier.builder().key(key).build()).toList();
@@ -347,22 +243,52 @@ public final class S3Store implements ObjectStore {
             }
             for (var error : errors) {
                 var what = "could not delete " + error.key() + " (" + error.code() + ": " + error.message() + "): ";
-                if (error.code() == null || !TRANSIENT_CODES.contains(error.code()))
-                    throw failures.of("AccessDenied".equals(error.code()) ? Kind.DENIED : Kind.OTHER, "", what + "check the permissions and object locks", null);
-                if (tries == DELETE_TRIES) throw failures.of(Kind.UNREACHABLE, "", what + "the store is overloaded or failing; agents try again", null);
+                if (!isTransient(error)) {
+                    var kind = "AccessDenied".equals(error.code()) ? Kind.DENIED : Kind.OTHER;
+                    refused.add(failures.of(kind, "", what + "check the permissions and object locks", null));
+                } else if (tries == DELETE_TRIES) {
+                    throw failures.of(Kind.UNREACHABLE, "", what + "the store is overloaded or failing; agents try again", null);
+                }
             }
-            left = errors.stream().map(S3Error::key).toList();
+            left = errors.stream().filter(S3Store::isTransient).map(S3Error::key).toList();
             if (!left.isEmpty()) LockSupport.parkNanos(Duration.ofMillis(200L * tries).toNanos());
         }
         return true;
     }
 
-    private void deleteOne(String key) throws StoreException {
+    private static boolean isTransient(S3Error error) {
+        return error.code() != null && TRANSIENT_CODES.contains(error.code());
+    }
+
+    private void deleteOne(String key, List<StoreException> refused) throws StoreException {
         try {
             call(key, () -> client.deleteObject(delete -> delete.bucket(bucket.name()).key(full(key))));
         } catch (StoreException e) {
-            if (e.kind() != Kind.GONE) throw e;
+            if (S3Failures.code(e).equals("AccessDenied")) refused.add(e);
+            else if (e.kind() != Kind.GONE) throw e;
         }
+    }
+
+    // ---- locking
+
+    @Override
+    public boolean hasObjectLock() throws StoreException {
+        return locks.isEnabled();
+    }
+
+    @Override
+    public void retain(String key, Instant until, boolean compliance) throws StoreException {
+        locks.retain(key, until, compliance);
+    }
+
+    @Override
+    public Optional<Retention> retention(String key) throws StoreException {
+        return locks.retention(key);
+    }
+
+    @Override
+    public Waits waits() {
+        return waits;
     }
 
     private <T> T call(String key, Supplier<T> request) throws StoreException {

@@ -1,5 +1,8 @@
 /// What a tier keeps in its bucket. Nothing here knows a volume.
 ///
-/// Start at [ObjectStore]; [S3Store] is the real one. [Catalogue] and [CatalogueTree] are what the bucket knows of the volume's tree. What is
-/// in the bucket is described in docs/internals/tier.md.
+/// Start at [ObjectStore]. [Stores] puts one together from three layers:
+///
+///     CompressedStore -> EncryptedStore -> S3Store or DirectoryStore
+///
+/// [Catalogue] and [CatalogueTree] are what the bucket knows of the volume's tree. docs/internals/tier.md describes what is in the bucket.
 package dev.cairn.tier.store;

@@ -8,13 +8,23 @@ import dev.cairn.tier.store.ObjectStore.Contents;
 import dev.cairn.tier.store.ObjectStore.Thaw;
 import dev.cairn.tier.store.StoreException.Kind;
 import dev.cairn.tier.store.StrictS3.Answer;
+import dev.cairn.tier.store.StrictS3.Lock;
+import dev.cairn.tier.store.StrictS3.Request;
 import dev.cairn.tier.store.StrictS3.Stored;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CopyOnWriteArrayList;
+import java.util.concurrent.atomic.AtomicReference;
+import java.util.function.Function;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -30,12 +40,18 @@ import org.junit.jupiter.params.provider.ValueSource;
 @Tag("slow")
 class AnyStoreTest {
     private static final Contents SMALL = Contents.of(new byte[] {1, 2, 3});
+    /// What each pause of an upload takes on the store's clock.
+    private static final Duration PAUSE = Duration.ofMinutes(35);
     private static final String KEYS = "aws_access_key_id = test\naws_secret_access_key = test\n";
 
     @TempDir
     Path dir;
     private StrictS3 server;
+    private Bucket bucket;
     private S3Store store;
+    private final AtomicReference<Instant> now = new AtomicReference<>(Instant.EPOCH);
+    private final List<String> troubles = new CopyOnWriteArrayList<>();
+    private volatile Runnable afterPause = () -> {};
 
     @BeforeEach
     void begin() throws IOException {
@@ -50,7 +66,12 @@ class AnyStoreTest {
             store.close();
         }
         var credentials = Files.writeString(dir.resolve("credentials"), "[default]\n" + profile);
-        store = new S3Store(Bucket.of("s3://archive", server.endpoint(), "us-east-1", storageClass, credentials.toString()));
+        bucket = Bucket.of("s3://archive", server.endpoint(), "us-east-1", storageClass, credentials.toString());
+        store = new S3Store(bucket, new Waits(now::get, _ -> {
+            troubles.add(store.trouble().orElse("none"));
+            now.updateAndGet(time -> time.plus(PAUSE));
+            afterPause.run();
+        }));
     }
 
     @AfterEach
@@ -166,6 +187,111 @@ class AnyStoreTest {
         assertThat(server.uploads).containsOnlyKeys("files/holiday.mp4");
         refuse("POST uploadId", 404, "NoSuchUpload");
         assertThatThrownBy(() -> store.put("files/2/1.2", large())).hasMessageContaining("dropped an unfinished upload");
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"PUT uploadId", "POST uploadId", "PUT"})
+    void an_upload_goes_on_after_an_hour_and_sends_no_part_again(String failing) throws IOException {
+        var arrived = new CopyOnWriteArrayList<String>();
+        var firstArrived = new CompletableFuture<Void>();
+        Function<Request, Answer> usual = request -> {
+            firstArrived.complete(null);
+            arrived.add(request.query().getOrDefault("partNumber", request.action()));
+            return server.usual(request);
+        };
+        List.of("PUT uploadId", "POST uploadId", "PUT").forEach(action -> server.odd.put(action, usual));
+        server.odd.put(failing, request -> now.get().isBefore(Instant.EPOCH.plusSeconds(3600))
+                && !"1".equals(request.query().get("partNumber")) ? Answer.error(502, "BadGateway") : usual.apply(request));
+        store.write("files/2/1.1", 2L * ObjectStore.PART_BYTES, sink -> {
+            sink.write(MemorySegment.ofArray(new byte[ObjectStore.PART_BYTES + 1]));
+            firstArrived.join();
+        });
+        store.put("files/2/1.1.sums", SMALL);
+        assertThat(arrived).containsExactly("1", "2", "POST uploadId", "PUT");
+        assertThat(store.size("files/2/1.1")).isEqualTo(ObjectStore.PART_BYTES + 1);
+        assertThat(troubles).hasSize(2).allSatisfy(trouble -> assertThat(trouble).contains("502", "an upload waits"));
+        assertThat(store.trouble()).isEmpty();
+    }
+
+    @Test
+    void an_upload_does_not_wait_for_ever_nor_with_nothing_to_lose() {
+        refuse("PUT", 502, "BadGateway");
+        assertThatThrownBy(() -> store.put("packs/1.1", SMALL)).hasMessageContaining("502");
+        assertThat(troubles).isEmpty();
+        refuse("POST uploadId", 502, "BadGateway");
+        afterPause = () -> now.updateAndGet(time -> time.plus(Waits.OUTAGE_MAX));
+        assertThatThrownBy(() -> store.put("files/2/1.1", large())).hasMessageContaining("502");
+        assertThat(server.uploads).isEmpty();
+    }
+
+    @Test
+    void a_lock_is_extended_and_never_shortened_or_weakened() throws IOException {
+        assertThat(store.hasObjectLock()).isFalse();
+        refuse("GET object-lock", 403, "AccessDenied");
+        assertThat(store.probe().warnings().toString()).contains("s3:GetBucketObjectLockConfiguration");
+        server.odd.clear();
+        server.hasObjectLock = true;
+        open("", KEYS);
+        assertThat(store.hasObjectLock()).isTrue();
+        assertThat(store.probe().works()).contains("Object Lock");
+
+        var date = Instant.now().plus(Duration.ofDays(9)).truncatedTo(ChronoUnit.SECONDS);
+        store.put("a", SMALL);
+        store.retain("a", Instant.EPOCH, false);
+        assertThat(server.locks).isEmpty();
+        store.retain("a", date.minusMillis(1), false);
+        store.retain("a", date.minusSeconds(100), false);
+        assertThat(server.locks).containsEntry("a", new Lock("GOVERNANCE", date));
+        store.retain("a", date.minusSeconds(100), true);
+        store.retain("a", date.plusSeconds(1), false);
+        assertThat(server.locks).containsEntry("a", new Lock("COMPLIANCE", date.plusSeconds(1)));
+        refuse("PUT retention", 403, "AccessDenied");
+        assertThatThrownBy(() -> store.retain("a", Instant.MAX, true)).hasMessageContaining("allow s3:PutObjectRetention");
+        server.odd.clear();
+        store.retain("a", Instant.MAX, true);
+        assertThat(server.locks.get("a").until()).isAfter(date.plus(Duration.ofDays(98 * 365)));
+        assertThatThrownBy(() -> store.retain("b", date, true)).hasFieldOrPropertyWithValue("kind", Kind.GONE);
+    }
+
+    @Test
+    void a_cold_encrypted_copy_is_confirmed_without_a_thaw_and_locked_with_all_that_opens_it() throws IOException {
+        server.hasObjectLock = true;
+        open("DEEP_ARCHIVE", KEYS);
+        var encrypted = Stores.prepare(bucket.withKey(KeyFile.create(dir.resolve("key")).path().toString()).withCompression(true));
+        try (var layered = Stores.open(encrypted)) {
+            layered.put("packs/1.1", SMALL);
+            assertThat(layered.size("packs/1.1")).isEqualTo(3);
+            assertThat(server.thaws).isEmpty();
+            layered.retain("packs/1.1", Instant.MAX, true);
+            assertThat(server.locks.keySet()).hasSize(4).isEqualTo(server.objects.keySet());
+            assertThat(layered.thaw("packs/1.1")).isEqualTo(Thaw.COMING);
+            assertThat(server.thaws).containsOnlyKeys("packs/1.1.zst");
+        }
+        refuse("POST delete", 403, "AccessDenied");
+        assertThat(Stores.changeKey(encrypted, KeyFile.create(dir.resolve("next")).path(), () -> {})).isPresent();
+        assertThat(server.locks.keySet()).hasSize(6).isEqualTo(server.objects.keySet());
+    }
+
+    @Test
+    void credentials_that_may_not_delete_work_and_do_not_multiply_the_catalogue() throws IOException {
+        List.of("POST delete", "DELETE", "DELETE uploadId").forEach(action -> refuse(action, 403, "AccessDenied"));
+        Stores.prepare(bucket, found -> assertThat(found.works()).contains("write", "read").doesNotContain("delete"));
+        var catalogue = new Catalogue(store, "1");
+        catalogue.write(List.of(CatalogueInode.newBuilder().setIno(1).setMode(0100600).build()));
+        var object = server.objects.get(catalogue.objects().getFirst().key());
+        IntStream.range(0, 200).forEach(number -> server.objects.put("catalogue/1/" + number, object));
+        catalogue.compactIfMany(dir);
+        assertThat(catalogue.objects()).hasSize(201);
+    }
+
+    @Test
+    void one_refused_key_does_not_keep_the_others() throws IOException {
+        store.put("a", SMALL);
+        store.put("b", SMALL);
+        refuse("POST delete", 501, "NotImplemented");
+        server.odd.put("DELETE", request -> request.key().equals("a") ? Answer.error(403, "AccessDenied") : server.usual(request));
+        assertThatThrownBy(() -> store.delete(List.of("a", "b"))).hasFieldOrPropertyWithValue("kind", Kind.DENIED);
+        assertThat(server.objects).containsOnlyKeys("a");
     }
 
     @Test

@@ -9,6 +9,8 @@ import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.URLDecoder;
+import java.time.Duration;
+import java.time.Instant;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Locale;
@@ -26,7 +28,8 @@ import java.util.stream.Stream;
 import software.amazon.awssdk.utils.Md5Utils;
 
 /// An S3 server on loopback with the one bucket `archive`. It refuses unknown headers and bodies without a matching MD5, and knows
-/// storage classes, thaws and versions. It checks no signatures: S3Proxy does that in `it-tests`.
+/// storage classes, thaws, versions and Object Lock.
+/// It checks no signatures: S3Proxy does that in `it-tests`.
 final class StrictS3 implements AutoCloseable {
     private static final Set<String> AMZ_HEADERS =
             Set.of("x-amz-date", "x-amz-content-sha256", "x-amz-storage-class", "x-amz-security-token");
@@ -51,6 +54,8 @@ final class StrictS3 implements AutoCloseable {
 
     record Stored(String contents, String storageClass) {}
 
+    record Lock(String mode, Instant until) {}
+
     record Upload(String storageClass, Map<Integer, String> parts) {}
 
     final Map<String, Stored> objects = new ConcurrentSkipListMap<>();
@@ -60,7 +65,9 @@ final class StrictS3 implements AutoCloseable {
     final List<Stored> oldVersions = new CopyOnWriteArrayList<>();
     /// Answers that replace the usual ones, by action.
     final Map<String, Function<Request, Answer>> odd = new ConcurrentHashMap<>();
+    final Map<String, Lock> locks = new ConcurrentHashMap<>();
     volatile boolean versioned;
+    volatile boolean hasObjectLock;
     private final HttpServer server = HttpServer.create(new InetSocketAddress(InetAddress.ofLiteral("127.0.0.1"), 0), 0);
 
     StrictS3() throws IOException {
@@ -97,7 +104,8 @@ final class StrictS3 implements AutoCloseable {
         }
         var headers = new HashMap<String, String>();
         exchange.getRequestHeaders().forEach((name, values) -> headers.put(name.toLowerCase(Locale.ROOT), values.getFirst()));
-        var resource = Stream.of("uploads", "uploadId", "restore", "delete", "list-type", "versioning", "lifecycle")
+        var resource = Stream.of("uploads", "uploadId", "restore", "delete", "list-type", "versioning", "lifecycle", "retention",
+                        "object-lock")
                 .filter(query::containsKey).findFirst().map(name -> " " + name).orElse("");
         return new Request(exchange.getRequestMethod() + resource, exchange.getRequestURI().getPath().replaceFirst("^/archive/?", ""),
                 query, headers, new String(exchange.getRequestBody().readAllBytes(), ISO_8859_1));
@@ -120,7 +128,37 @@ final class StrictS3 implements AutoCloseable {
         if (request.query.containsKey("uploadId") && !uploads.containsKey(request.key)) {
             return Answer.error(404, "NoSuchUpload");
         }
+        if (request.query.containsKey("retention")) {
+            return retention(request);
+        }
         return request.action.matches("(GET|HEAD).*") ? read(request) : change(request, storageClass);
+    }
+
+    private Answer retention(Request request) {
+        if (!hasObjectLock) {
+            return Answer.error(400, "InvalidRequest");
+        }
+        if (!objects.containsKey(request.key)) {
+            return Answer.error(404, "NoSuchKey");
+        }
+        var had = locks.get(request.key);
+        if (request.action.startsWith("GET")) {
+            return had == null ? Answer.error(404, "NoSuchObjectLockConfiguration") : Answer.ok(
+                    "<Retention><Mode>" + had.mode + "</Mode><RetainUntilDate>" + had.until + "</RetainUntilDate></Retention>");
+        }
+        var lock = new Lock(element(request, "Mode"), Instant.parse(element(request, "RetainUntilDate")));
+        if (lock.until.isBefore(Instant.now()) || lock.until.isAfter(Instant.now().plus(Duration.ofDays(36_500)))) {
+            return Answer.error(400, "InvalidArgument");
+        }
+        if (had != null && (lock.until.isBefore(had.until) || (had.mode.equals("COMPLIANCE") && !lock.mode.equals(had.mode)))) {
+            return Answer.error(403, "AccessDenied");
+        }
+        locks.put(request.key, lock);
+        return Answer.ok("");
+    }
+
+    private static String element(Request request, String name) {
+        return Pattern.compile("<" + name + ">(.*?)<").matcher(request.body).results().findFirst().orElseThrow().group(1);
     }
 
     private Answer change(Request request, String storageClass) {
@@ -159,6 +197,8 @@ final class StrictS3 implements AutoCloseable {
     private Answer read(Request request) {
         return switch (request.action) {
             case "GET versioning" -> Answer.ok("<Result>" + (versioned ? "<Status>Enabled</Status>" : "") + "</Result>");
+            case "GET object-lock" -> hasObjectLock ? Answer.ok("<Result><ObjectLockEnabled>Enabled</ObjectLockEnabled></Result>")
+                    : Answer.error(404, "ObjectLockConfigurationNotFoundError");
             case "GET lifecycle" -> Answer.error(404, "NoSuchLifecycleConfiguration");
             case "GET list-type" -> list(request, objects.keySet(), key -> "<Contents><Key>" + key + "</Key><Size>"
                     + objects.get(key).contents.length() + "</Size><LastModified>" + LONG_AGO + "</LastModified></Contents>");

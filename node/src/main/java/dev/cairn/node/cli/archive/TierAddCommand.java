@@ -1,62 +1,93 @@
 package dev.cairn.node.cli.archive;
 
+import dev.cairn.block.Formats;
+import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.tier.BucketUsers;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.store.Bucket;
-import dev.cairn.tier.store.S3Store;
+import dev.cairn.tier.store.KeyFile;
+import dev.cairn.tier.store.Stores;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.Objects;
+import java.util.stream.Stream;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "add",
         description = {"Makes a tier.", "",
-            "Writes, reads, overwrites and deletes a small object, says what does not work and what costs money, and writes a policy.",
+            "Writes, reads and deletes a small object, says what does not work and what costs money, and writes a policy.",
             "Credentials come from where Amazon's tools look: the environment (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY), ~/.aws, or the",
-            "machine's role. See docs/stores.md."})
+            "machine's role. See docs/tier.md."})
 final class TierAddCommand extends VolumeCommand.Mounted {
     @Parameters(index = "0", paramLabel = "NAME", description = "The tier's name: lowercase letters, digits and dashes.")
     String name;
 
-    @Parameters(index = "1", paramLabel = "s3://BUCKET/PREFIX", description = "Where the copies go. Each volume needs a prefix of its own.")
+    @Parameters(index = "1", paramLabel = "STORE",
+            description = "Where the copies go: s3://BUCKET/PREFIX or /DIRECTORY. Each volume needs a place of its own.")
     String url;
 
     @Parameters(index = "2", arity = "0..1", paramLabel = "DIR", description = "The mount; or see --path.")
     Path dir;
 
-    @Option(names = "--endpoint", paramLabel = "URL", description = "Of an S3 server that is not Amazon's, as http://HOST:PORT.")
-    String endpoint = "";
-
-    @Option(names = "--region", paramLabel = "REGION", description = "Default: us-east-1.")
-    String region = "us-east-1";
+    @Mixin
+    BucketOptions options;
 
     @Option(names = "--storage-class", paramLabel = "CLASS", description = "For example GLACIER_IR. Default: the bucket's.")
     String storageClass = "";
 
-    @Option(names = "--credentials", paramLabel = "FILE", description = "A file like ~/.aws/credentials, on every machine that runs an agent. Default: see above.")
-    Path credentials;
+    @Option(names = "--compress", description = "Compress copies with zstd. The policy can change this later.")
+    boolean compress;
 
     @Override
     public void run() throws IOException {
         parsed(() -> new Tier(name, 1));
         var tier = TierDirectory.of(mount(dir), name);
-        if (tier.exists()) throw new CommandFailure("there is a tier " + name + " already: " + tier.policyFile());
-        var credentialsFile = credentials == null ? "" : environment().absolute(credentials).toString();
-        var bucket = parsed(() -> Bucket.of(url, endpoint, region, storageClass, credentialsFile));
-        try (var store = new S3Store(bucket)) {
-            var found = store.probe();
+        if (tier.exists()) {
+            throw new CommandFailure("there is a tier " + name + " already: " + tier.policyFile());
+        }
+        var wanted = parsed(() -> options.bucket(url, storageClass, environment()).withCompression(compress));
+        var volume = statVolume(mount(dir));
+        if (wanted.needsFormat4() && volume.getFormat() < Formats.V4) {
+            throw new CommandFailure("directories, keys and compression need format 4, and this volume has format " + volume.getFormat()
+                    + ": run 'cairn upgrade DIR' first");
+        }
+        requireOutside(wanted, volume.getFsid());
+        var bucket = Stores.prepare(wanted, found -> {
             print("works      %s", String.join(", ", found.works()));
             found.warnings().forEach(warning -> print("warning    %s", warning));
-            long fsid = statVolume(mount(dir)).getFsid();
-            new BucketUsers(store, Long.toHexString(fsid)).others().forEach((other, last) ->
-                    print("warning    volume %s uses this prefix (last write %s): unless you want to restore it, choose another prefix", other, last));
+        });
+        try (var store = Stores.open(bucket)) {
+            new BucketUsers(store, Long.toHexString(volume.getFsid())).others().forEach((other, last) -> print(
+                    "warning    volume %s uses this prefix (last write %s): unless you want to restore it, choose another prefix",
+                    other, last));
         }
         tier.make(bucket);
+        if (!bucket.key().isEmpty()) {
+            TierKeyCommand.explain(this, KeyFile.read(Path.of(bucket.key())));
+        }
         print("policy     %s", tier.policyFile());
         print("start      %s", advice().command("tier run %s DIR".formatted(name)));
+    }
+
+    /// Copies on the volume itself would be copied in their turn, and lost together with their files.
+    private void requireOutside(Bucket bucket, long fsid) throws IOException {
+        if (!bucket.isDirectory()) {
+            return;
+        }
+        var existing = Stream.iterate(Path.of(bucket.name()), Objects::nonNull, Path::getParent).filter(Files::exists).findFirst();
+        var mount = MountTable.read().containing(existing.orElseThrow().toRealPath()).filter(MountTable.Entry::isCairn);
+        boolean isOwn = mount.isPresent() && statVolume(mount.get().dir()).getFsid() == fsid;
+        // Advice names the mount that was asked last.
+        mount(dir);
+        if (isOwn) {
+            throw new CommandFailure(bucket.url() + " is on this volume, so it cannot hold the volume's copies: choose another disk");
+        }
     }
 }

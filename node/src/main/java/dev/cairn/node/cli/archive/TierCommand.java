@@ -10,12 +10,12 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "tier",
-        description = {"Keeps files in an object store.", "",
+        description = {"Keeps files in an object store or a directory.", "",
             "They are copied there, their blocks are freed when room is needed, and they come back when somebody reads them. A tier is a bucket with a policy, which is a file on the volume. Agents do the work, any number of them on any machines",
             "that mount the volume. See docs/tier.md. Needs root."},
         synopsisSubcommandLabel = "ACTION",
         subcommands = {TierAddCommand.class, TierStatusCommand.class, TierRunCommand.class, TierRemoveCommand.class, TierRestoreCommand.class,
-            TierForgetCommand.class})
+            TierForgetCommand.class, TierKeyCommand.class})
 final class TierCommand extends Cairn.Group {
     abstract static class OfOneTier extends VolumeCommand.Mounted {
         @Parameters(index = "0", paramLabel = "NAME", description = "The tier's name.")

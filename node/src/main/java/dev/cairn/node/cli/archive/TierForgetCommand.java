@@ -1,7 +1,7 @@
 package dev.cairn.node.cli.archive;
 
 import dev.cairn.tier.reclaim.BucketSweep;
-import dev.cairn.tier.store.S3Store;
+import dev.cairn.tier.store.Stores;
 import java.io.IOException;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -22,7 +22,7 @@ final class TierForgetCommand extends TierCommand.OfOneTier {
     @Override
     public void run() throws IOException {
         var tier = tier();
-        try (var store = new S3Store(tier.policy().bucket())) {
+        try (var store = Stores.open(tier.policy().bucket())) {
             new BucketSweep(tier.open(store)).forget(volume, force);
             var others = tier.sharedWith();
             print("forgotten  volume %s; %s", volume, others.isEmpty() ? "agents now delete what this volume does not need in " + store

@@ -6,8 +6,8 @@ import dev.cairn.tier.BucketUsers;
 import dev.cairn.tier.restore.TreeWriter;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
-import dev.cairn.tier.store.S3Store;
 import dev.cairn.tier.store.StoreException;
+import dev.cairn.tier.store.Stores;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
@@ -36,7 +36,7 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
     public void run() throws IOException {
         var tier = tier();
         var own = Long.toHexString(statVolume(mount(dir)).getFsid());
-        try (var store = new S3Store(tier.policy().bucket())) {
+        try (var store = Stores.open(tier.policy().bucket())) {
             var users = new BucketUsers(store, own);
             var volumes = Catalogue.volumes(store);
             var living = users.others().keySet();

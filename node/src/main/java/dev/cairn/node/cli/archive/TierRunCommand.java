@@ -1,9 +1,10 @@
 package dev.cairn.node.cli.archive;
 
+import dev.cairn.block.Formats;
 import dev.cairn.node.LogSetup;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.tier.agent.Agent;
-import dev.cairn.tier.store.S3Store;
+import dev.cairn.tier.store.Stores;
 import java.io.IOException;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -22,7 +23,12 @@ final class TierRunCommand extends TierCommand.OfOneTier {
         var policy = tier.policy();
         policy.warnings().forEach(warning -> environment().err().println("cairn tier run: " + tier.policyFile() + ": " + warning));
         if (!once) advise("agent      of tier %s, %s; 'cairn tier status DIR' shows its progress, Ctrl-C stops it", name, policy.bucket().url());
+        boolean mayCompress = statVolume(mount(dir)).getFormat() >= Formats.V4;
+        if (policy.bucket().compressed() && !mayCompress) {
+            advise("warning    nothing is compressed before format 4: run 'cairn upgrade DIR', and start this agent again");
+        }
+        Stores.Policy latest = () -> mayCompress ? tier.policy().bucket() : tier.policy().bucket().withCompression(false);
         environment().out().flush();
-        new Agent(tier, new S3Store(tier.policy().bucket()), Agent.Settings.DEFAULT).run(once);
+        new Agent(tier, Stores.open(latest.bucket(), latest), Agent.Settings.DEFAULT).run(once);
     }
 }

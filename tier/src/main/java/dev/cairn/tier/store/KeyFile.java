@@ -1,0 +1,107 @@
+package dev.cairn.tier.store;
+
+import static java.nio.charset.StandardCharsets.UTF_8;
+
+import com.google.crypto.tink.Aead;
+import com.google.crypto.tink.InsecureSecretKeyAccess;
+import com.google.crypto.tink.KeysetHandle;
+import com.google.crypto.tink.RegistryConfiguration;
+import com.google.crypto.tink.TinkJsonProtoKeysetFormat;
+import com.google.crypto.tink.aead.AeadConfig;
+import com.google.crypto.tink.aead.PredefinedAeadParameters;
+import com.google.crypto.tink.streamingaead.StreamingAeadConfig;
+import dev.cairn.linux.MountTable;
+import dev.cairn.linux.TrustedPath;
+import dev.cairn.text.Reason;
+import dev.cairn.tier.store.StoreException.Kind;
+import java.io.IOException;
+import java.nio.file.FileAlreadyExistsException;
+import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermission;
+import java.security.GeneralSecurityException;
+
+/// The operator's key: a Tink keyset in JSON with one AES-256-GCM key. It encrypts only the bucket's [Keyring].
+public final class KeyFile {
+    private static final int BYTES_MAX = 64 << 10;
+
+    static {
+        try {
+            AeadConfig.register();
+            StreamingAeadConfig.register();
+        } catch (GeneralSecurityException e) {
+            throw new AssertionError("every JDK has AES-GCM", e);
+        }
+    }
+
+    private final Path path;
+    private final String id;
+    private final Aead aead;
+
+    private KeyFile(Path path, KeysetHandle keyset) throws GeneralSecurityException {
+        this.path = path;
+        id = "%08x".formatted(keyset.getPrimary().getId());
+        aead = keyset.getPrimitive(RegistryConfiguration.get(), Aead.class);
+    }
+
+    /// Makes a new key in a file that must not exist yet.
+    public static KeyFile create(Path path) throws IOException {
+        try {
+            TrustedPath.require(path);
+            requireOutsideVolumes(path, path.getParent().toRealPath());
+            var keyset = KeysetHandle.generateNew(PredefinedAeadParameters.AES256_GCM);
+            var text = TinkJsonProtoKeysetFormat.serializeKeyset(keyset, InsecureSecretKeyAccess.get());
+            DurableFiles.create(path, (text + "\n").getBytes(UTF_8));
+            return new KeyFile(path, keyset);
+        } catch (FileAlreadyExistsException e) {
+            throw new IOException(path + " exists, and a bucket may need the key in it: choose another name", e);
+        } catch (GeneralSecurityException e) {
+            throw new IOException("cannot make a key: " + e.getMessage(), e);
+        }
+    }
+
+    public static KeyFile read(Path path) throws StoreException {
+        String text;
+        try {
+            TrustedPath.require(path);
+            requireOutsideVolumes(path, path.toRealPath());
+            if (Files.getPosixFilePermissions(path).contains(PosixFilePermission.OTHERS_READ)) {
+                throw new IOException("every user can read " + path + ": chmod 600 it");
+            }
+            try (var in = Files.newInputStream(path)) {
+                text = new String(in.readNBytes(BYTES_MAX), UTF_8);
+            }
+        } catch (NoSuchFileException e) {
+            throw new StoreException(Kind.DENIED, "the key file " + path + " is missing on this machine: copy the tier's key there", e);
+        } catch (IOException e) {
+            throw new StoreException(Kind.DENIED, "the key file " + path + " cannot be used: " + Reason.of(e), e);
+        }
+        try {
+            return new KeyFile(path, TinkJsonProtoKeysetFormat.parseKeyset(text, InsecureSecretKeyAccess.get()));
+        } catch (GeneralSecurityException | RuntimeException _) {
+            // The parser's message could quote the key.
+            throw new StoreException(Kind.DENIED, path + " is no key file, or is damaged: 'cairn tier key new FILE' makes one", null);
+        }
+    }
+
+    /// A key on the volume would be lost with it, and could be released into the bucket that it opens.
+    private static void requireOutsideVolumes(Path path, Path real) throws IOException {
+        if (MountTable.read().containing(real).filter(MountTable.Entry::isCairn).isPresent()) {
+            throw new IOException(path + " is on a Cairn volume, and would be lost with it: keep the key elsewhere, such as in /etc/cairn");
+        }
+    }
+
+    public Path path() {
+        return path;
+    }
+
+    /// Eight hexadecimal digits that tell keys apart. They are no secret.
+    public String id() {
+        return id;
+    }
+
+    Aead aead() {
+        return aead;
+    }
+}
