@@ -9,6 +9,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 
 import dev.cairn.block.WritesLostException;
+import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.FileData;
 import dev.cairn.fuse.admin.AdminIoctl;
@@ -186,7 +187,7 @@ class LossTest extends OnTwoMounts {
             // The other mount keeps the inode group's lock while this read has it pinned, so the write waits.
             var read = new DataPlan();
             long ino = (Long) Files.getAttribute(counter, "unix:ino");
-            mounts.b.client.run("read", Operation.Hold.READ, null, tx -> {
+            new VolumeClient(mounts.b.client).run("read", Operation.Hold.READ, null, tx -> {
                 FileData.planRead(tx, ino, 0, 1, read);
                 return null;
             });
