@@ -89,6 +89,16 @@
                     <exclude>module-info.class</exclude>
                   </excludes>
                 </filter>
+                <!-- zstd brings machine code for eighteen platforms, and Cairn runs on two. -->
+                <filter>
+                  <artifact>com.github.luben:zstd-jni</artifact>
+                  <includes>
+                    <include>com/**</include>
+                    <include>META-INF/versions/*/com/**</include>
+                    <include>linux/amd64/**</include>
+                    <include>linux/aarch64/**</include>
+                  </includes>
+                </filter>
               </filters>
               <transformers>
                 <transformer implementation="org.apache.maven.plugins.shade.resource.AppendingTransformer">

@@ -18,7 +18,7 @@ import java.util.regex.Pattern;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-/// The commands of docs/first-hour.md, word by word: only its two directories and the S3 server are others.
+/// The commands of docs/first-hour.md, word by word: only its paths are others.
 @Tag("slow")
 class FirstHourTest {
     private static final Duration LIMIT = Duration.ofMinutes(2);
@@ -28,18 +28,12 @@ class FirstHourTest {
     @Test
     void every_command_does_what_the_page_says() throws Exception {
         assumeTrue(ThisUser.isRoot(), "the page is for root");
-        try (var scratch = new Scratch(); var bucket = new S3Server(scratch.dir.resolve("bucket"))) {
+        try (var scratch = new Scratch()) {
             String page = Files.readString(TestVolume.repositoryRoot().resolve("docs/first-hour.md"))
                     .replace("/var/tmp/first-hour", scratch.dir + "/state").replace("/mnt/first-hour", scratch.dir + "/mount");
-            Map<String, String> environment = Map.of("ENDPOINT", bucket.endpoint(), "BUCKET", S3Server.BUCKET,
-                    "AWS_ACCESS_KEY_ID", S3Server.ACCESS_KEY, "AWS_SECRET_ACCESS_KEY", S3Server.SECRET_KEY);
             var printed = new StringBuilder();
             for (String block : BLOCK.matcher(page).results().map(found -> found.group()).toList()) {
-                if (block.contains("export ")) {
-                    assertThat(block).contains(environment.keySet());
-                    continue;
-                }
-                String output = run(block, environment);
+                String output = run(block);
                 printed.append(output);
                 if (block.contains("cairn status")) {
                     showsReserve(output);
@@ -48,18 +42,17 @@ class FirstHourTest {
                 }
             }
             System.out.println(printed);
-            assertThat(printed).contains("docs/first-hour.md", "data-low", "monday", "no damage found")
+            assertThat(printed).contains("docs/first-hour.md", "data-low", "monday", "no damage found", "worthless", "extracted")
                     .containsPattern("online_blocks +0\\b").containsPattern("offline_blocks +[1-9]");
             assertThat(scratch.dir.resolve("state")).doesNotExist();
-            assertThat(bucket.file("first-hour/packs")).isNotEmptyDirectory();
         }
     }
 
     /// A command with the comment "fails: TEXT" has to fail, and to print that text.
-    private static String run(String block, Map<String, String> environment) {
+    private static String run(String block) {
         String script = FAILS.matcher(block).replaceAll(line -> Matcher.quoteReplacement(
                 "if said=$(%s 2>&1); then exit 9; fi; echo \"$said\"; grep -q '%s' <<<\"$said\"".formatted(line.group(1), line.group(2))));
-        var ran = TestVolume.run(LIMIT, environment, "bash", "-euc", "cd \"$0\"\n" + script, TestVolume.repositoryRoot().toString());
+        var ran = TestVolume.run(LIMIT, Map.of(), "bash", "-euc", "cd \"$0\"\n" + script, TestVolume.repositoryRoot().toString());
         assertThat(ran.code()).as("%s printed: %s %s", block, ran.out(), ran.err()).isZero();
         return ran.out() + ran.err();
     }

@@ -138,7 +138,8 @@ final class CompressedStore implements ObjectStore {
                 }
                 long start = (long) frame * table.frameBytes();
                 long from = Math.max(start, offset);
-                MemorySegment.copy(plain, (int) (from - start), into, JAVA_BYTE, from - offset, (int) (Math.min(start + count, end) - from));
+                long to = Math.min(start + count, end);
+                MemorySegment.copy(plain, (int) (from - start), into, JAVA_BYTE, from - offset, (int) (to - from));
             }
         } catch (ZstdException e) {
             throw damaged(key + FRAMES, "cannot be decompressed (" + e.getMessage() + ")", e);

@@ -125,7 +125,7 @@ final class DirectoryStore implements StreamingStore {
                 throw failure(Kind.NO_BUCKET, "", "is not mounted, or holds no tier: it has no file " + MARKER + "; mount it", null);
             }
             if (!id.isEmpty() && !found.get().equals(id)) {
-                throw failure(Kind.NO_BUCKET, "", "holds another store, %s: mount the disk or share with %s".formatted(found.get(), id), null);
+                throw failure(Kind.NO_BUCKET, "", "holds another store: mount the disk or share that has the id " + id, null);
             }
             return dir;
         } catch (StoreException | RuntimeException e) {

@@ -183,7 +183,7 @@ final class EncryptedStore implements StreamingStore {
         var head = heads.get(key);
         long storedBytes = head == null ? inner.size(key) : head.storedBytes;
         if (storedBytes < 0) {
-            throw new StoreException(Kind.GONE, this + "/" + key + " is not there: somebody has deleted it; bring it back if you can", null);
+            throw new StoreException(Kind.GONE, this + "/" + key + " is not there: somebody has deleted it; try to bring it back", null);
         }
         if (offset + bytes > Ciphertext.plainBytes(storedBytes)) {
             throw damaged(key, "is shorter than what was stored: somebody has changed it", null);

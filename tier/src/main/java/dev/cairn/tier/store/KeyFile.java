@@ -3,13 +3,12 @@ package dev.cairn.tier.store;
 import static java.nio.charset.StandardCharsets.UTF_8;
 
 import com.google.crypto.tink.Aead;
+import com.google.crypto.tink.Configuration;
 import com.google.crypto.tink.InsecureSecretKeyAccess;
 import com.google.crypto.tink.KeysetHandle;
-import com.google.crypto.tink.RegistryConfiguration;
 import com.google.crypto.tink.TinkJsonProtoKeysetFormat;
-import com.google.crypto.tink.aead.AeadConfig;
+import com.google.crypto.tink.aead.AeadConfig2026;
 import com.google.crypto.tink.aead.PredefinedAeadParameters;
-import com.google.crypto.tink.streamingaead.StreamingAeadConfig;
 import dev.cairn.linux.MountTable;
 import dev.cairn.linux.TrustedPath;
 import dev.cairn.text.Reason;
@@ -25,15 +24,7 @@ import java.security.GeneralSecurityException;
 /// The operator's key: a Tink keyset in JSON with one AES-256-GCM key. It encrypts only the bucket's [Keyring].
 public final class KeyFile {
     private static final int BYTES_MAX = 64 << 10;
-
-    static {
-        try {
-            AeadConfig.register();
-            StreamingAeadConfig.register();
-        } catch (GeneralSecurityException e) {
-            throw new AssertionError("every JDK has AES-GCM", e);
-        }
-    }
+    private static final Configuration TINK = AeadConfig2026.get();
 
     private final Path path;
     private final String id;
@@ -42,7 +33,7 @@ public final class KeyFile {
     private KeyFile(Path path, KeysetHandle keyset) throws GeneralSecurityException {
         this.path = path;
         id = "%08x".formatted(keyset.getPrimary().getId());
-        aead = keyset.getPrimitive(RegistryConfiguration.get(), Aead.class);
+        aead = keyset.getPrimitive(TINK, Aead.class);
     }
 
     /// Makes a new key in a file that must not exist yet.
@@ -50,8 +41,8 @@ public final class KeyFile {
         try {
             TrustedPath.require(path);
             requireOutsideVolumes(path, path.getParent().toRealPath());
-            var keyset = KeysetHandle.generateNew(PredefinedAeadParameters.AES256_GCM);
-            var text = TinkJsonProtoKeysetFormat.serializeKeyset(keyset, InsecureSecretKeyAccess.get());
+            var keyset = KeysetHandle.generateNew(PredefinedAeadParameters.AES256_GCM, TINK);
+            var text = TinkJsonProtoKeysetFormat.serializeKeyset(keyset, TINK, InsecureSecretKeyAccess.get());
             DurableFiles.create(path, (text + "\n").getBytes(UTF_8));
             return new KeyFile(path, keyset);
         } catch (FileAlreadyExistsException e) {
@@ -78,7 +69,7 @@ public final class KeyFile {
             throw new StoreException(Kind.DENIED, "the key file " + path + " cannot be used: " + Reason.of(e), e);
         }
         try {
-            return new KeyFile(path, TinkJsonProtoKeysetFormat.parseKeyset(text, InsecureSecretKeyAccess.get()));
+            return new KeyFile(path, TinkJsonProtoKeysetFormat.parseKeyset(text, TINK, InsecureSecretKeyAccess.get()));
         } catch (GeneralSecurityException | RuntimeException _) {
             // The parser's message could quote the key.
             throw new StoreException(Kind.DENIED, path + " is no key file, or is damaged: 'cairn tier key new FILE' makes one", null);

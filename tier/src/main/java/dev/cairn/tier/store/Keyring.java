@@ -2,11 +2,12 @@ package dev.cairn.tier.store;
 
 import static java.nio.charset.StandardCharsets.US_ASCII;
 
+import com.google.crypto.tink.Configuration;
 import com.google.crypto.tink.KeysetHandle;
-import com.google.crypto.tink.RegistryConfiguration;
 import com.google.crypto.tink.StreamingAead;
 import com.google.crypto.tink.TinkProtoKeysetFormat;
 import com.google.crypto.tink.streamingaead.AesGcmHkdfStreamingParameters;
+import com.google.crypto.tink.streamingaead.StreamingAeadConfig2026;
 import java.security.GeneralSecurityException;
 import java.security.SecureRandom;
 import java.util.Comparator;
@@ -27,6 +28,7 @@ record Keyring(Name name, KeysetHandle keyset, StreamingAead cipher, byte[] encr
     static final int SEGMENT_BYTES = 64 << 10;
     private static final int KEY_BYTES = 32;
     private static final SecureRandom RANDOM = new SecureRandom();
+    private static final Configuration TINK = StreamingAeadConfig2026.get();
 
     /// @param keyId  of the key file that opens it
     /// @param random keeps two commands that run at once from replacing each other's keyring
@@ -61,13 +63,15 @@ record Keyring(Name name, KeysetHandle keyset, StreamingAead cipher, byte[] encr
     private static Keyring make(int generation, KeysetHandle.Builder older, KeyFile key) throws GeneralSecurityException {
         var parameters = AesGcmHkdfStreamingParameters.builder().setKeySizeBytes(KEY_BYTES).setDerivedAesGcmKeySizeBytes(KEY_BYTES)
                 .setHkdfHashType(AesGcmHkdfStreamingParameters.HashType.SHA256).setCiphertextSegmentSizeBytes(SEGMENT_BYTES).build();
-        var keyset = older.addEntry(KeysetHandle.generateEntryFromParameters(parameters).withRandomId().makePrimary()).build();
+        var keyset = older.addEntry(KeysetHandle.generateEntryFromParameters(parameters).withRandomId().makePrimary())
+                .setConfiguration(TINK).build();
         var name = new Name(generation, key.id(), "%016x".formatted(RANDOM.nextLong()));
-        return open(name, TinkProtoKeysetFormat.serializeEncryptedKeyset(keyset, key.aead(), name.toString().getBytes(US_ASCII)), key);
+        byte[] associated = name.toString().getBytes(US_ASCII);
+        return open(name, TinkProtoKeysetFormat.serializeEncryptedKeyset(keyset, key.aead(), associated, TINK), key);
     }
 
     static Keyring open(Name name, byte[] encrypted, KeyFile key) throws GeneralSecurityException {
-        var keyset = TinkProtoKeysetFormat.parseEncryptedKeyset(encrypted, key.aead(), name.toString().getBytes(US_ASCII));
-        return new Keyring(name, keyset, keyset.getPrimitive(RegistryConfiguration.get(), StreamingAead.class), encrypted);
+        var keyset = TinkProtoKeysetFormat.parseEncryptedKeyset(encrypted, key.aead(), name.toString().getBytes(US_ASCII), TINK);
+        return new Keyring(name, keyset, keyset.getPrimitive(TINK, StreamingAead.class), encrypted);
     }
 }

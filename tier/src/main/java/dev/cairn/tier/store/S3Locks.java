@@ -73,7 +73,8 @@ final class S3Locks {
         try {
             var found = failures.call(key, () -> client.getObjectRetention(get -> get.bucket(bucket.name()).key(bucket.prefix() + key)))
                     .retention();
-            return Optional.ofNullable(found).filter(lock -> lock.retainUntilDate() != null && lock.retainUntilDate().isAfter(Instant.now()))
+            return Optional.ofNullable(found)
+                    .filter(lock -> lock.retainUntilDate() != null && lock.retainUntilDate().isAfter(Instant.now()))
                     .map(lock -> new Retention(lock.retainUntilDate(), lock.mode() == ObjectLockRetentionMode.COMPLIANCE));
         } catch (StoreException e) {
             if (NO_LOCK_CODES.contains(S3Failures.code(e))) {
@@ -103,7 +104,7 @@ final class S3Locks {
                             .mode(wanted.compliance() ? ObjectLockRetentionMode.COMPLIANCE : ObjectLockRetentionMode.GOVERNANCE))));
         } catch (StoreException e) {
             boolean changesMode = had != null && had.compliance() != wanted.compliance();
-            throw explained(e, "s3:PutObjectRetention" + (changesMode ? ", and set the bucket's default retention to compliance mode" : ""));
+            throw explained(e, "s3:PutObjectRetention" + (changesMode ? ", and make compliance the bucket's default mode" : ""));
         }
     }
 

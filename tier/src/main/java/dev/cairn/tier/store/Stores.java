@@ -98,7 +98,7 @@ public final class Stores {
         var key = KeyFile.read(file);
         var dir = Path.of(bucket.name());
         if (bucket.isDirectory() && Files.exists(dir) && file.toRealPath().startsWith(dir.toRealPath())) {
-            throw new IOException("the key file " + file + " is inside the store that it protects: keep it elsewhere, such as in /etc/cairn");
+            throw new IOException(file + " is inside the store that it protects: keep it elsewhere, such as in /etc/cairn");
         }
         return key;
     }

@@ -82,7 +82,8 @@ class LayersTest {
         assertThat(stored.length).isLessThan(bytes.length / 10);
         Arrays.fill(stored, Ciphertext.HEADER_BYTES, stored.length / 2, (byte) 0);
         Files.write(root.resolve(KEY + ".zst"), stored);
-        assertThat(read(Stores.open(bucket), KEY, bytes.length - 9, 9)).isEqualTo(Arrays.copyOfRange(bytes, bytes.length - 9, bytes.length));
+        assertThat(read(Stores.open(bucket), KEY, bytes.length - 9, 9))
+                .isEqualTo(Arrays.copyOfRange(bytes, bytes.length - 9, bytes.length));
     }
 
     @Test

@@ -1,0 +1,138 @@
+package dev.cairn.node.cli.archive;
+
+import dev.cairn.linux.FileNames;
+import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.text.Bytes;
+import dev.cairn.tier.BucketUsers;
+import dev.cairn.tier.restore.Extraction;
+import dev.cairn.tier.restore.Extraction.Finding;
+import dev.cairn.tier.restore.Selection;
+import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.CatalogueTree;
+import dev.cairn.tier.store.ObjectStore;
+import dev.cairn.tier.store.Stores;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.Locale;
+import java.util.stream.Collectors;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "extract",
+        description = {"Gets files out of a tier's bucket or directory, without a volume.", "",
+            "It only reads the store, checks every file against its sums, and names each file that it cannot get. If it is interrupted, "
+                + "or files have to thaw, run it again: it resumes. Owners come back only for root."})
+final class TierExtractCommand extends Cairn.Subcommand implements Extraction.Listener {
+    @Parameters(index = "0", paramLabel = "STORE", description = "s3://BUCKET/PREFIX or /DIRECTORY.")
+    String url;
+
+    @Parameters(index = "1..*", paramLabel = "PATH", description = "Files and directories, from the volume's root. Default: all.")
+    List<Path> paths = List.of();
+
+    @Option(names = "--to", paramLabel = "TARGET", description = "A new or empty directory for the files. It gets mode 700.")
+    Path target;
+
+    @Option(names = "--list", description = "Print the size and path of each file instead.")
+    boolean list;
+
+    @Mixin
+    BucketOptions options;
+
+    @Option(names = "--volume", paramLabel = "FSID", description = "The volume, if the store holds several.")
+    String volume;
+
+    @Option(names = "--scratch", paramLabel = "DIR",
+            description = "A directory for the catalogue while this runs; it needs a few hundred bytes per file. Default: /var/tmp.")
+    Path scratch = Path.of("/var/tmp");
+
+    private long thawing;
+    private long progressNanos = System.nanoTime();
+
+    @Override
+    public void run() throws IOException {
+        if (list == (target != null)) {
+            throw usage("say either --to TARGET or --list");
+        }
+        try (var store = Stores.open(parsed(() -> options.bucket(url, "", environment())))) {
+            var catalogue = new Catalogue(store, chooseVolume(store));
+            if (!list) {
+                Extraction.prepare(environment().absolute(target));
+            }
+            try (var tree = CatalogueTree.read(catalogue, environment().absolute(scratch),
+                    (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)),
+                    why -> fail(why.getMessage() + "; files may be missing or outdated"))) {
+                progress().now("");
+                if (list) {
+                    list(tree);
+                } else {
+                    extract(store, tree);
+                }
+            }
+        }
+    }
+
+    private String chooseVolume(ObjectStore store) throws IOException {
+        var volumes = Catalogue.volumes(store);
+        if (volume != null && volumes.containsKey(volume)) {
+            return volume;
+        }
+        var living = new BucketUsers(store, "").others().keySet();
+        if (volume == null && living.stream().anyMatch(volumes::containsKey)) {
+            volumes.keySet().retainAll(living);
+        }
+        if (volumes.isEmpty()) {
+            throw new CommandFailure(store + " has no catalogue, so there is nothing to extract: check the prefix or the directory");
+        }
+        if (volume == null && volumes.size() == 1) {
+            return volumes.firstKey();
+        }
+        throw new CommandFailure("choose a volume with --volume: " + volumes.entrySet().stream()
+                .map(one -> one.getKey() + " (last change " + one.getValue() + ")").collect(Collectors.joining(", ")));
+    }
+
+    private void list(CatalogueTree tree) throws IOException {
+        var unknown = new Selection(tree, paths).walk((path, inode) -> {
+            boolean hasNoCopy = inode.getSize() > 0 && inode.getCopy().isEmpty() && inode.getOlderCopy().isEmpty();
+            print("%15d  %-7s  %s%s", inode.getSize(), hasNoCopy ? "no copy" : inode.getOlderCopy().isEmpty() ? "" : "older",
+                    FileNames.text(path), Selection.isDirectory(inode) ? "/" : "");
+            return true;
+        });
+        unknown.forEach(path -> fail(FileNames.text(path) + ": the catalogue has no such file"));
+    }
+
+    private void extract(ObjectStore store, CatalogueTree tree) throws IOException {
+        var done = new Extraction(store, tree, environment().absolute(target), this).run(paths);
+        progress().now("");
+        print("extracted  %d files with %s to %s%s", done.extracted(), Bytes.human(done.bytes()), target,
+                done.alreadyThere() == 0 ? "" : "; " + done.alreadyThere() + " were there");
+        if (thawing > 0) {
+            fail(thawing + " files are thawing from a cold storage class: run this again in some hours, and within three days");
+        }
+    }
+
+    private void fail(String why) {
+        progress().warn(why);
+        failIf(true);
+    }
+
+    @Override
+    public synchronized void found(Finding finding, Path path, String why) {
+        switch (finding) {
+            case FAILED -> fail(FileNames.text(path) + ": " + why);
+            case THAWING -> thawing++;
+            case OLDER, WARNING -> print("%-10s %s: %s", finding.name().toLowerCase(Locale.ROOT), FileNames.text(path), why);
+        }
+    }
+
+    @Override
+    public synchronized void progress(Extraction.Summary summary) {
+        if (System.nanoTime() - progressNanos > 1_000_000_000L) {
+            progressNanos = System.nanoTime();
+            progress().now("%d files, %s".formatted(summary.extracted() + summary.alreadyThere(), Bytes.human(summary.bytes())));
+        }
+    }
+}

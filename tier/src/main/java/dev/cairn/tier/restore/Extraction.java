@@ -1,0 +1,335 @@
+package dev.cairn.tier.restore;
+
+import static java.nio.file.LinkOption.NOFOLLOW_LINKS;
+import static java.nio.file.StandardOpenOption.CREATE_NEW;
+import static java.nio.file.StandardOpenOption.WRITE;
+
+import dev.cairn.filesystem.Inode;
+import dev.cairn.linux.FileNames;
+import dev.cairn.linux.Libc;
+import dev.cairn.linux.TreeCalls;
+import dev.cairn.linux.TrustedPath;
+import dev.cairn.proto.CatalogueInode;
+import dev.cairn.text.Reason;
+import dev.cairn.tier.PartSums;
+import dev.cairn.tier.StoredCopy;
+import dev.cairn.tier.TierCopy;
+import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.CatalogueTree;
+import dev.cairn.tier.store.ObjectStore;
+import dev.cairn.tier.store.StoreException;
+import java.io.IOException;
+import java.lang.foreign.Arena;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.attribute.BasicFileAttributes;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.Executors;
+import java.util.concurrent.Semaphore;
+import java.util.concurrent.atomic.AtomicLong;
+
+/// Writes files from a bucket into an ordinary directory, without a volume. It only reads the bucket.
+///
+/// A file gets its name when it is whole and matches its sums, so a second run goes on where the first one ended. The target directory is
+/// private, because root must not write through names that the owners of the extracted directories could replace.
+public final class Extraction {
+    private static final int FILES_AT_ONCE = 8;
+    private static final int PRIVATE_DIRECTORY = 0700;
+    private static final int SET_ID_BITS = 06000;
+
+    public enum Finding {
+        /// The file was not extracted.
+        FAILED,
+        /// The file is in a cold storage class, and its thaw has been asked for.
+        THAWING,
+        /// The file changed after its last copy, and has the contents of that copy.
+        OLDER,
+        /// The file lacks an attribute.
+        WARNING
+    }
+
+    /// Several threads call it.
+    public interface Listener {
+        void found(Finding finding, Path path, String why);
+
+        void progress(Summary summary);
+    }
+
+    public record Summary(long extracted, long bytes, long alreadyThere) {}
+
+    private interface Step {
+        void run() throws IOException;
+    }
+
+    private final ObjectStore store;
+    private final CatalogueTree tree;
+    private final Path target;
+    private final Listener listener;
+    private final boolean isRoot = Libc.effectiveUid() == 0;
+    private final AtomicLong extracted = new AtomicLong();
+    private final AtomicLong bytes = new AtomicLong();
+    private final AtomicLong alreadyThere = new AtomicLong();
+    /// The first path of each inode with several names.
+    private final Map<Long, byte[]> firstPaths;
+    /// Further names and directories are finished after all files. These maps have them by number.
+    private final Map<Long, byte[]> laterPaths;
+    private final Map<Long, Long> laterInodes;
+    private volatile Exception fatal;
+
+    /// @param target has passed [#prepare]
+    public Extraction(ObjectStore store, CatalogueTree tree, Path target, Listener listener) {
+        this.store = store;
+        this.tree = tree;
+        this.target = target;
+        this.listener = listener;
+        firstPaths = tree.scratchMap("first-paths");
+        laterPaths = tree.scratchMap("later-paths");
+        laterInodes = tree.scratchMap("later-inodes");
+    }
+
+    /// Makes the target directory. One that exists must be empty, or private as an earlier run has left it.
+    public static void prepare(Path target) throws IOException {
+        var privateMode = PosixFilePermissions.fromString("rwx------");
+        TrustedPath.require(target);
+        if (Files.notExists(target)) {
+            Files.createDirectories(target.getParent());
+            Files.createDirectory(target, PosixFilePermissions.asFileAttribute(privateMode));
+        } else if (!Files.getPosixFilePermissions(target).equals(privateMode)) {
+            try (var entries = Files.list(target)) {
+                if (entries.findAny().isPresent()) {
+                    throw new IOException(target + " is not empty: name a new directory, or the one of an interrupted run");
+                }
+            }
+            Files.setPosixFilePermissions(target, privateMode);
+        }
+    }
+
+    /// @param paths from the volume's root; none means everything
+    public Summary run(List<Path> paths) throws IOException {
+        var turns = new Semaphore(2 * FILES_AT_ONCE);
+        try (var threads = Executors.newFixedThreadPool(FILES_AT_ONCE, Thread.ofPlatform().daemon().name("extract-", 0).factory())) {
+            var unknown = new Selection(tree, paths).walk((path, inode) -> {
+                throwIfFatal();
+                listener.progress(summary());
+                if (Selection.isDirectory(inode)) {
+                    return attempt(path, () -> enter(path, inode));
+                }
+                if (inode.getNamesCount() > 1 && firstPaths.putIfAbsent(inode.getIno(), FileNames.bytes(path)) != null) {
+                    putOff(path, inode);
+                    return false;
+                }
+                turns.acquireUninterruptibly();
+                threads.execute(() -> {
+                    try {
+                        attempt(path, () -> extract(path, inode));
+                    } finally {
+                        turns.release();
+                    }
+                });
+                return false;
+            });
+            unknown.forEach(path -> listener.found(Finding.FAILED, path, "the catalogue has no such file"));
+        }
+        throwIfFatal();
+        finish();
+        throwIfFatal();
+        return summary();
+    }
+
+    private Summary summary() {
+        return new Summary(extracted.get(), bytes.get(), alreadyThere.get());
+    }
+
+    private void throwIfFatal() throws IOException {
+        switch (fatal) {
+            case null -> { }
+            case IOException failure -> throw failure;
+            default -> throw new IllegalStateException(fatal);
+        }
+    }
+
+    /// Trouble with one file is reported, and trouble with the whole store ends the run.
+    private boolean attempt(Path path, Step step) {
+        try {
+            step.run();
+            return true;
+        } catch (StoreException e) {
+            if (e.mayWorkLater()) {
+                fatal = e;
+            } else {
+                listener.found(e.kind() == StoreException.Kind.COLD ? Finding.THAWING : Finding.FAILED, path, e.getMessage());
+            }
+        } catch (IOException e) {
+            listener.found(Finding.FAILED, path, Reason.of(e));
+        } catch (IllegalArgumentException e) {
+            listener.found(Finding.FAILED, path, e.getMessage());
+        } catch (RuntimeException e) {
+            fatal = e;
+        }
+        return false;
+    }
+
+    private Path inTarget(Path path) {
+        return target.resolve(path.subpath(0, path.getNameCount()));
+    }
+
+    private void putOff(Path path, CatalogueInode inode) {
+        long number = laterPaths.size();
+        laterPaths.put(number, FileNames.bytes(path));
+        laterInodes.put(number, inode.getIno());
+    }
+
+    private void enter(Path path, CatalogueInode inode) throws IOException {
+        var dir = inTarget(path);
+        if (Files.isDirectory(dir, NOFOLLOW_LINKS)) {
+            check(TreeCalls.mode(FileNames.bytes(dir), PRIVATE_DIRECTORY), "enter it");
+        } else {
+            check(TreeCalls.make(FileNames.bytes(dir), Inode.S_IFDIR | PRIVATE_DIRECTORY, 0), "make it");
+        }
+        putOff(path, inode);
+    }
+
+    /// Links come first, because they move the times of their directories. A directory follows those below it, which its mode may close.
+    private void finish() {
+        for (boolean directories : new boolean[] {false, true}) {
+            for (long number = laterPaths.size() - 1L; number >= 0; number--) {
+                var path = FileNames.path(laterPaths.get(number));
+                var inode = tree.inode(laterInodes.get(number));
+                if (Selection.isDirectory(inode) == directories) {
+                    attempt(path, directories ? () -> setAttributes(path, inTarget(path), inode) : () -> link(path, inode));
+                }
+            }
+        }
+    }
+
+    private void link(Path path, CatalogueInode inode) throws IOException {
+        var first = FileNames.path(firstPaths.get(inode.getIno()));
+        if (!isThere(first, inode)) {
+            throw new IOException("it is a link to " + first + ", which was not extracted");
+        }
+        if (isThere(path, inode)) {
+            alreadyThere.incrementAndGet();
+        } else {
+            Files.createLink(inTarget(path), inTarget(first));
+            extracted.incrementAndGet();
+        }
+    }
+
+    /// Whether an earlier run has written this file. Any other file of that name is an error, and stays as it is.
+    private boolean isThere(Path path, CatalogueInode inode) throws IOException {
+        if (!Files.exists(inTarget(path), NOFOLLOW_LINKS)) {
+            return false;
+        }
+        var found = Files.readAttributes(inTarget(path), BasicFileAttributes.class, NOFOLLOW_LINKS);
+        var copy = copy(inode);
+        if (found.isDirectory() || (found.isRegularFile() && found.size() != (copy == null ? 0 : copy.size()))
+                || found.lastModifiedTime().toInstant().getEpochSecond() != inode.getMtimeSec()) {
+            throw new IOException("another file is at " + inTarget(path) + ": move it away");
+        }
+        return true;
+    }
+
+    /// Null for an inode without a copy.
+    private static TierCopy copy(CatalogueInode inode) {
+        var text = inode.getCopy().isEmpty() ? inode.getOlderCopy() : inode.getCopy();
+        return text.isEmpty() ? null : TierCopy.parse(text);
+    }
+
+    private void extract(Path path, CatalogueInode inode) throws IOException {
+        if (isThere(path, inode)) {
+            alreadyThere.incrementAndGet();
+            return;
+        }
+        var partial = inTarget(path).resolveSibling(".cairn-partial-" + inode.getIno());
+        Files.deleteIfExists(partial);
+        try {
+            int type = inode.getMode() & Inode.S_IFMT;
+            if (type == Inode.S_IFREG) {
+                writeContents(partial, inode);
+            } else if (type == Inode.S_IFLNK) {
+                check(TreeCalls.symlink(Catalogue.bytes(inode.getTarget()), FileNames.bytes(partial)), "make it");
+            } else {
+                check(TreeCalls.make(FileNames.bytes(partial), type | 0600, inode.getDevice()), "make it");
+            }
+            setAttributes(path, partial, inode);
+            Files.move(partial, inTarget(path));
+        } finally {
+            Files.deleteIfExists(partial);
+        }
+        extracted.incrementAndGet();
+        if (!inode.getOlderCopy().isEmpty()) {
+            listener.found(Finding.OLDER, path, "it changed after its last copy, and has the contents of that copy");
+        }
+    }
+
+    private void writeContents(Path partial, CatalogueInode inode) throws IOException {
+        var copy = copy(inode);
+        if (copy == null && inode.getSize() > 0) {
+            throw new IOException("the tier has no copy of its contents");
+        }
+        try (var file = FileChannel.open(partial, CREATE_NEW, WRITE)) {
+            if (copy != null) {
+                write(new StoredCopy(store, copy), file);
+            }
+        } catch (StoreException e) {
+            if (e.kind() == StoreException.Kind.COLD) {
+                StoredCopy.thaw(store, copy);
+            }
+            throw e;
+        }
+    }
+
+    /// Holes stay holes.
+    private void write(StoredCopy source, FileChannel file) throws IOException {
+        long size = source.copy.size();
+        try (var arena = Arena.ofConfined()) {
+            var buffer = arena.allocate(Math.min(size, PartSums.PART_BYTES));
+            for (long start = 0; start < size; start += PartSums.PART_BYTES) {
+                bytes.addAndGet(source.readPart(start / PartSums.PART_BYTES, buffer));
+                for (var range : source.layout.data.within(start, start + PartSums.PART_BYTES)) {
+                    var data = buffer.asSlice(range.from() - start, range.bytes()).asByteBuffer();
+                    while (data.hasRemaining()) {
+                        file.write(data, range.from() + data.position());
+                    }
+                }
+            }
+        }
+        if (file.size() < size) {
+            file.write(ByteBuffer.allocate(1), size - 1);
+        }
+    }
+
+    private void setAttributes(Path path, Path file, CatalogueInode inode) {
+        byte[] name = FileNames.bytes(file);
+        boolean hasOwner = isRoot && warn(TreeCalls.owner(name, inode.getUid(), inode.getGid()), path, "its owner");
+        for (var xattr : inode.getXattrsList()) {
+            // Only a volume knows Cairn's own attributes.
+            if (!xattr.getName().startsWith("cairn.")) {
+                warn(TreeCalls.setXattr(name, Catalogue.bytes(xattr.getName()), xattr.getValue().toByteArray()), path, xattr.getName());
+            }
+        }
+        if ((inode.getMode() & Inode.S_IFMT) != Inode.S_IFLNK) {
+            // A program must not run as somebody who never owned it.
+            warn(TreeCalls.mode(name, inode.getMode() & Inode.PERMISSIONS & ~(hasOwner ? 0 : SET_ID_BITS)), path, "its mode");
+        }
+        int answer = TreeCalls.times(name, inode.getAtimeSec(), inode.getAtimeNsec(), inode.getMtimeSec(), inode.getMtimeNsec());
+        warn(answer, path, "its times");
+    }
+
+    private boolean warn(int answer, Path path, String what) {
+        if (answer < 0) {
+            listener.found(Finding.WARNING, path, "cannot set " + what + ": " + Libc.reason(-answer));
+        }
+        return answer >= 0;
+    }
+
+    private static void check(int answer, String what) throws IOException {
+        if (answer < 0) {
+            throw new IOException("cannot " + what + ": " + Libc.reason(-answer));
+        }
+    }
+}
