@@ -327,7 +327,7 @@ final class DirectoryStore implements StreamingStore {
     /// @param below  empty, or with a slash at its end
     /// @param begins how the names in that directory begin
     private void walk(Held dir, String below, String begins, Consumer<StoredObject> each) throws StoreException {
-        try (var entries = waits.watch(slow, () -> Files.newDirectoryStream(dir.path().resolve(below)))) {
+        try (var entries = Files.newDirectoryStream(dir.path().resolve(below))) {
             for (var entry : entries) {
                 var name = entry.getFileName().toString();
                 var key = below + name;

@@ -2,9 +2,7 @@ package dev.cairn.node.cli.archive;
 
 import dev.cairn.linux.FileNames;
 import dev.cairn.node.cli.Cairn;
-import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.text.Bytes;
-import dev.cairn.tier.BucketUsers;
 import dev.cairn.tier.restore.Extraction;
 import dev.cairn.tier.restore.Extraction.Finding;
 import dev.cairn.tier.restore.Selection;
@@ -16,7 +14,6 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Locale;
-import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
@@ -42,12 +39,8 @@ final class TierExtractCommand extends Cairn.Subcommand implements Extraction.Li
     @Mixin
     BucketOptions options;
 
-    @Option(names = "--volume", paramLabel = "FSID", description = "The volume, if the store holds several.")
-    String volume;
-
-    @Option(names = "--scratch", paramLabel = "DIR",
-            description = "A directory for the catalogue while this runs; it needs a few hundred bytes per file. Default: /var/tmp.")
-    Path scratch = Path.of("/var/tmp");
+    @Mixin
+    CatalogueOptions source;
 
     private long thawing;
     private long progressNanos = System.nanoTime();
@@ -58,11 +51,11 @@ final class TierExtractCommand extends Cairn.Subcommand implements Extraction.Li
             throw usage("say either --to TARGET or --list");
         }
         try (var store = Stores.open(parsed(() -> options.bucket(url, "", environment())))) {
-            var catalogue = new Catalogue(store, chooseVolume(store));
+            var catalogue = new Catalogue(store, source.chooseVolume(store, ""));
             if (!list) {
                 Extraction.prepare(environment().absolute(target));
             }
-            try (var tree = CatalogueTree.read(catalogue, environment().absolute(scratch),
+            try (var tree = CatalogueTree.read(catalogue, environment().absolute(source.scratch),
                     (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)),
                     why -> fail(why.getMessage() + "; files may be missing or outdated"))) {
                 progress().now("");
@@ -73,25 +66,6 @@ final class TierExtractCommand extends Cairn.Subcommand implements Extraction.Li
                 }
             }
         }
-    }
-
-    private String chooseVolume(ObjectStore store) throws IOException {
-        var volumes = Catalogue.volumes(store);
-        if (volume != null && volumes.containsKey(volume)) {
-            return volume;
-        }
-        var living = new BucketUsers(store, "").others().keySet();
-        if (volume == null && living.stream().anyMatch(volumes::containsKey)) {
-            volumes.keySet().retainAll(living);
-        }
-        if (volumes.isEmpty()) {
-            throw new CommandFailure(store + " has no catalogue, so there is nothing to extract: check the prefix or the directory");
-        }
-        if (volume == null && volumes.size() == 1) {
-            return volumes.firstKey();
-        }
-        throw new CommandFailure("choose a volume with --volume: " + volumes.entrySet().stream()
-                .map(one -> one.getKey() + " (last change " + one.getValue() + ")").collect(Collectors.joining(", ")));
     }
 
     private void list(CatalogueTree tree) throws IOException {

@@ -9,12 +9,9 @@ import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.StoreException;
 import dev.cairn.tier.store.Stores;
 import java.io.IOException;
-import java.nio.file.Path;
-import java.time.Instant;
 import java.util.List;
-import java.util.SortedMap;
-import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
+import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
 
 @Command(name = "restore",
@@ -26,11 +23,11 @@ import picocli.CommandLine.Option;
             "Names and attributes come back at once. Contents stay in the bucket until somebody reads them. If the command",
             "is interrupted, run it again: it resumes."})
 final class TierRestoreCommand extends TierCommand.OfOneTier {
-    @Option(names = "--volume", paramLabel = "FSID", description = "The volume to restore, if the bucket holds several.")
-    String volume;
+    @Mixin
+    CatalogueOptions source;
 
-    @Option(names = "--scratch", paramLabel = "DIR", description = "A directory for the catalogue while this runs; it needs a few hundred bytes per file. Default: ${DEFAULT-VALUE}.")
-    Path scratch = Path.of(System.getProperty("java.io.tmpdir"));
+    @Option(names = "--skip-unreadable", description = "Go on without objects of the catalogue that are missing or damaged. Files may then be missing or outdated.")
+    boolean skipUnreadable;
 
     @Override
     public void run() throws IOException {
@@ -38,10 +35,8 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
         var own = Long.toHexString(statVolume(mount(dir)).getFsid());
         try (var store = Stores.open(tier.policy().bucket())) {
             var users = new BucketUsers(store, own);
-            var volumes = Catalogue.volumes(store);
             var living = users.others().keySet();
-            if (volume == null && living.stream().anyMatch(volumes::containsKey)) volumes.keySet().retainAll(living);
-            var lost = choose(volumes, own, store.toString());
+            var lost = source.chooseVolume(store, own);
             tier.beginRestore(lost);
             if (users.forgotten().contains(lost)) print("warning    volume %s was declared gone: some of its contents may have been deleted", lost);
             try {
@@ -51,8 +46,8 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
                 print("warning    the bucket is read-only, so volume %s cannot learn of this one and may delete contents that it needs", lost);
             }
             tier.sharedWith(List.copyOf(living));
-            try (var tree = CatalogueTree.read(new Catalogue(store, lost), environment().absolute(scratch),
-                    (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)));
+            try (var tree = CatalogueTree.read(new Catalogue(store, lost), environment().absolute(source.scratch),
+                    (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)), this::unreadable);
                     var writer = new TreeWriter(tier, tree, done -> progress().now("%d of %d files and directories".formatted(done.made() + done.alreadyThere(), tree.size())))) {
                 writer.write();
                 progress().now("");
@@ -72,12 +67,8 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
         print("start      %s", advice().command("tier run %s DIR".formatted(name)));
     }
 
-    private String choose(SortedMap<String, Instant> volumes, String own, String store) {
-        if (volume != null && volumes.containsKey(volume)) return volume;
-        volumes.remove(own);
-        if (volume == null && volumes.size() == 1) return volumes.firstKey();
-        if (volumes.isEmpty()) throw new CommandFailure(store + " has no catalogue of another volume, so there is nothing to restore");
-        var known = volumes.entrySet().stream().map(one -> one.getKey() + " (last change " + one.getValue() + ")").collect(Collectors.joining(", "));
-        throw new CommandFailure("choose a volume with --volume: " + known);
+    private void unreadable(IOException why) {
+        if (!skipUnreadable) throw new CommandFailure(why.getMessage() + "; bring it back, or add --skip-unreadable to restore the rest", why);
+        print("warning    %s; files may be missing or outdated", why.getMessage());
     }
 }

@@ -1,0 +1,45 @@
+package dev.cairn.node.cli.archive;
+
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.tier.BucketUsers;
+import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.ObjectStore;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.util.Collections;
+import java.util.TreeMap;
+import java.util.stream.Collectors;
+import picocli.CommandLine.Option;
+
+/// The options of a command that reads the catalogue of a lost volume.
+final class CatalogueOptions {
+    @Option(names = "--volume", paramLabel = "FSID", description = "The volume whose files you want, if the bucket holds several.")
+    String volume;
+
+    @Option(names = "--scratch", paramLabel = "DIR",
+            description = "A directory for the catalogue while this runs; it needs a few hundred bytes per file. Default: /var/tmp.")
+    Path scratch = Path.of("/var/tmp");
+
+    /// The volume that was named, or else the only one. Volumes that were declared gone count only if there is no other.
+    ///
+    /// @param own the volume that asks; empty if there is none
+    String chooseVolume(ObjectStore store, String own) throws IOException {
+        var volumes = new TreeMap<>(Catalogue.volumes(store));
+        if (volume != null && volumes.containsKey(volume)) {
+            return volume;
+        }
+        volumes.remove(own);
+        var living = new TreeMap<>(new BucketUsers(store, own).others()).keySet();
+        if (volume == null && !Collections.disjoint(living, volumes.keySet())) {
+            volumes.keySet().retainAll(living);
+        }
+        if (volumes.isEmpty()) {
+            throw new CommandFailure(store + " has no catalogue of another volume, so there is nothing to restore");
+        }
+        if (volume == null && volumes.size() == 1) {
+            return volumes.firstKey();
+        }
+        throw new CommandFailure("choose a volume with --volume: " + volumes.entrySet().stream()
+                .map(one -> one.getKey() + " (last change " + one.getValue() + ")").collect(Collectors.joining(", ")));
+    }
+}
