@@ -1,87 +1,162 @@
 #!/usr/bin/env bash
-# fsbench on Cairn, on the ceiling of FUSE and on a plain directory of the same disk, in turn; medians and ratios.
+# Runs fsbench and views on Cairn and on other file systems, and prints one table of medians.
 #
-#   it-tests/bench/compare.sh [-n FILES] [-p PROCS] [-m MIB] [-r ROUNDS] [-t TRANSPORT[,TRANSPORT]] [WORK]
+#   it-tests/bench/compare.sh [-n FILES] [-p PROCS] [-m MIB] [-t TURNS] [-r ROUNDS] [-w WORK] [KIND[:NAME=LAUNCHER] ...]
 #
-# WORK is an empty directory on the disk to measure (default: a new one under /tmp). TRANSPORT is auto (default), dev-fuse
-# or io-uring; with two, a volume for each. For io-uring the machine's switch is turned on while mounting, and put back.
-# Needs root and a C++ compiler.
-# Leaves nothing behind. Not for real-time priorities: a ring's thread stays on its CPU, and would wait there for the JVM's
-# own threads for slices of 100 ms.
+#   one       a volume of 'cairn up'
+#   slots     three slots with shared devices, and a fourth node that they serve; no measured mount is on the server's node
+#   moosefs   MooseFS with two copies (see moosefs.sh)
+#   ceiling   a FUSE file system in memory, written in C++
+#   plain     a directory of the disk itself
+#
+# The default is 'one slots', and 'moosefs' if that is installed. 'slots:old=/opt/cairn-0.2/cairn' measures another build.
+# WORK is a directory on the disk to measure (default: /tmp). Needs root and a C compiler. Leaves nothing behind.
+#
+# One kind runs at a time, because idle nodes cost CPU time. Its first round warms up caches and compilers, and is not counted.
+# A further kind is a function start_KIND, which mounts below $at and names each thing to measure with 'column'.
 set -euo pipefail
 
-files=5000 procs=1 mib=512 rounds=3 transports=auto
-while getopts n:p:m:r:t: option; do
+files=1000 procs=1 mib=128 turns=20 rounds=3 parent=/tmp
+while getopts n:p:m:t:r:w: option; do
     case $option in
-        n) files=$OPTARG ;; p) procs=$OPTARG ;; m) mib=$OPTARG ;; r) rounds=$OPTARG ;; t) transports=${OPTARG//,/ } ;;
+        n) files=$OPTARG ;; p) procs=$OPTARG ;; m) mib=$OPTARG ;; t) turns=$OPTARG ;; r) rounds=$OPTARG ;; w) parent=$OPTARG ;;
         *) exit 2 ;;
     esac
 done
 shift $((OPTIND - 1))
+[ $# -gt 0 ] || set -- one slots $(command -v mfsmaster >/dev/null && echo moosefs)
 
-root=$(git -C "$(dirname "$(readlink -f "$0")")" rev-parse --show-toplevel)
-sources=${FSBENCH:-$root/it-tests/bench}
-work=${1:-$(mktemp -d /tmp/cairn-bench.XXXXXX)}
-switch=/sys/module/fuse/parameters/enable_uring
-mkdir -p "$work"/{ceiling,plain,results}
+here=$(dirname "$(readlink -f "$0")")
+work=$(mktemp -d "$parent/cairn-bench.XXXXXX")
+at=$work/running
 
-end() {
-    [ -z "${switched:-}" ] || echo N >$switch
-    for transport in $transports; do "$root/cairn" down --state "$work/state.$transport" >/dev/null 2>&1 || true; done
-    umount "$work/ceiling" 2>/dev/null || true
-    rm -rf "$work"
+# NAME DIR [OTHER]: fsbench runs in DIR. If another mount shows the same directory as OTHER, views runs between the two.
+column() {
+    columns+=("$1${build:+/$build}") directories+=("$2") others+=("${3-}")
 }
-trap end EXIT
 
-gcc -O2 -o "$work/fsbench" "$sources/fsbench.c"
-g++ -O2 -std=c++17 -o "$work/fuseceil" "$sources/fuseceil.cc" -lpthread
-"$work/fuseceil" "$work/ceiling" >/dev/null 2>&1 &
-for transport in $transports; do
-    if [ "$transport" = io-uring ] && [ "$(cat $switch)" = N ]; then
-        switched=1
-        echo Y >$switch
-    fi
-    mkdir "$work/$transport"
-    "$root/cairn" up --state "$work/state.$transport" --meta-size 2G --data-size 8G --transport "$transport" \
-        "$work/$transport" >/dev/null
-    # A mount keeps what it found.
-    [ -z "${switched:-}" ] || echo N >$switch
-    switched=
-done
+# Runs a command, and shows its output only if it fails.
+quietly() {
+    local output
+    output=$("$@" 2>&1) || { echo "$output" >&2; return 1; }
+}
 
-# The first round warms up everybody's caches and compilers; it is not counted.
-for ((round = 0; round <= rounds; round++)); do
-    for side in $transports ceiling plain; do
-        # While a node's clients are busy, and some 30 ms longer, it asks the machine's CPUs to wake promptly: not for the next side.
-        sleep 0.3
-        "$work/fsbench" -n "$files" -p "$procs" -m "$mib" "$work/$side" >"$work/results/$side.$round"
-        rm -rf "$work/$side"/fsbench.*
+# Waits for the jobs in the background, and fails if one of them has failed.
+await() {
+    local job
+    for job in "$@"; do wait "$job"; done
+}
+
+start_one() {
+    mkdir "$at/mount"
+    quietly "$cairn" up --state "$at/state" --meta-size 2G --data-size 8G "$at/mount"
+    column one "$at/mount"
+}
+
+start_slots() {
+    local slot jobs=() clients=()
+    truncate -s 2G "$at/meta"
+    truncate -s 8G "$at/data"
+    quietly "$cairn" mkfs -Q 0,127.0.46.1,23460 -Q 1,127.0.46.2,23460 -Q 2,127.0.46.3,23460 "$at/meta" "$at/data"
+    mkdir "$at"/mount{0,1,2,3}
+    for slot in 0 1 2; do
+        quietly "$cairn" mount -o "quorum_slot_nr=$slot,metadev_path=$at/meta,state=$at/state$slot" "$at/data" "$at/mount$slot" &
+        jobs+=($!)
     done
+    await "${jobs[@]}"
+    for slot in 0 1 2; do
+        [[ $("$cairn" status --state "$at/state$slot") == *'server on this node'* ]] || clients+=("$slot")
+    done
+    (umask 077; "$cairn" secret "$at/mount0" >"$at/secret")
+    quietly "$cairn" mount -o "secret=$at/secret,state=$at/state3" "127.0.46.$((clients[1] + 1)):23460:/" "$at/mount3"
+    column slots "$at/mount${clients[0]}" "$at/mount${clients[1]}"
+    column served "$at/mount3"
+}
+
+start_moosefs() {
+    "$here/moosefs.sh" up "$at/moosefs"
+    column moosefs "$at/moosefs/a/two" "$at/moosefs/b/two"
+}
+
+start_ceiling() {
+    mkdir "$at/ceiling"
+    g++ -O2 -std=c++17 -o "$work/fuseceil" "$here/fuseceil.cc" -lpthread
+    "$work/fuseceil" "$at/ceiling" >/dev/null 2>&1 &
+    until mountpoint -q "$at/ceiling"; do kill -0 $!; sleep 0.1; done
+    column ceiling "$at/ceiling"
+}
+
+start_plain() {
+    column plain "$at"
+}
+
+stop() {
+    local state
+    # A served node needs the slots for its last commit, so it has the last state directory and goes first.
+    for state in $(find "$at" -maxdepth 1 -name 'state*' | sort -r); do
+        if mountpoint -q "${state/%state*/mount}${state##*state}"; then umount "${state/%state*/mount}${state##*state}" || true; fi
+    done
+    for state in "$at"/state*; do
+        if [ -d "$state" ]; then "$cairn" down --state "$state" >/dev/null 2>&1 & fi
+    done
+    if [ -d "$at/moosefs" ]; then "$here/moosefs.sh" down "$at/moosefs" || true; fi
+    if [ -d "$at/ceiling" ]; then umount "$at/ceiling" || true; fi
+    wait
+    rm -rf --one-file-system "$at"
+}
+
+# COLUMN DIR OTHER: prints lines of column, row and value.
+measure() {
+    # While a node's clients are busy, and some 30 ms longer, it asks the machine's CPUs to wake promptly.
+    sleep 0.1
+    "$work/fsbench" -n "$files" -p "$procs" -m "$mib" "$2" | awk -v column="$1" 'NR > 1 { print column, $1, $4 }'
+    if [ -n "$3" ]; then
+        # The exit code 1 says that some look was stale, which the table shows.
+        { "$work/views" -n "$turns" "$2" "$3" || [ $? = 1 ]; } |
+            awk -v column="$1" 'NR > 1 { print column, "turn:" $1, $4 / 1000; stale += $3 } END { print column, "stale", stale }'
+    fi
+    rm -rf "$2"/fsbench.*
+    sync "$2"
+}
+
+trap '[ ! -d "$at" ] || stop; rm -rf --one-file-system "$work"' EXIT
+cc -O2 -o "$work/fsbench" "$here/fsbench.c"
+cc -O2 -o "$work/views" "$here/views.c"
+
+for kind in "$@"; do
+    build='' cairn=$here/../../cairn columns=() directories=() others=()
+    if [[ $kind == *:*=* ]]; then
+        cairn=${kind#*=} build=${kind%%=*} build=${build#*:} kind=${kind%%:*}
+    fi
+    mkdir "$at"
+    "start_$kind"
+    for ((round = 0; round <= rounds; round++)); do
+        for i in "${!columns[@]}"; do
+            measure "${columns[i]}" "${directories[i]}" "${others[i]}" >"$work/round"
+            if [ $round -gt 0 ]; then cat "$work/round" >>"$work/results"; fi
+        done
+    done
+    stop
+    echo "$kind${build:+/$build} is done after $SECONDS s" >&2
 done
 
-echo "fsbench -n $files -p $procs -m $mib, medians of $rounds, ops/s (MiB/s for seq*); $(uname -r), $(nproc) CPUs, load $(cut -d' ' -f1 /proc/loadavg)"
-awk -v rounds="$rounds" -v transports="$transports" '
-    FNR == 1 { split(FILENAME, part, "/"); split(part[length(part)], name, "."); side = name[1]; next }
-    name[2] > 0 { if (!seen[$1]++) order[++phases] = $1; value[side, $1, ++count[side, $1]] = $4 }
-    function median(side, phase,   n, i, j, sorted, swap) {
-        n = count[side, phase]
-        for (i = 1; i <= n; i++) sorted[i] = value[side, phase, i]
-        for (i = 1; i <= n; i++) for (j = i + 1; j <= n; j++)
-            if (sorted[j] < sorted[i]) { swap = sorted[i]; sorted[i] = sorted[j]; sorted[j] = swap }
-        return sorted[int((n + 1) / 2)]
-    }
-    END {
-        ours = split(transports, transport, " ")
-        printf "%-12s", "phase"
-        for (t = 1; t <= ours; t++) printf " %10s %9s %9s", transport[t], "/ceiling", "/plain"
-        printf " %10s %10s\n", "ceiling", "plain"
-        for (i = 1; i <= phases; i++) {
-            p = order[i]; f = median("ceiling", p); e = median("plain", p)
-            printf "%-12s", p
-            for (t = 1; t <= ours; t++) {
-                c = median(transport[t], p)
-                printf " %10.0f %8.0f%% %8.0f%%", c, 100 * c / f, 100 * c / e
-            }
-            printf " %10.0f %10.0f\n", f, e
-        }
-    }' "$work"/results/*
+echo "fsbench -n $files -p $procs -m $mib and views -n $turns, medians of $rounds rounds; $(uname -r), $(nproc) CPUs"
+echo "operations/s; MiB/s for seq*; ms for a turn; stale looks in all rounds"
+python3 - "$work/results" <<'PYTHON'
+import statistics, sys
+
+rows, columns = {}, {}
+for line in open(sys.argv[1]):
+    column, row, value = line.split()
+    columns[column] = max(10, len(column) + 2)
+    rows.setdefault(row, {}).setdefault(column, []).append(float(value))
+
+def cell(row, values):
+    if not values:
+        return ''
+    return format(sum(values) if row == 'stale' else statistics.median(values), '.1f' if row.startswith('turn:') else '.0f')
+
+print(' ' * 18 + ''.join(column.rjust(width) for column, width in columns.items()))
+for row, values in rows.items():
+    print(row.ljust(18) + ''.join(cell(row, values.get(column)).rjust(width) for column, width in columns.items()))
+PYTHON
