@@ -35,6 +35,8 @@
     <ratis.version>3.3.0</ratis.version>
     <protobuf.version>4.36.2</protobuf.version>
     <netty.version>4.2.21.Final</netty.version>
+    <!-- The one that Netty is compiled against. -->
+    <tcnative.version>2.0.85.Final</tcnative.version>
     <micrometer.version>1.17.3</micrometer.version>
     <!-- The one that Pekko is compiled against. 2.x needs jdk.internal.misc exported, or Artery ends at its start. -->
     <agrona.version>1.22.0</agrona.version>

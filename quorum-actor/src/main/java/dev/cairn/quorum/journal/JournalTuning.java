@@ -11,6 +11,7 @@ import org.apache.ratis.conf.RaftProperties;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.grpc.GrpcTlsConfig;
 import org.apache.ratis.server.RaftServerConfigKeys;
+import org.apache.ratis.thirdparty.io.netty.handler.ssl.OpenSsl;
 import org.apache.ratis.thirdparty.io.netty.handler.ssl.SslProvider;
 import org.apache.ratis.util.SizeInBytes;
 import org.apache.ratis.util.TimeDuration;
@@ -72,11 +73,11 @@ final class JournalTuning {
         return properties;
     }
 
-    /// The JDK's TLS, as on the other ports. Ratis would unpack and load a native library.
+    /// BoringSSL, as on links, unless its library cannot be loaded. Ratis would fail then.
     static GrpcTlsConfig tls(Secret secret) {
         var tls = SlotTls.of(secret);
         return GrpcTlsConfig.newBuilder().setKeyManager(tls.keys()).setTrustManager(tls.trust()).setMutualTls(true)
-                .setSslProvider(SslProvider.JDK).setProtocols(SlotTls.PROTOCOL).build();
+                .setSslProvider(OpenSsl.isAvailable() ? SslProvider.OPENSSL : SslProvider.JDK).setProtocols(SlotTls.PROTOCOL).build();
     }
 
     static Parameters parameters(Optional<GrpcTlsConfig> tls) {
