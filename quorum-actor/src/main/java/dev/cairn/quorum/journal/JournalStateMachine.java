@@ -7,8 +7,8 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
+import java.util.Objects;
 import java.util.concurrent.CompletableFuture;
-import org.apache.ratis.io.MD5Hash;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.proto.RaftProtos.RoleInfoProto;
 import org.apache.ratis.protocol.Message;
@@ -53,6 +53,7 @@ final class JournalStateMachine extends BaseStateMachine {
     }
 
     private void load() throws IOException {
+        storage.replacing(false);
         var latest = storage.latest();
         if (latest == null) return;
         state.replaceBy(latest.read());
@@ -69,6 +70,7 @@ final class JournalStateMachine extends BaseStateMachine {
     /// Ratis has received the leader's image, and is about to put it in place of the old image and the log.
     @Override
     public void pause() {
+        storage.replacing(true);
         peer.imageReceived();
         getLifeCycle().transition(LifeCycle.State.PAUSING);
         getLifeCycle().transition(LifeCycle.State.PAUSED);
@@ -130,6 +132,8 @@ final class JournalStateMachine extends BaseStateMachine {
         } catch (IOException e) {
             peer.imageFailed(e);
             throw e;
+        } finally {
+            storage.changed();
         }
         logBytes = logEntries = 0;
         peer.imageWritten();
@@ -165,7 +169,9 @@ final class JournalStateMachine extends BaseStateMachine {
     private static final class Storage implements StateMachineStorage {
         private Path directory;
         private SnapshotFile digested;
-        private MD5Hash digest;
+        private SnapshotInfo info;
+        /// Ratis asks for the latest image at each entry, and listing the directory each time took 3 % of a commit's CPU time.
+        private boolean listed, replacing;
 
         @Override
         public void init(RaftStorage raftStorage) throws IOException {
@@ -178,16 +184,28 @@ final class JournalStateMachine extends BaseStateMachine {
             return all.isEmpty() ? null : all.getLast();
         }
 
+        /// @param now whether Ratis may put the leader's image in place at any moment
+        synchronized void replacing(boolean now) {
+            replacing = now;
+            changed();
+        }
+
+        synchronized void changed() {
+            listed = false;
+        }
+
         @Override
         public synchronized SnapshotInfo getLatestSnapshot() {
+            if (listed && !replacing) return info;
             try {
                 var latest = latest();
-                if (latest == null) return null;
-                if (!latest.equals(digested)) {
-                    digest = MD5FileUtil.computeMd5ForFile(latest.path().toFile());
+                if (!Objects.equals(latest, digested)) {
+                    info = latest == null ? null : new SingleFileSnapshotInfo(
+                            new FileInfo(latest.path(), MD5FileUtil.computeMd5ForFile(latest.path().toFile())), latest.term(), latest.index());
                     digested = latest;
                 }
-                return new SingleFileSnapshotInfo(new FileInfo(latest.path(), digest), latest.term(), latest.index());
+                listed = true;
+                return info;
             } catch (IOException e) {
                 throw new JournalException("cannot look for journal images in " + directory, e);
             }
