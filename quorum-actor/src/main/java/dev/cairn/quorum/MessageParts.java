@@ -1,22 +1,21 @@
 package dev.cairn.quorum;
 
 import com.google.protobuf.ByteString;
-import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.proto.MessagePart;
 import dev.cairn.proto.ServerMessage;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.Optional;
 import java.util.zip.CRC32C;
 
-/// Carries a message that is larger than a frame between two slots: a manifest or a merge job. Pekko would drop it.
+/// Cuts a message that is larger than a frame of Pekko's remoting, which would drop it: a manifest or a merge job. Only the mounts of
+/// slots of version 0.2 still reach the server that way, and they put the parts together.
 ///
 /// Parts arrive in order, but any may be lost. Then the message is lost, and the mount asks again.
 public final class MessageParts {
     /// `maximum-frame-size` in cairn-cluster.conf, less room for Pekko's header. Older nodes know no parts, so what fits stays whole.
     static final int BYTES_MAX = (4 << 20) - (16 << 10);
 
-    private ByteString received = ByteString.EMPTY;
+    private MessageParts() {}
 
     public static List<ServerMessage> split(ServerMessage message) {
         if (message.getSerializedSize() <= BYTES_MAX) {
@@ -31,21 +30,6 @@ public final class MessageParts {
             parts.add(message.toBuilder().setPart(part.setCrc32C(checksum)).build());
         }
         return parts;
-    }
-
-    /// @return the message that is complete now
-    public Optional<ServerMessage> join(ServerMessage message) throws InvalidProtocolBufferException {
-        if (!message.hasPart()) {
-            return Optional.of(message);
-        }
-        var part = message.getPart();
-        received = part.getOffset() == received.size() ? received.concat(part.getBytes()) : part.getBytes();
-        if (!part.getLast()) {
-            return Optional.empty();
-        }
-        var whole = received;
-        received = ByteString.EMPTY;
-        return checksum(whole) == part.getCrc32C() ? Optional.of(ServerMessage.parseFrom(whole)) : Optional.empty();
     }
 
     private static int checksum(ByteString bytes) {

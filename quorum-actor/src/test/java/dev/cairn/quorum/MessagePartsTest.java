@@ -8,8 +8,7 @@ import dev.cairn.proto.Manifest;
 import dev.cairn.proto.RunRef;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
-import java.util.ArrayList;
-import java.util.List;
+import java.util.zip.CRC32C;
 import org.junit.jupiter.api.Test;
 
 class MessagePartsTest {
@@ -21,16 +20,20 @@ class MessagePartsTest {
     }
 
     @Test
-    void parts_fit_a_frame_and_a_lost_one_costs_only_its_message() throws Exception {
+    void parts_fit_a_frame_and_are_what_an_older_slot_puts_together() {
         long frame = ConfigFactory.parseResources("cairn-cluster.conf").getBytes("pekko.remote.artery.advanced.maximum-frame-size");
-        var sent = new ArrayList<>(List.of(MessageParts.split(manifest(1)).getFirst(), MessageParts.split(manifest(2)).getLast()));
-        sent.addAll(MessageParts.split(manifest(3)));
-        var parts = new MessageParts();
-        var received = new ArrayList<ServerMessage>();
-        for (var part : sent) {
-            assertThat(part.getSerializedSize() + 4096L).isLessThan(frame);
-            parts.join(part).ifPresent(received::add);
+        var whole = manifest(3).toByteString();
+        var checksum = new CRC32C();
+        checksum.update(whole.toByteArray());
+        var received = ByteString.EMPTY;
+        for (var message : MessageParts.split(manifest(3))) {
+            var part = message.getPart();
+            assertThat(message.getSerializedSize() + 4096L).isLessThan(frame);
+            assertThat(part.getOffset()).isEqualTo(received.size());
+            assertThat(part.getCrc32C()).isEqualTo((int) checksum.getValue());
+            received = received.concat(part.getBytes());
+            assertThat(part.getLast()).isEqualTo(received.size() == whole.size());
         }
-        assertThat(received.equals(List.of(manifest(3)))).as("only the complete message arrives").isTrue();
+        assertThat(received.equals(whole)).as("the parts make the message").isTrue();
     }
 }

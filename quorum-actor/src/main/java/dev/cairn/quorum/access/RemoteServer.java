@@ -1,35 +1,46 @@
 package dev.cairn.quorum.access;
 
 import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.block.CallingThread;
+import dev.cairn.link.Keyring;
 import dev.cairn.link.Link;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkRequest;
 import dev.cairn.link.LinkService;
+import dev.cairn.link.LinkSettings;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.ServerProtocol.FromMount;
 import dev.cairn.transaction.ServerProtocol.ToMount;
+import java.net.InetSocketAddress;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.UUID;
 import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.ActorSystem;
 import org.apache.pekko.actor.typed.Behavior;
+import org.apache.pekko.actor.typed.DispatcherSelector;
 import org.apache.pekko.actor.typed.Props;
 import org.apache.pekko.actor.typed.Terminated;
 import org.apache.pekko.actor.typed.javadsl.ActorContext;
 import org.apache.pekko.actor.typed.javadsl.Behaviors;
 import org.apache.pekko.actor.typed.receptionist.Receptionist;
 
-/// The volume's server as mounts see it on a node without a quorum slot: reached over a link to any slot, which has a
+/// The volume's server as mounts see it on a node that does not host it: reached over a link to a slot, which has a
 /// [ServerService]. It is listed at the receptionist like one of this node's own, anew whenever there may be another server.
+///
+/// Its actors run on the sender's thread, so a request wakes only the link's thread, and an answer wakes none.
 public final class RemoteServer implements LinkService {
     private sealed interface Command {}
     private record Connected(Link link) implements Command {}
     private record Lost(Link link) implements Command {}
     private record Heard(ServerMessage message) implements Command {}
     private record Asked(FromMount asked) implements Command {}
+    private record Stop() implements Command {}
+
+    static final Props CALLING_THREAD = DispatcherSelector.fromConfig("cairn.calling-thread-dispatcher");
 
     private final long fsid;
     private final boolean served;
@@ -41,7 +52,20 @@ public final class RemoteServer implements LinkService {
     public RemoteServer(ActorSystem<?> system, long fsid, boolean served) {
         this.fsid = fsid;
         this.served = served;
-        actor = system.systemActorOf(Behaviors.<Command>setup(context -> new Relay(context).behavior()), "server-" + UUID.randomUUID(), Props.empty());
+        actor = system.systemActorOf(Behaviors.<Command>setup(context -> new Relay(context).behavior()), "server-" + UUID.randomUUID(), CALLING_THREAD);
+    }
+
+    /// Lists the server of another slot, over a link of its own. Pekko's remoting would wake ten threads in each direction.
+    ///
+    /// @return ends the listing and the link, without blocking
+    public static Runnable list(ActorSystem<?> system, long fsid, Keyring keyring, InetSocketAddress slot) {
+        var server = new RemoteServer(system, fsid, false);
+        var client = LinkClient.start(new LinkSettings(fsid, keyring, Map.of(ServerService.NUMBER, server)), List.of(slot));
+        server.connect(client);
+        return () -> {
+            server.actor.tell(new Stop());
+            Thread.ofPlatform().daemon().name("cairn-link-close").start(client::close);
+        };
     }
 
     public void connect(LinkClient client) {
@@ -53,7 +77,7 @@ public final class RemoteServer implements LinkService {
 
     @Override
     public void serve(LinkRequest request) throws InvalidProtocolBufferException {
-        actor.tell(new Heard(request.message(ServerMessage.parser())));
+        CallingThread.tell(actor, new Heard(request.message(ServerMessage.parser())));
     }
 
     private final class Relay {
@@ -69,6 +93,9 @@ public final class RemoteServer implements LinkService {
         Behavior<Command> behavior() {
             return Behaviors.receive(Command.class).onMessage(Command.class, command -> {
                 switch (command) {
+                    case Stop _ -> {
+                        return Behaviors.stopped();
+                    }
                     case Connected connected -> {
                         link = connected.link;
                         // From nobody in particular: the slot tells this node of servers from now on.
@@ -79,7 +106,9 @@ public final class RemoteServer implements LinkService {
                     }
                     case Asked(var asked) -> {
                         long rid = asked.request().getRid();
-                        if (mounts.put(rid, asked.replyTo()) == null) context.watch(asked.replyTo());
+                        // The ignoring actor never ends, so its entry would stay.
+                        boolean wantsAnswer = !asked.replyTo().equals(context.getSystem().ignoreRef());
+                        if (wantsAnswer && mounts.put(rid, asked.replyTo()) == null) context.watch(asked.replyTo());
                         if (link != null) link.tell(ServerService.NUMBER, introduced(asked.request()));
                     }
                     case Heard(var message) -> {
@@ -109,7 +138,7 @@ public final class RemoteServer implements LinkService {
             listed = context.spawnAnonymous(Behaviors.receiveMessage(asked -> {
                 context.getSelf().tell(new Asked(asked));
                 return Behaviors.same();
-            }));
+            }), CALLING_THREAD);
             receptionist.tell(Receptionist.register(ServerProtocol.serviceKey(fsid), listed));
         }
     }

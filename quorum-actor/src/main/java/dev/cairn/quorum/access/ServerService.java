@@ -1,6 +1,7 @@
 package dev.cairn.quorum.access;
 
 import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.block.CallingThread;
 import dev.cairn.link.Link;
 import dev.cairn.link.LinkBudget;
 import dev.cairn.link.LinkRequest;
@@ -20,7 +21,6 @@ import java.util.UUID;
 import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.ActorSystem;
 import org.apache.pekko.actor.typed.Behavior;
-import org.apache.pekko.actor.typed.Props;
 import org.apache.pekko.actor.typed.javadsl.ActorContext;
 import org.apache.pekko.actor.typed.javadsl.Behaviors;
 import org.apache.pekko.actor.typed.receptionist.Receptionist;
@@ -49,13 +49,14 @@ public final class ServerService implements LinkService {
     public ServerService(ActorSystem<?> system, long fsid, Neighbours neighbours) {
         this.fsid = fsid;
         this.neighbours = neighbours;
-        router = system.systemActorOf(Behaviors.<Command>setup(context -> new Router(context).behavior()), "links-" + UUID.randomUUID(), Props.empty());
+        router = system.systemActorOf(Behaviors.<Command>setup(context -> new Router(context).behavior()), "links-" + UUID.randomUUID(),
+                RemoteServer.CALLING_THREAD);
         neighbours.onEnd(who -> router.tell(new ProcessesEnded(List.of(Neighbours.node(who)))));
     }
 
     @Override
     public void serve(LinkRequest request) throws InvalidProtocolBufferException {
-        router.tell(new Arrived(request.link(), request.message(ServerRequest.parser())));
+        CallingThread.tell(router, new Arrived(request.link(), request.message(ServerRequest.parser())));
     }
 
     private final class Router {
@@ -87,7 +88,7 @@ public final class ServerService implements LinkService {
                 replies = context.spawnAnonymous(Behaviors.receiveMessage(answer -> {
                     link.offer(NUMBER, answer.message(), budget);
                     return Behaviors.same();
-                }));
+                }), RemoteServer.CALLING_THREAD);
                 callers.put(link, replies);
                 link.ended().thenRun(() -> context.getSelf().tell(new Ended(link)));
                 if (server != null) link.tell(NUMBER, THERE_IS_ONE);

@@ -57,7 +57,7 @@ import org.slf4j.LoggerFactory;
 /// this slot's turn to host it.
 ///
 /// [ClusterMember] has the cluster's actor system, and replaces it when the slot was taken for dead. The journal and this process'
-/// mounts know nothing of that: mounts live in an actor system of their own ([ServerRelay]). The only slot of a volume has no cluster,
+/// mounts know nothing of that: mounts live in an actor system of their own. The only slot of a volume has no cluster,
 /// and its server is in that system.
 public final class QuorumNode implements ServerAccess {
     private static final Logger LOG = LoggerFactory.getLogger(QuorumNode.class);

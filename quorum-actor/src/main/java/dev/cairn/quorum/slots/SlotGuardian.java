@@ -6,7 +6,7 @@ import dev.cairn.proto.GetSpaceReport;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.quorum.QuorumStatus;
 import dev.cairn.quorum.SlotReach;
-import dev.cairn.quorum.access.ServerRelay;
+import dev.cairn.quorum.access.RemoteServer;
 import dev.cairn.quorum.journal.Journal;
 import dev.cairn.quorum.server.ServerCore;
 import dev.cairn.quorum.server.ServerEntity;
@@ -34,6 +34,7 @@ import org.apache.pekko.actor.NoSerializationVerificationNeeded;
 import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.ActorSystem;
 import org.apache.pekko.actor.typed.Behavior;
+import org.apache.pekko.actor.typed.PostStop;
 import org.apache.pekko.actor.typed.eventstream.EventStream;
 import org.apache.pekko.actor.typed.javadsl.AbstractBehavior;
 import org.apache.pekko.actor.typed.javadsl.ActorContext;
@@ -88,7 +89,8 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     private final Consumer<QuorumStatus> listener;
     private final Cluster cluster;
     private final Joining joining;
-    private final Map<ActorRef<FromMount>, ActorRef<FromMount>> relays = new HashMap<>();
+    /// The servers that this process' mounts know of, each with what makes them forget it.
+    private final Map<ActorRef<FromMount>, Runnable> offered = new HashMap<>();
     private OptionalInt server = OptionalInt.empty();
     private long term;
     /// Who was lost when the group last answered.
@@ -158,6 +160,10 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
                 .onMessage(ShutOut.class, this::shutOut)
                 .onMessage(Heard.class, heard -> {
                     term = Math.max(term, heard.term);
+                    return this;
+                })
+                .onSignal(PostStop.class, _ -> {
+                    offered.values().forEach(Runnable::run);
                     return this;
                 })
                 .build();
@@ -289,23 +295,27 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
 
     private Behavior<Command> listed(Listed listed) {
         server = listed.servers.stream().findFirst().map(this::slotOf).orElse(OptionalInt.empty());
-        relays.entrySet().removeIf(relay -> {
-            if (listed.servers.contains(relay.getKey())) return false;
-            getContext().stop(relay.getValue());
-            return true;
-        });
+        for (var one : List.copyOf(offered.keySet())) if (!listed.servers.contains(one)) offered.remove(one).run();
         for (var one : listed.servers) {
             // Any answer says the term; of a server that is here, its status does.
             if (!one.path().address().hasLocalScope()) one.tell(new FromMount(ServerRequest.newBuilder().setProtocol(ServerCore.PROTOCOL)
                     .setFsid(settings.fsid()).setRid(new SecureRandom().nextLong()).setGetSpaceReport(GetSpaceReport.getDefaultInstance()).build(),
                     getContext().messageAdapter(ToMount.class, answer -> new Heard(answer.message().getTerm()))));
-            relays.computeIfAbsent(one, _ -> {
-                var relay = getContext().spawnAnonymous(ServerRelay.create(one));
-                mounts.receptionist().tell(Receptionist.register(ServerProtocol.serviceKey(settings.fsid()), relay));
-                return relay;
-            });
+            offered.computeIfAbsent(one, this::offerToMounts);
         }
         return publish();
+    }
+
+    private Runnable offerToMounts(ActorRef<FromMount> one) {
+        var at = one.path().address();
+        if (!at.hasLocalScope()) {
+            // Not from the table of slots, which may not have that slot yet, or any more.
+            var slot = new QuorumSlot(0, at.getHost().orElseThrow(), at.getPort().orElseThrow());
+            return RemoteServer.list(mounts, settings.fsid(), settings.labels().keyring(), slot.link());
+        }
+        var key = ServerProtocol.serviceKey(settings.fsid());
+        mounts.receptionist().tell(Receptionist.register(key, one));
+        return () -> mounts.receptionist().tell(Receptionist.deregister(key, one));
     }
 
     private OptionalInt slotOf(ActorRef<FromMount> one) {

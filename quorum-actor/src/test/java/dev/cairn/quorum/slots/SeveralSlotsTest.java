@@ -39,7 +39,7 @@ class SeveralSlotsTest {
     private void kill(int slot) {
         var killed = nodes[slot];
         nodes[slot] = null;
-        if (killed != null) killed.node.stop(false);
+        if (killed != null) killed.stop(false);
     }
 
     @AfterEach

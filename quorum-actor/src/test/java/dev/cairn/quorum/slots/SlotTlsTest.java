@@ -48,7 +48,7 @@ class SlotTlsTest {
         var stopped = nodes[slot];
         nodes[slot] = null;
         if (stopped == null) return;
-        stopped.node.stop(leaving);
+        stopped.stop(leaving);
         assertThat(stopped.node.cluster().system().getWhenTerminated().toCompletableFuture()).succeedsWithin(LIMIT);
     }
 

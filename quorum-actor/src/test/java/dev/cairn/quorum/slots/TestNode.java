@@ -7,10 +7,15 @@ import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.block.TestPorts;
 import dev.cairn.block.simulated.SimulatedDevice;
+import dev.cairn.link.LinkServer;
+import dev.cairn.link.LinkService;
+import dev.cairn.link.LinkSettings;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeGeometry;
+import dev.cairn.quorum.access.Neighbours;
+import dev.cairn.quorum.access.ServerService;
 import dev.cairn.quorum.journal.MemoryLabels;
 import dev.cairn.quorum.server.DeviceSizes;
 import dev.cairn.quorum.server.JournalDevices;
@@ -19,9 +24,13 @@ import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.ServerProtocol.FromMount;
 import dev.cairn.transaction.ServerProtocol.ToMount;
+import java.io.IOException;
+import java.io.UncheckedIOException;
+import java.net.InetSocketAddress;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
@@ -38,6 +47,8 @@ final class TestNode implements AutoCloseable {
             .setMetadataFirst(4).setDataBlocks(1 << 20).setDataFirst(16).build();
 
     final QuorumNode node;
+    /// Where the mounts of other slots come in.
+    private final LinkServer door;
     final AtomicInteger markedBorn = new AtomicInteger();
     private final AtomicInteger names = new AtomicInteger();
 
@@ -59,6 +70,14 @@ final class TestNode implements AutoCloseable {
                 _ -> CompletableFuture.completedFuture(null));
         var config = ConfigFactory.parseString(overrides);
         node = QuorumNode.start(new QuorumNode.Settings(server, labels.read(), labels, directory, config), QuorumNode.startMounts(config));
+        var services = Map.<Integer, LinkService>of(ServerService.NUMBER, new ServerService(node.system(), FSID, new Neighbours()));
+        try {
+            door = LinkServer.start(new LinkSettings(FSID, labels.keyring(), services),
+                    new InetSocketAddress("127.0.0.1", labels.read().slot(self).orElseThrow().linkPort()));
+        } catch (IOException e) {
+            node.stop();
+            throw new UncheckedIOException(e);
+        }
     }
 
     /// Devices that are as large as the volume says and stay so.
@@ -141,8 +160,15 @@ final class TestNode implements AutoCloseable {
         }
     }
 
+    /// @param leaving false: the others have to find out by themselves
+    void stop(boolean leaving) {
+        node.stop(leaving);
+        door.close();
+    }
+
     @Override
     public void close() {
         node.stop();
+        door.close();
     }
 }
