@@ -16,6 +16,7 @@ import org.slf4j.LoggerFactory;
 ///     68 KiB  [LabelNote#JOURNAL_ANCHOR]
 ///    128 KiB  label, place 1: 4 KiB
 ///    132 KiB  metadata device only: [LabelNote#CLAIM]
+///    136 KiB  metadata device only: [LabelNote#JOURNAL_WRITER]
 ///    192 KiB  metadata device only: a [SlotMark] of 4 KiB for each quorum slot
 ///    252 KiB  metadata device only: [LabelNote#JOURNAL_MARK]
 ///    256 KiB  the first usable block

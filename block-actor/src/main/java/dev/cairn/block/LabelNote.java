@@ -19,6 +19,8 @@ public enum LabelNote {
     JOURNAL_ANCHOR("CAIRNJA1", 68),
     /// Which machine has the devices of a volume with one slot: see [DeviceClaim].
     CLAIM("CAIRNCL1", 132),
+    /// Which term of the server has begun last, on a volume with several slots.
+    JOURNAL_WRITER("CAIRNJW1", 136),
     /// How far the journal has come.
     JOURNAL_MARK("CAIRNJM1", 252);
 

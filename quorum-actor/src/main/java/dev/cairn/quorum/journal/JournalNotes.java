@@ -15,6 +15,8 @@ import org.slf4j.LoggerFactory;
 ///
 /// The **mark** is one u64: the number of an event that the journal has held durably. It may lag, but never runs ahead. A journal that
 /// ends before its mark is old or has lost its end.
+///
+/// The **writer** is one u64: a random number that a term of the server writes before it reads the journal of a shared device.
 public final class JournalNotes {
     private static final Logger LOG = LoggerFactory.getLogger(JournalNotes.class);
 
@@ -53,6 +55,21 @@ public final class JournalNotes {
             LabelNote.JOURNAL_ANCHOR.read(metadata, fsid);
             LOG.warn("the journal's mark cannot be read: {}", e.getMessage());
             return 0;
+        }
+    }
+
+    /// Does not flush the device: other nodes read what its cache has.
+    public static void writeWriter(BlockDevice metadata, long fsid, long writer) throws DeviceException {
+        LabelNote.JOURNAL_WRITER.write(metadata, fsid, LabelNote.content().putLong(writer));
+    }
+
+    /// False also if the note is damaged or cannot be read.
+    public static boolean isWriter(BlockDevice metadata, long fsid, long writer) {
+        try {
+            return LabelNote.JOURNAL_WRITER.read(metadata, fsid).filter(content -> content.getLong() == writer).isPresent();
+        } catch (DeviceException e) {
+            LOG.warn("the note of the journal's writer cannot be read: {}", e.getMessage());
+            return false;
         }
     }
 

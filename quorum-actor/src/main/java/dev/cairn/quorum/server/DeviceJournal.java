@@ -139,7 +139,12 @@ final class DeviceJournal {
         pendingBytes += bytesOf(events);
     }
 
-    private static long bytesOf(List<ServerEvent> events) {
+    /// Whether these events would be one more record of the current generation.
+    boolean canAppend(List<ServerEvent> events) {
+        return log != null && log.hasRoomFor(pendingBytes + bytesOf(events));
+    }
+
+    static long bytesOf(List<ServerEvent> events) {
         long bytes = 0;
         for (var event : events) {
             bytes += event.getSerializedSize() + EVENT_FRAME_BYTES;

@@ -41,8 +41,8 @@ import org.slf4j.LoggerFactory;
 /// [ServerCore] decides: persist, send, in that order. It ends when persisting fails, since its state then holds
 /// decisions that the journal may lack; the next term begins with what the journal has.
 ///
-/// [TermJournal] says which batches go to the slots' files, and writes them to the metadata device. If the device has a newer state
-/// than the files, the term adopts it first: it persists an event that says nothing, and Pekko's snapshot of it is the new state.
+/// [TermJournal] says which batches go to the slots' files, and writes them to the metadata device. If it begins with another state
+/// than the files have, the term adopts that first: it persists an event that says nothing, and Pekko's snapshot of it is the new state.
 ///
 /// [ServerEntity] gives it one piece of work at a time.
 final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEvent, ServerState> {
@@ -191,7 +191,6 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         if (newest == state) return startTerm(state);
         adopted = newest;
         if (journal.isOnDevicesOnly()) return Effect().persist(ADOPTION).thenRun(_ -> context.getSelf().tell(Begin.BEGIN));
-        LOG.info("the journal on the metadata device is ahead of the slots' files; the slots take it over");
         return Effect().persist(ADOPTION);
     }
 
@@ -221,7 +220,8 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     /// Runs `then` when the decision's events are durable.
     private Effect<ServerEvent, ServerState> record(ServerState state, Decision decision, boolean tick, Runnable then) {
         var batch = journal.prepare(state, decision.events(), tick);
-        var persisted = batch.isEmpty() || journal.isOnDevicesOnly() ? Effect().none() : Effect().persist(batch);
+        var forSlots = journal.forSlots(state, batch, tick);
+        var persisted = forSlots.isEmpty() ? Effect().none() : Effect().persist(forSlots);
         return persisted.thenRun(_ -> {
             journal.write(state, batch, tick);
             then.run();

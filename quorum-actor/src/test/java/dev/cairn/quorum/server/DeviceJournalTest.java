@@ -48,15 +48,14 @@ class DeviceJournalTest {
                 history.step();
                 sizes.add(history.state.journalBlocks().blocks());
             }
-            // Several slots have the latest commits in their own files.
-            var promised = shared ? history.settled : history.answered;
             for (long boundary : history.metadata.recording().flushBoundaries().tailSet(born + 1)) {
                 for (long instant : List.of(boundary - 1, boundary)) {
                     var tearing = Tearing.values()[history.random.nextInt(Tearing.values().length)];
                     var metadata = history.metadata.crash(instant, history.random, tearing);
                     var data = history.data.crash(instant, history.random, tearing);
                     var found = RecordedState.read(metadata, data, FSID);
-                    assertThat(found.eventNr()).as("seed %d, instant %d", seed, instant).isGreaterThanOrEqualTo(at(promised, instant));
+                    assertThat(found.eventNr()).as("seed %d, instant %d", seed, instant)
+                            .isGreaterThanOrEqualTo(at(history.answered, instant));
                     history.assertConsistent(found, metadata);
                     if (++cuts % 4 == 0) {
                         cutTheNextStart(metadata, data, found.eventNr(), history.random);

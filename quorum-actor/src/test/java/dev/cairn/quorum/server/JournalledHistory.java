@@ -47,8 +47,8 @@ final class JournalledHistory {
     final Map<Long, ServerSnapshot> states = new HashMap<>();
     /// By instant of the recording, the event up to which the server had answered.
     final TreeMap<Long, Long> answered = new TreeMap<>();
-    /// The same, only for ticks and for batches that free data blocks.
-    final TreeMap<Long, Long> settled = new TreeMap<>();
+    /// What the slots were given, in order.
+    final List<ServerEvent> replicated = new ArrayList<>();
 
     private final JournalDevices node;
     private final AnswerLease lease;
@@ -195,16 +195,19 @@ final class JournalledHistory {
         state.apply(batch.getLast());
     }
 
+    /// For another server's journal.
+    ServerEvent takeLastEvent() {
+        return batch.removeLast();
+    }
+
     /// As [ServerTerm] does it.
     void endBatch(boolean tick) {
         var events = journal.prepare(state, List.copyOf(batch), tick);
+        replicated.addAll(journal.forSlots(state, events, tick));
         journal.write(state, events, tick);
         journal.labelsFollowed(state);
         states.computeIfAbsent(state.eventNr(), _ -> state.snapshot());
         answered.put(metadata.recording().now(), state.eventNr());
-        if (tick || settled.isEmpty() || batch.stream().anyMatch(event -> event.getLogRecorded().getDataFreedCount() > 0)) {
-            settled.put(metadata.recording().now(), state.eventNr());
-        }
         batch.clear();
     }
 
