@@ -51,6 +51,8 @@ public final class Coherence {
     private final AtomicInteger threads = new AtomicInteger();
     private final ExecutorService tellers = Executors.newCachedThreadPool(
             task -> Thread.ofPlatform().daemon().name("cairn-fuse-drop-" + threads.getAndIncrement()).unstarted(task));
+    /// Ends of the lease of which [KnownInodes] has not heard yet.
+    private final AtomicInteger lapses = new AtomicInteger();
     private boolean stopped;
     /// By file, how many requests have pages of it locked while they wait for its contents from an archive, perhaps for days.
     private final Map<Long, Integer> waitingPages = new HashMap<>();
@@ -82,6 +84,7 @@ public final class Coherence {
 
     public void leaseOver() {
         growth.locksLost();
+        lapses.incrementAndGet();
         tell(() -> {
             kernelCache.namesChanged();
             known.allShared(cached -> {
@@ -89,7 +92,13 @@ public final class Coherence {
                 // Not the pages: who has one locked may be waiting for the server. read(2) asks for attributes first, and drops them then.
                 told(cached.pages, kernelCache::attributesChanged);
             });
+            lapses.decrementAndGet();
         });
+    }
+
+    /// Whether no other machine can have this unlinked file open, so that nobody needs to be asked.
+    public boolean isPrivateOrphan(long ino) {
+        return lapses.get() == 0 && known.isPrivateOrphan(ino);
     }
 
     /// The mount has lost its locks and its uncommitted changes.

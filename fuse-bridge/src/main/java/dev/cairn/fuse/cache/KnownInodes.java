@@ -260,6 +260,11 @@ public final class KnownInodes {
         }
     }
 
+    /// Whether the inode was created here and lost its last name before another mount had its lock.
+    boolean isPrivateOrphan(long ino) {
+        return (get(ino, STATE) & (PRIVATE | UNLINKED)) == (PRIVATE | UNLINKED);
+    }
+
     /// @return whether the inode was unlinked and nobody knows it any more: the caller deletes it
     public boolean forget(long ino, long times) {
         var table = table(ino);

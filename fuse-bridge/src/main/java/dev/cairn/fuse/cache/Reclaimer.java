@@ -61,7 +61,7 @@ public final class Reclaimer {
 
     // Guarded by this.
     private final LongArrayList gathered = new LongArrayList();
-    private boolean gathering;
+    private boolean gathering, allPrivate;
     private int active;
 
     /// @param onUsed      the kernel knows an inode that has lost its name elsewhere; must not block
@@ -84,7 +84,10 @@ public final class Reclaimer {
 
     /// Deletes it together with what else is forgotten within [#GATHER]: for the reader of a FORGET. The kernel sends one
     /// after each reply to unlink and rmdir, and the reader should be free again for the call that follows at once.
-    public synchronized void deleteSoon(long ino) {
+    ///
+    /// @param isPrivate no other machine has seen the file. Asking them all would cost several times as much as deleting it
+    public synchronized void deleteSoon(long ino, boolean isPrivate) {
+        allPrivate = isPrivate && (allPrivate || gathered.isEmpty());
         gathered.addLong(ino);
         if (gathered.size() == BATCH) startBatch();
         else if (!gathering) {
@@ -101,7 +104,7 @@ public final class Reclaimer {
     private void startBatch() {
         long[] batch = gathered.toLongArray();
         gathered.clear();
-        start(small, () -> deleteSmall(unused(batch)));
+        start(small, allPrivate ? () -> deleteSmall(batch) : () -> deleteSmall(unused(batch)));
     }
 
     /// Large files go one by one, and so do all when too much has to be fetched: they then fetch side by side.

@@ -73,6 +73,7 @@ final class Dispatch {
     }
 
     private static void forget(Calls calls, long ino, long times) {
-        if (calls.known.forget(ino, times)) calls.reclaimer.deleteSoon(ino);
+        boolean isPrivate = calls.coherence.isPrivateOrphan(ino);
+        if (calls.known.forget(ino, times)) calls.reclaimer.deleteSoon(ino, isPrivate);
     }
 }
