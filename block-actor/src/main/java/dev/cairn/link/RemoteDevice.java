@@ -169,6 +169,9 @@ public final class RemoteDevice implements BlockDevice {
 
     @Override
     public void startWriteBack() throws DeviceException {
+        // Nodes that share a device bypass their page caches.
+        var open = session;
+        if (open != null && open.opened.getIncarnation() == UnflushedWrites.SHARED) return;
         call(DeviceRequest.newBuilder().setStartWriteBack(StartWriteBack.getDefaultInstance()));
     }
 

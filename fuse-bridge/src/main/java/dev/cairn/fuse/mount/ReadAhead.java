@@ -13,6 +13,8 @@ import org.slf4j.LoggerFactory;
 final class ReadAhead {
     private static final Logger log = LoggerFactory.getLogger(ReadAhead.class);
     private static final long KIB_MIN = 2 * (InitNegotiation.READ_BYTES_MAX >> 10);
+    /// Where the device is another node's: its disk, both ends of the link and the mount all have a request to work on.
+    private static final long KIB_SERVED = 4 << 10;
     /// More is memory that other files could use.
     private static final long KIB_MAX = 16 << 10;
 
@@ -26,7 +28,7 @@ final class ReadAhead {
             return kibibytes(((Number) Files.getAttribute(path, device ? "unix:rdev" : "unix:dev")).longValue(), Path.of("/sys/dev/block"));
         } catch (IOException | RuntimeException e) {
             log.debug("{}: cannot ask how far to read ahead: {}", data, e.toString());
-            return KIB_MIN;
+            return KIB_SERVED;
         }
     }
 
