@@ -164,7 +164,8 @@ public final class Directories {
         // In batches, so that the inodes that are not in memory are fetched together and not one by one.
         int batchMax = Math.clamp(limit, 1, 1024);
         var batch = new ArrayList<Entry>(batchMax);
-        for (boolean more = true; more; ) {
+        // The first batch nearly fills the sink.
+        for (boolean more = true; more; batchMax = Math.clamp(limit / 8, 1, 1024)) {
             batch.clear();
             for (Entry entry; batch.size() < batchMax && (entry = names.next()) != null; ) batch.add(entry);
             more = batch.size() == batchMax;

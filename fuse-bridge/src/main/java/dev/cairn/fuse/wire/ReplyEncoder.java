@@ -8,6 +8,7 @@ import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
+import java.util.Arrays;
 import java.util.function.LongPredicate;
 
 /// Writes the structs that replies are made of. Each method returns how many bytes it wrote, and writes all of them:
@@ -24,6 +25,8 @@ final class ReplyEncoder {
     private final LongPredicate mayHaveDirtyPages;
     /// The inodes whose attributes the kernel has to ask for each time.
     private final LongPredicate attributesUncached;
+    /// An entry is put together here. A listing has thousands, and each access to native memory is slow until it is fully compiled.
+    private final int[] words = new int[ENTRY_BYTES / Integer.BYTES];
 
     ReplyEncoder(CachePolicy cache, LongPredicate mayHaveDirtyPages, LongPredicate attributesUncached) {
         this.attributesUncached = attributesUncached;
@@ -33,19 +36,19 @@ final class ReplyEncoder {
 
     /// @param changed the reply is to a change of an inode that others may know: see [CachePolicy#changedAttributeNanos]
     int entry(MemorySegment out, long at, Inode inode, boolean changed) {
-        out.set(U64, at + ENTRY_NODE, nodePrefix | inode.ino);
-        out.set(U64, at + ENTRY_GENERATION, 0);         // inode numbers are never reused
-        valid(out, at + ENTRY_VALID, at + ENTRY_VALID_NSEC, cache.nameNanos());
-        valid(out, at + ENTRY_ATTR_VALID, at + ENTRY_ATTR_VALID_NSEC, attributeNanos(inode, changed));
-        attributes(out, at + ENTRY_ATTR, inode);
-        return ENTRY_BYTES;
+        put64(ENTRY_NODE, nodePrefix | inode.ino);
+        put64(ENTRY_GENERATION, 0);         // inode numbers are never reused
+        valid(ENTRY_VALID, ENTRY_VALID_NSEC, cache.nameNanos());
+        valid(ENTRY_ATTR_VALID, ENTRY_ATTR_VALID_NSEC, attributeNanos(inode, changed));
+        attributes(ENTRY_ATTR, inode);
+        return copy(out, at, ENTRY_BYTES);
     }
 
     /// Says that there is no such name, and that the kernel may remember it.
     int negativeEntry(MemorySegment out, long at) {
-        noEntry(out, at);
-        valid(out, at + ENTRY_VALID, at + ENTRY_VALID_NSEC, cache.nameNanos());
-        return ENTRY_BYTES;
+        Arrays.fill(words, 0);
+        valid(ENTRY_VALID, ENTRY_VALID_NSEC, cache.nameNanos());
+        return copy(out, at, ENTRY_BYTES);
     }
 
     /// An entry that gives nothing: what precedes `.` and `..` in readdirplus.
@@ -56,10 +59,10 @@ final class ReplyEncoder {
 
     /// @param changed as for [#entry]
     int attributesReply(MemorySegment out, long at, Inode inode, boolean changed) {
-        out.set(U64, at + ATTR_OUT_VALID_NSEC, 0);      // and the padding
-        valid(out, at + ATTR_OUT_VALID, at + ATTR_OUT_VALID_NSEC, attributeNanos(inode, changed));
-        attributes(out, at + ATTR_OUT_ATTR, inode);
-        return ATTR_OUT_BYTES;
+        put64(ATTR_OUT_VALID_NSEC, 0);      // and the padding
+        valid(ATTR_OUT_VALID, ATTR_OUT_VALID_NSEC, attributeNanos(inode, changed));
+        attributes(ATTR_OUT_ATTR, inode);
+        return copy(out, at, ATTR_OUT_BYTES);
     }
 
     private long attributeNanos(Inode inode, boolean changed) {
@@ -67,10 +70,24 @@ final class ReplyEncoder {
         return changed ? cache.changedAttributeNanos() : cache.attributeNanos();
     }
 
-    private void valid(MemorySegment out, long secondsAt, long nanosAt, long nanos) {
+    private void valid(int secondsAt, int nanosAt, long nanos) {
         if (!cacheable) nanos = 0;
-        out.set(U64, secondsAt, nanos / 1_000_000_000);
-        out.set(U32, nanosAt, (int) (nanos % 1_000_000_000));
+        put64(secondsAt, nanos / 1_000_000_000);
+        put32(nanosAt, (int) (nanos % 1_000_000_000));
+    }
+
+    private void put32(int at, int value) {
+        words[at / Integer.BYTES] = value;
+    }
+
+    private void put64(int at, long value) {
+        put32(at, (int) value);
+        put32(at + Integer.BYTES, (int) (value >>> 32));
+    }
+
+    private int copy(MemorySegment out, long at, int bytes) {
+        MemorySegment.copy(words, 0, out, U32, at, bytes / Integer.BYTES);
+        return bytes;
     }
 
     /// `tar -S` does not read a file without blocks, so it would miss what a mapping has stored.
@@ -85,28 +102,29 @@ final class ReplyEncoder {
         return nodePrefix != 0 && (type == Inode.S_IFCHR || type == Inode.S_IFBLK) ? type : inode.mode;
     }
 
-    private void attributes(MemorySegment out, long at, Inode inode) {
-        out.set(U64, at + ATTR_INO, inoPrefix | inode.ino);
-        out.set(U64, at + ATTR_SIZE, inode.size);
-        out.set(U64, at + ATTR_BLOCKS, sectors(inode));
-        out.set(U64, at + ATTR_ATIME, inode.atimeSec);
-        out.set(U64, at + ATTR_MTIME, inode.mtimeSec);
-        out.set(U64, at + ATTR_CTIME, inode.ctimeSec);
-        out.set(U32, at + ATTR_ATIME_NSEC, inode.atimeNsec);
-        out.set(U32, at + ATTR_MTIME_NSEC, inode.mtimeNsec);
-        out.set(U32, at + ATTR_CTIME_NSEC, inode.ctimeNsec);
-        out.set(U32, at + ATTR_MODE, mode(inode));
-        out.set(U32, at + ATTR_NLINK, inode.nlink);
-        out.set(U32, at + ATTR_UID, inode.uid);
-        out.set(U32, at + ATTR_GID, inode.gid);
-        out.set(U32, at + ATTR_RDEV, inode.rdev);
-        out.set(U32, at + ATTR_BLKSIZE, Sizes.BLOCK_BYTES);
-        out.set(U32, at + ATTR_FLAGS, 0);
+    private void attributes(int at, Inode inode) {
+        put64(at + ATTR_INO, inoPrefix | inode.ino);
+        put64(at + ATTR_SIZE, inode.size);
+        put64(at + ATTR_BLOCKS, sectors(inode));
+        put64(at + ATTR_ATIME, inode.atimeSec);
+        put64(at + ATTR_MTIME, inode.mtimeSec);
+        put64(at + ATTR_CTIME, inode.ctimeSec);
+        put32(at + ATTR_ATIME_NSEC, inode.atimeNsec);
+        put32(at + ATTR_MTIME_NSEC, inode.mtimeNsec);
+        put32(at + ATTR_CTIME_NSEC, inode.ctimeNsec);
+        put32(at + ATTR_MODE, mode(inode));
+        put32(at + ATTR_NLINK, inode.nlink);
+        put32(at + ATTR_UID, inode.uid);
+        put32(at + ATTR_GID, inode.gid);
+        put32(at + ATTR_RDEV, inode.rdev);
+        put32(at + ATTR_BLKSIZE, Sizes.BLOCK_BYTES);
+        put32(at + ATTR_FLAGS, 0);
     }
 
     int statxReply(MemorySegment out, long at, Inode inode) {
         out.asSlice(at, STATX_OUT_BYTES).fill((byte) 0);
-        valid(out, at + STATX_OUT_VALID, at + STATX_OUT_VALID_NSEC, attributeNanos(inode, false));
+        valid(STATX_OUT_VALID, STATX_OUT_VALID_NSEC, attributeNanos(inode, false));
+        copy(out, at, STATX_OUT_VALID_NSEC + Integer.BYTES);
         long to = at + STATX_OUT_STAT;
         out.set(U32, to + STX_MASK, STATX_BASIC_STATS_AND_BTIME);
         out.set(U32, to + STX_BLKSIZE, Sizes.BLOCK_BYTES);
