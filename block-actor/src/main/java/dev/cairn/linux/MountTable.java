@@ -7,6 +7,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
@@ -20,6 +21,8 @@ import java.util.stream.Stream;
 public record MountTable(List<Entry> entries) {
     private static final Path MOUNTINFO = Path.of("/proc/self/mountinfo");
     private static final Pattern ESCAPE = Pattern.compile("\\\\([0-3][0-7]{2})");
+    /// A mount's readers look once a second, and the text hardly ever changes. Parsing it takes milliseconds.
+    private static volatile Map.Entry<String, MountTable> latest = Map.entry("", new MountTable(List.of()));
 
     /// @param id      another one for each mount
     /// @param parent  the id of the mount that this one is mounted on
@@ -38,7 +41,10 @@ public record MountTable(List<Entry> entries) {
 
     public static MountTable read() {
         try {
-            return parse(Files.readString(MOUNTINFO, StandardCharsets.ISO_8859_1));
+            var text = Files.readString(MOUNTINFO, StandardCharsets.ISO_8859_1);
+            var known = latest;
+            if (!known.getKey().equals(text)) latest = known = Map.entry(text, parse(text));
+            return known.getValue();
         } catch (IOException e) {
             throw new UncheckedIOException("cannot read " + MOUNTINFO, e);
         }
