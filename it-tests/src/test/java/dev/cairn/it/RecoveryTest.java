@@ -166,7 +166,6 @@ class RecoveryTest {
         List.of(mount("a", 0), mount("b", 1)).forEach(mounted -> mounted.join().orFail());
         write("a", "one");
         TestVolume.shell("mkdir '%s' && cp -a '%s/journal' '%1$s'".formatted(state("backup"), state("a"))).orFail();
-        // Each overwrite frees blocks, so the device has it before its fsync returns.
         write("b", "two");
         Scratch.refused(cairn("recover", meta, data), "in use");
         kill("a");

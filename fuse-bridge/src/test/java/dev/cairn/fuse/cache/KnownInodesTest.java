@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
+import java.util.stream.LongStream;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import net.jqwik.api.constraints.IntRange;
@@ -66,6 +67,19 @@ final class KnownInodesTest {
         assertThat(known.forget(1030, 1)).as("what is cached is no lookup").isFalse();
         assertThat(known.known(1030)).isFalse();
         assertThat(known.takeCached(0, 1023).isEmpty()).isFalse();
+    }
+
+    @Test
+    void an_orphan_is_private_only_if_it_was_created_here_and_its_lock_has_never_left() {
+        long[] inos = {1024, 2048, 3072, 4096};
+        for (long ino : inos) known.given(ino, 0, ino != 4096);
+        assertThat(known.isPrivateOrphan(1024)).as("it still has a name").isFalse();
+        known.shared(2048, 3071);
+        known.takeCached(3072, 4095);
+        for (long ino : inos) known.unlinked(ino);
+        assertThat(LongStream.of(inos).filter(known::isPrivateOrphan)).containsExactly(1024L);
+        known.allShared(_ -> {});
+        assertThat(known.isPrivateOrphan(1024)).isFalse();
     }
 
     @Test

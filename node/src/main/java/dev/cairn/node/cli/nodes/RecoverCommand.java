@@ -20,8 +20,8 @@ import picocli.CommandLine.Parameters;
 @Command(name = "recover",
         description = {"Brings a stopped volume back from its devices.", "",
             "Use it when most quorum slots have lost their state directories, or have old ones: all slots then start from the journal",
-            "on the metadata device, which lacks at most the last second. If a device has lost its label, the command rebuilds that",
-            "instead. Stop all nodes first. The only slot of a volume needs no recovery: mount it with an empty state directory."})
+            "on the metadata device, which has every commit. If a device has lost its label, the command rebuilds that instead.",
+            "Stop all nodes first. The only slot of a volume needs no recovery: mount it with an empty state directory."})
 final class RecoverCommand extends StateCommand.Printing {
     @Option(names = "--accept-loss",
             description = "Go on with a journal that is old or has lost its end. Later changes are lost, and older files may be damaged.")
