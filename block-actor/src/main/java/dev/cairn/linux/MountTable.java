@@ -7,6 +7,8 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import java.util.regex.Matcher;
@@ -19,6 +21,8 @@ import java.util.stream.Stream;
 public record MountTable(List<Entry> entries) {
     private static final Path MOUNTINFO = Path.of("/proc/self/mountinfo");
     private static final Pattern ESCAPE = Pattern.compile("\\\\([0-3][0-7]{2})");
+    /// A mount's readers look once a second, and the text hardly ever changes. Parsing it takes milliseconds.
+    private static volatile Map.Entry<String, MountTable> latest = Map.entry("", new MountTable(List.of()));
 
     /// @param id      another one for each mount
     /// @param parent  the id of the mount that this one is mounted on
@@ -37,7 +41,10 @@ public record MountTable(List<Entry> entries) {
 
     public static MountTable read() {
         try {
-            return parse(Files.readString(MOUNTINFO, StandardCharsets.ISO_8859_1));
+            var text = Files.readString(MOUNTINFO, StandardCharsets.ISO_8859_1);
+            var known = latest;
+            if (!known.getKey().equals(text)) latest = known = Map.entry(text, parse(text));
+            return known.getValue();
         } catch (IOException e) {
             throw new UncheckedIOException("cannot read " + MOUNTINFO, e);
         }
@@ -78,6 +85,11 @@ public record MountTable(List<Entry> entries) {
     /// The mount on top at exactly this directory.
     public Optional<Entry> at(Path dir) {
         return entries.stream().filter(entry -> entry.dir.equals(dir)).reduce((_, later) -> later);
+    }
+
+    /// The mount that has a file, whose path must be real.
+    public Optional<Entry> containing(Path file) {
+        return Stream.iterate(file, Objects::nonNull, Path::getParent).flatMap(dir -> at(dir).stream()).findFirst();
     }
 
     public boolean cairnAt(Path dir) {
