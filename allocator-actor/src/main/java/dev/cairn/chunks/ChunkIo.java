@@ -18,14 +18,14 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
 
 /// Makes the calls that [MountChunks] has routed, for one user, and waits for them. Safe for many threads, which it blocks.
 ///
 /// A call at an owned device is never given up by the mount alone: it is repeated until the device answers or the map says that the
-/// device is out. A call at a device of the pair is made once, and its failure is the caller's.
+/// device is out. The link sees to it that an unanswered attempt cannot land behind its repeat. A call at a device of the pair is made
+/// once, and its failure is the caller's.
 public final class ChunkIo {
     /// A wait looks at the map again after this time.
     private static final long LOOK_AGAIN_NANOS = 5_000_000;
@@ -61,14 +61,21 @@ public final class ChunkIo {
     private final DeviceUser user;
     private final Admission admission;
     private final BooleanSupplier ended;
+    private final Waiting waiting;
     private final Map<Thread, Wait> waits = new ConcurrentHashMap<>();
 
     /// For one mount.
     public ChunkIo(MountChunks chunks, DeviceDirectory directory, DeviceUser user, Admission admission) {
-        this(() -> chunks, directory, user, admission, chunks::hasEnded);
+        this(chunks, directory, user, admission, Waiting.SYSTEM);
     }
 
-    private ChunkIo(Supplier<MountChunks> chunks, DeviceDirectory directory, DeviceUser user, Admission admission, BooleanSupplier ended) {
+    public ChunkIo(MountChunks chunks, DeviceDirectory directory, DeviceUser user, Admission admission, Waiting waiting) {
+        this(() -> chunks, directory, user, admission, chunks::hasEnded, waiting);
+    }
+
+    private ChunkIo(Supplier<MountChunks> chunks, DeviceDirectory directory, DeviceUser user, Admission admission, BooleanSupplier ended,
+            Waiting waiting) {
+        this.waiting = waiting;
         this.chunks = chunks;
         this.directory = directory;
         this.user = user;
@@ -80,7 +87,7 @@ public final class ChunkIo {
     public static ChunkIo reading(Supplier<MountChunks> current, DeviceDirectory directory, DeviceUser user, BooleanSupplier ended) {
         return new ChunkIo(current, directory, user, () -> {
             throw new IllegalStateException("a reader does not write");
-        }, ended);
+        }, ended, Waiting.SYSTEM);
     }
 
     /// For a program that has a stopped volume for itself.
@@ -106,14 +113,18 @@ public final class ChunkIo {
         return "device %d (%s:%s)".formatted(device.getNr(), device.getHost(), device.getPath());
     }
 
+    long nowNanos() {
+        return waiting.nowNanos();
+    }
+
     BlockDevice open(VolumeDevice device) {
         return directory.access(device).open(user);
     }
 
     /// Waits a moment, in which the map may change. The caller ends the wait with [#endWait].
     void pause(String what, List<VolumeDevice> devices) throws DeviceException {
-        noteWait(what, devices, System.nanoTime());
-        LockSupport.parkNanos(LOOK_AGAIN_NANOS);
+        noteWait(what, devices, waiting.nowNanos());
+        waiting.park(LOOK_AGAIN_NANOS);
     }
 
     void pauseFor(List<VolumeDevice> away) throws DeviceException {
@@ -124,7 +135,9 @@ public final class ChunkIo {
         if (ended.getAsBoolean()) {
             throw new FencedException("the mount has ended, or was given up, while it waited for " + what);
         }
-        waits.merge(Thread.currentThread(), new Wait(what, devices, sinceNanos), (old, _) -> new Wait(what, devices, old.sinceNanos));
+        // A device is not blamed for the time that the thread has waited for something else.
+        waits.merge(Thread.currentThread(), new Wait(what, devices, sinceNanos),
+                (old, now) -> old.devices.equals(devices) ? new Wait(what, devices, old.sinceNanos) : now);
     }
 
     void endWait() {
@@ -144,7 +157,7 @@ public final class ChunkIo {
     ///               so they use this memory and not the caller's
     List<Outcome> run(long version, List<Transfer> transfers, TransferMemory memory) throws DeviceException {
         var outcomes = new ArrayList<Outcome>(transfers.size());
-        long beganNanos = System.nanoTime();
+        long beganNanos = waiting.nowNanos();
         var replies = new ArrayList<CompletableFuture<Void>>();
         for (int i = 0; memory != null && i < transfers.size(); i++) {
             replies.add(ask(version, transfers.get(i), memory));
@@ -154,11 +167,15 @@ public final class ChunkIo {
             var outcome = memory == null ? callHere(version, transfer) : await(transfer, replies.get(i), beganNanos);
             while (outcome == null) {
                 noteWait(describe(transfer.device), List.of(transfer.device), beganNanos);
-                LockSupport.parkNanos(LOOK_AGAIN_NANOS);
+                waiting.park(LOOK_AGAIN_NANOS);
                 outcome = chunks().hasGoneOut(transfer.device) ? Outcome.Plain.ABANDONED
                         : memory == null ? callHere(version, transfer) : await(transfer, ask(version, transfer, memory), beganNanos);
             }
             outcomes.add(outcome);
+        }
+        if (!waits.isEmpty()) {
+            // The devices have answered, however long the caller goes on.
+            waits.computeIfPresent(Thread.currentThread(), (_, wait) -> wait.devices.isEmpty() ? wait : null);
         }
         return outcomes;
     }
@@ -190,15 +207,15 @@ public final class ChunkIo {
         var reply = directory.access(transfer.device).ask(call(version, transfer));
         var _ = reply.whenComplete((_, _) -> {
             memory.close();
-            LockSupport.unpark(caller);
+            waiting.unpark(caller);
         });
         return reply;
     }
 
     private Outcome await(Transfer transfer, CompletableFuture<Void> reply, long beganNanos) throws DeviceException {
         while (!reply.isDone()) {
-            LockSupport.parkNanos(LOOK_AGAIN_NANOS);
-            if (!reply.isDone() && System.nanoTime() - beganNanos > LOOK_AGAIN_NANOS) {
+            waiting.park(LOOK_AGAIN_NANOS);
+            if (!reply.isDone() && waiting.nowNanos() - beganNanos > LOOK_AGAIN_NANOS) {
                 if (chunks().hasGoneOut(transfer.device)) {
                     return Outcome.Plain.ABANDONED;
                 }

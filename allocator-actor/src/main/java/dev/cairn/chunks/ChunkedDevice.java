@@ -50,6 +50,11 @@ public final class ChunkedDevice implements BlockDevice {
         return ChunkMap.isOwned(first) && targets.stream().anyMatch(target -> target.device().getNr() != first.getNr());
     }
 
+    /// The same for a call that a copy which is out or under repair could serve later.
+    static boolean hasAlternatives(Route route) {
+        return route.complete() ? hasAlternatives(route.targets()) : ChunkMap.isOwned(route.targets().getFirst().device());
+    }
+
     static DeviceException noCopy(Route route) {
         return new DeviceException("block %d of the %s space has no copy".formatted(route.blocks().start(), route.space().word()));
     }
@@ -127,6 +132,7 @@ public final class ChunkedDevice implements BlockDevice {
         var piece = piece(route, byteOffset, rest);
         var holders = new ArrayList<Target>(route.targets().size());
         List<Outcome> outcomes = List.of();
+        boolean written;
         try {
             if (!route.targets().isEmpty()) {
                 outcomes = transfer(route, byteOffset, piece);
@@ -138,9 +144,9 @@ public final class ChunkedDevice implements BlockDevice {
                 }
             }
         } finally {
-            chunks.endChange(route, holders);
+            written = chunks.endChange(route, holders);
         }
-        if (!holders.isEmpty()) {
+        if (written) {
             return piece.byteSize();
         }
         if (outcomes.stream().allMatch(Outcome.Failed.class::isInstance) && (!outcomes.isEmpty() || route.away().isEmpty())) {
@@ -151,7 +157,7 @@ public final class ChunkedDevice implements BlockDevice {
     }
 
     private List<Outcome> transfer(Route route, long byteOffset, MemorySegment piece) throws DeviceException {
-        try (var memory = hasAlternatives(route.targets()) ? new TransferMemory(piece.byteSize()) : null) {
+        try (var memory = hasAlternatives(route) ? new TransferMemory(piece.byteSize()) : null) {
             var bytes = memory == null ? piece : memory.segment().copyFrom(piece);
             var transfers = new ArrayList<Transfer>(route.targets().size());
             for (var target : route.targets()) {
@@ -186,7 +192,8 @@ public final class ChunkedDevice implements BlockDevice {
     /// Returns false when a device wants a newer map.
     private boolean flushDevices(MountChunks.Flush flush, MountChunks.FlushStep step) throws DeviceException {
         var devices = step.devices();
-        try (var memory = devices.size() > 1 ? new TransferMemory(0) : null) {
+        boolean abandonable = devices.size() > 1 || (step.replaceable() && ChunkMap.isOwned(devices.getFirst()));
+        try (var memory = abandonable ? new TransferMemory(0) : null) {
             var transfers = devices.stream().map(device -> new Transfer(device, new DeviceOperation.Flush())).toList();
             var outcomes = io.run(step.version(), transfers, memory);
             for (int i = 0; i < outcomes.size(); i++) {

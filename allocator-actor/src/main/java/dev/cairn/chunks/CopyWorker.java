@@ -50,9 +50,9 @@ public final class CopyWorker {
         var worker = new CopyWorker(io, job, term);
         var ended = CopyJobEnded.newBuilder().setId(job.getId());
         try {
-            for (long beganNanos = System.nanoTime(); worker.copyPiece(); beganNanos = System.nanoTime()) {
+            for (long beganNanos = io.nowNanos(); worker.copyPiece(); beganNanos = io.nowNanos()) {
                 if (job.getYields()) {
-                    rest.accept(Math.min(REST_NANOS_MAX, REST_TIMES * (System.nanoTime() - beganNanos)));
+                    rest.accept(Math.min(REST_NANOS_MAX, REST_TIMES * (io.nowNanos() - beganNanos)));
                 }
             }
             if (!worker.copied.isEmpty() && worker.atTarget(io.chunks().version(), new DeviceOperation.Flush(), new TransferMemory(0))) {

@@ -9,9 +9,9 @@ import dev.cairn.proto.CopyBlocks;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.WriteReport;
 import java.util.ArrayList;
+import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.NavigableMap;
-import java.util.Objects;
 import java.util.TreeMap;
 import java.util.function.Function;
 
@@ -28,13 +28,14 @@ public final class MountChunks {
 
     /// What a flush has to do next. It is complete when both lists are empty.
     ///
-    /// @param away devices that are out, and the only ones to have some write
-    public record FlushStep(long version, List<VolumeDevice> devices, List<VolumeDevice> away) {}
+    /// @param away        devices that are out, and the only ones to have some write
+    /// @param replaceable some write is on several copies, so the flush may end without an answer of each device
+    public record FlushStep(long version, List<VolumeDevice> devices, List<VolumeDevice> away, boolean replaceable) {}
 
     private final ChunkMap map = new ChunkMap();
     private final OpenWrites writes = new OpenWrites();
-    /// By map version, the number of writes and discards that are under way.
-    private final NavigableMap<Long, Integer> calls = new TreeMap<>();
+    /// The writes and discards that are under way, each with the version that it holds back.
+    private final IdentityHashMap<Route, Long> calls = new IdentityHashMap<>();
     private final NavigableMap<Copy, ExtentSet> damaged = new TreeMap<>();
     /// Nothing is routed before the server has named a version.
     private long requiredVersion = -1;
@@ -80,7 +81,7 @@ public final class MountChunks {
 
     /// Every write and discard that began under an earlier version has ended, and is flushed and reported.
     public synchronized long settledVersion() {
-        return Math.min(Math.min(map.version(), writes.oldestVersion()), calls.isEmpty() ? Long.MAX_VALUE : calls.firstKey());
+        return calls.values().stream().reduce(Math.min(map.version(), writes.oldestVersion()), Math::min);
     }
 
     /// The server has to apply these before any commit or merge that may refer to their blocks.
@@ -123,7 +124,8 @@ public final class MountChunks {
 
     // ---- calls
 
-    /// The route of a read. Null while the map is behind. Blocks that have no place get a route without targets.
+    /// The route of a read. Null while the map is behind, or the server has to answer a report first. Blocks that have no place get a
+    /// route without targets.
     public synchronized Route route(Role space, Extent blocks) {
         if (isBehind()) {
             return null;
@@ -138,7 +140,7 @@ public final class MountChunks {
         var away = new ArrayList<Target>(0);
         for (var copy : chunk.copies()) {
             boolean lacks = false;
-            for (var set : lacking(copy)) {
+            for (var set : writes.lacking(copy, map)) {
                 for (var first : set.within(start, end, 1)) {
                     lacks |= first.start() == start;
                     end = first.start() == start ? first.end() : first.start();
@@ -148,24 +150,10 @@ public final class MountChunks {
                 (map.isIn(copy) ? targets : away).add(new Target(copy, map.device(copy.device())));
             }
         }
+        if (targets.isEmpty() && away.isEmpty() && chunk.copies().stream().anyMatch(copy -> !map.missesAny(copy, new Extent(start, 1)))) {
+            return null;
+        }
         return new Route(map.version(), space, new Extent(start, end - start), targets, away, targets.size() == chunk.copies().size());
-    }
-
-    private List<ExtentSet> lacking(Copy copy) {
-        var missing = map.missing(copy);
-        if (writes.partial().isEmpty()) {
-            return missing == null ? List.of() : List.of(missing);
-        }
-        var sets = new ArrayList<ExtentSet>();
-        if (missing != null) {
-            sets.add(missing);
-        }
-        for (var batch : writes.partial()) {
-            if (batch.space == copy.space() && !batch.isHeldBy(copy)) {
-                sets.add(batch.blocks);
-            }
-        }
-        return sets;
     }
 
     /// Whether what was read from a target counts. The copy may have been dropped meanwhile, and its place used again.
@@ -175,35 +163,41 @@ public final class MountChunks {
         }
         var chunks = map.chunks(route.space(), route.blocks());
         return !chunks.isEmpty() && chunks.stream().allMatch(chunk -> chunk.copies().contains(target.copy()))
-                && lacking(target.copy()).stream().noneMatch(set -> set.overlaps(route.blocks()));
+                && writes.lacking(target.copy(), map).stream().noneMatch(set -> set.overlaps(route.blocks()));
     }
 
     /// The route of a write or a discard. One that is not null has to be given to [#endChange].
     public synchronized Route beginChange(Role space, Extent blocks) {
         var route = route(space, blocks);
         if (route != null) {
-            calls.merge(route.version(), 1, Integer::sum);
+            calls.put(route, writes.versionOf(route, map));
         }
         return route;
     }
 
     /// As [#beginChange] for a piece of a copy job. The route's targets are the sources.
     ///
-    /// @return null when the job cannot go on: its server or its copy has gone, or the copy's device is not as `before`
+    /// @return null when the job cannot go on: its server has gone, its copy does not miss the blocks, or the device is not as `before`
     public synchronized Route beginCopy(long jobTerm, Copy copy, VolumeDevice before, Extent blocks) {
-        var chunk = map.chunkAt(copy.space(), blocks.start());
-        boolean valid = jobTerm == term && !ended && !hasGoneOut(before) && chunk != null && chunk.copies().contains(copy);
+        boolean valid = jobTerm == term && !ended && !hasGoneOut(before) && map.missesAny(copy, new Extent(blocks.start(), 1));
         return valid ? beginChange(copy.space(), blocks) : null;
     }
 
     /// To be called when each target has answered or [has gone out][#hasGoneOut].
     ///
     /// @param holders the targets that have acknowledged a write; none for a discard, for a job, and for a write that is tried again
-    public synchronized void endChange(Route route, List<Target> holders) {
-        calls.compute(route.version(), (_, count) -> Objects.requireNonNull(count) == 1 ? null : count - 1);
-        if (!holders.isEmpty()) {
-            writes.add(route, holders, map);
+    /// @return whether a write counts. It does not when a holder has been dropped or has fallen behind meanwhile
+    public synchronized boolean endChange(Route route, List<Target> holders) {
+        long version = calls.remove(route);
+        for (var holder : holders) {
+            if (!stillHolds(route, holder)) {
+                return false;
+            }
         }
+        if (!holders.isEmpty()) {
+            writes.add(route, version, holders, map);
+        }
+        return !holders.isEmpty();
     }
 
     /// Whether a call at this device may be abandoned. The device comes in again only when that call has ended or is refused.
@@ -223,7 +217,7 @@ public final class MountChunks {
         flush.left = writes.resolve(flush.left, map);
         var devices = writes.unflushedDevices(flush.left).stream().map(map::device).toList();
         return new FlushStep(map.version(), devices.stream().filter(device -> !device.getOut()).toList(),
-                devices.stream().filter(VolumeDevice::getOut).toList());
+                devices.stream().filter(VolumeDevice::getOut).toList(), flush.left.stream().anyMatch(batch -> batch.holders.size() > 1));
     }
 
     /// @param succeeded false when the device has failed the flush, so that its unflushed writes are gone

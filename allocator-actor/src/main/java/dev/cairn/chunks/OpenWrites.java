@@ -58,8 +58,9 @@ final class OpenWrites {
     private long lastReportNr;
     private boolean lost;
 
-    void add(Route route, List<Target> holders, ChunkMap map) {
-        var key = new Key(route.version(), holders, !route.complete() || holders.size() < route.targets().size());
+    /// @param version that is not settled before the write is
+    void add(Route route, long version, List<Target> holders, ChunkMap map) {
+        var key = new Key(version, holders, !route.complete() || holders.size() < route.targets().size());
         var batch = unsealed.get(key);
         if (batch == null) {
             batch = new Batch(key);
@@ -75,9 +76,39 @@ final class OpenWrites {
         }
     }
 
-    /// The batches whose blocks some copies lack, although the map may not say so yet.
-    List<Batch> partial() {
-        return partial;
+    /// The copy's missing set, and the blocks of the batches that have left it behind, although the map may not say so yet.
+    List<ExtentSet> lacking(Copy copy, ChunkMap map) {
+        var missing = map.missing(copy);
+        if (partial.isEmpty()) {
+            return missing == null ? List.of() : List.of(missing);
+        }
+        var sets = new ArrayList<ExtentSet>();
+        if (missing != null) {
+            sets.add(missing);
+        }
+        for (var batch : partial) {
+            if (batch.space == copy.space() && !batch.isHeldBy(copy)) {
+                sets.add(batch.blocks);
+            }
+        }
+        return sets;
+    }
+
+    /// The version that a write of this route holds back. A write that skips a copy only because of an earlier batch is as old as that
+    /// batch: the copy may have been repaired already, and the server would otherwise drop the copy that this write goes to.
+    long versionOf(Route route, ChunkMap map) {
+        long version = route.version();
+        if (route.complete()) {
+            return version;
+        }
+        var chunk = map.chunkAt(route.space(), route.blocks().start());
+        for (var batch : partial) {
+            if (chunk != null && batch.space == route.space() && batch.blocks.overlaps(route.blocks())
+                    && chunk.copies().stream().anyMatch(copy -> !batch.isHeldBy(copy) && !map.missesAny(copy, route.blocks()))) {
+                version = Math.min(version, batch.version);
+            }
+        }
+        return version;
     }
 
     /// Whether a write that has returned is on no copy any more.
@@ -149,7 +180,7 @@ final class OpenWrites {
         for (var batch : sealed) {
             var unflushed = batch.holders.stream().filter(holder -> !batch.isFlushed(holder)).toList();
             if (!batch.resolved && unflushed.stream().noneMatch(holder -> map.isIn(holder.copy()))
-                    && (unflushed.isEmpty() || isDurableInMap(batch, map))) {
+                    && (unflushed.isEmpty() || isDurable(batch, map))) {
                 unflushed.forEach(holder -> drop(batch, holder));
                 batch.resolved = true;
                 if (batch.partial) {
@@ -162,11 +193,19 @@ final class OpenWrites {
         return sealed.stream().filter(batch -> !batch.resolved).toList();
     }
 
-    /// A flushed copy may have been dropped since. Then the batch has to wait for the one that is out.
-    private static boolean isDurableInMap(Batch batch, ChunkMap map) {
-        var durable = batch.holders.stream().filter(batch::isFlushed).map(Target::copy).toList();
-        return batch.blocks.toList().stream().flatMap(extent -> map.chunks(batch.space, extent).stream())
-                .allMatch(chunk -> chunk.copies().stream().anyMatch(durable::contains));
+    /// A flushed copy may have been dropped since, or may lack a later append. Then the batch has to wait for the one that is out.
+    private boolean isDurable(Batch batch, ChunkMap map) {
+        var durable = new ExtentSet();
+        for (var copy : batch.holders.stream().filter(batch::isFlushed).map(Target::copy).toList()) {
+            var held = new ExtentSet();
+            batch.blocks.toList().stream().flatMap(extent -> map.chunks(batch.space, extent).stream())
+                    .filter(chunk -> chunk.copies().contains(copy)).forEach(chunk -> held.add(chunk.blocks()));
+            for (var set : lacking(copy, map)) {
+                batch.blocks.forEach((start, count) -> set.within(start, start + count, Integer.MAX_VALUE).forEach(held::exclude));
+            }
+            held.toList().forEach(durable::include);
+        }
+        return durable.blocks() == batch.blocks.blocks();
     }
 
     /// All that the server has not answered yet, in the order of their numbers.

@@ -1,12 +1,15 @@
 package dev.cairn.quorum.server;
 
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.proto.FollowMap;
 import dev.cairn.proto.MapFollowed;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.quorum.state.ServerState;
+import java.util.HashSet;
 import java.util.Set;
 import java.util.function.LongSupplier;
+import java.util.stream.Stream;
 
 /// The desks that keep the chunk map, and the order in which they act. docs/internals/copies.md has their rules.
 final class ChunkDesks {
@@ -42,7 +45,7 @@ final class ChunkDesks {
     }
 
     void committed(long nowNanos) {
-        devices.committed();
+        devices.written();
         copies.committed(nowNanos);
     }
 
@@ -53,6 +56,9 @@ final class ChunkDesks {
         devices.slow(draft, follow.getSlowDevicesList());
         follow.getDamagedList().forEach(damage -> maps.damaged(draft, damage));
         copies.ended(draft, rid, follow.getEnded(), nowNanos);
+        if (follow.getEnded().getCopiedCount() > 0) {
+            devices.written();
+        }
         if (follow.getClaimsJob()) {
             copies.claim(rid, nowNanos).ifPresent(answer::setJob);
         }
@@ -65,7 +71,13 @@ final class ChunkDesks {
     /// The mounts that repair waits for. Only owned devices can fence a mount without an operator, so nobody else is given up for it.
     Set<Long> awaited() {
         var map = maps.map();
-        boolean repairs = !maps.placesAreFree() || map.missing().keySet().stream().anyMatch(map::isIn);
-        return map.hasOwnedDevices() && repairs ? maps.lagging() : Set.of();
+        boolean repairs = !maps.placesAreFree() || map.missing().keySet().stream().anyMatch(map::isIn)
+                || Stream.of(Role.values()).flatMap(space -> map.chunks(space).stream()).anyMatch(chunk -> !chunk.leaving().isEmpty());
+        var awaited = new HashSet<Long>();
+        if (map.hasOwnedDevices() && repairs) {
+            awaited.addAll(maps.lagging());
+            awaited.addAll(copies.workers());
+        }
+        return awaited;
     }
 }

@@ -17,6 +17,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.LongPredicate;
 
@@ -32,8 +33,9 @@ final class CopyDesk {
     /// Jobs yield for so long after a commit.
     private static final Duration BUSY_FOR = Duration.ofSeconds(6);
 
+    /// @param opening   of the target's device. The next one may be that of an old image, which lacks what the job has copied
     /// @param unspoiled the job's blocks that nobody has reported since it was given out
-    private record Job(CopyJob message, Copy copy, ExtentSet unspoiled) {}
+    private record Job(CopyJob message, Copy copy, long opening, ExtentSet unspoiled) {}
 
     /// The last job for a copy has failed.
     ///
@@ -78,6 +80,11 @@ final class CopyDesk {
 
     Map<Copy, Trouble> troubles() {
         return troubles;
+    }
+
+    /// The mounts that have a job.
+    Set<Long> workers() {
+        return jobs.keySet();
     }
 
     void tick(DecisionDraft draft) {
@@ -140,9 +147,14 @@ final class CopyDesk {
     }
 
     private Optional<Candidate> candidate(Copy copy, String node) {
+        var trouble = troubles.get(copy);
+        boolean goesOn = trouble != null && trouble.nextBlock < maps.map().missing().get(copy).end();
+        return goesOn ? candidate(copy, node, trouble.nextBlock).or(() -> candidate(copy, node, 0)) : candidate(copy, node, 0);
+    }
+
+    private Optional<Candidate> candidate(Copy copy, String node, long from) {
         var map = maps.map();
         var missing = map.missing().get(copy);
-        long from = troubles.containsKey(copy) && troubles.get(copy).nextBlock < missing.end() ? troubles.get(copy).nextBlock : 0;
         for (var next = missing.within(from, missing.end(), 1); !next.isEmpty(); ) {
             var chunk = map.chunkAt(copy.space(), next.getFirst().start());
             var sources = chunk.copies().stream().filter(other -> !other.equals(copy) && map.isIn(other)).toList();
@@ -193,7 +205,7 @@ final class CopyDesk {
     private void give(long rid, Candidate best, long nowNanos) {
         var job = CopyJob.newBuilder().setId((state.term() << 32) | ++jobsGiven).setTarget(ChunkMap.message(best.copy, best.blocks))
                 .setYields(nowNanos - busyUntilNanos < 0);
-        jobs.put(rid, new Job(job.build(), best.copy, new ExtentSet(best.blocks)));
+        jobs.put(rid, new Job(job.build(), best.copy, maps.map().device(best.copy.device()).getOpening(), new ExtentSet(best.blocks)));
         long bytes = Extent.blocks(best.blocks) * best.copy.space().blockBytes();
         nextJobAtNanos = nowNanos + bytes * Duration.ofSeconds(1).toNanos() / bytesPerSecond();
     }
@@ -204,6 +216,10 @@ final class CopyDesk {
             return;
         }
         jobs.remove(rid);
+        var device = maps.map().device(job.copy.device());
+        if (device == null || device.getOpening() != job.opening) {
+            return;
+        }
         var cleared = new ArrayList<Extent>();
         for (var extent : ended.getCopiedList().stream().filter(one -> !Runs.badExtent(one)).map(Extent::of).toList()) {
             cleared.addAll(job.unspoiled.within(extent.start(), extent.end(), Integer.MAX_VALUE));

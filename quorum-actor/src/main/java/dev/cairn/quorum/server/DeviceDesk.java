@@ -17,7 +17,7 @@ import java.util.stream.Stream;
 
 /// Puts owned devices out and in, and fences mounts at their gates.
 ///
-///     in --[its node is silent, has restarted or reports a failure; a mount waits for it]--> out --[its gate has risen]--> in
+///     in --[its node is silent, has restarted or reports a failure; a mount or a fence waits for it]--> out --[its gate has risen]--> in
 ///
 /// A gate refuses calls under older versions of the map, and confirms a version when no such call is running. Nobody calls a device under
 /// a version in which it is out. So when a device comes in, no call that was abandoned can land any more. A mount that is given up hears
@@ -28,6 +28,8 @@ final class DeviceDesk {
     /// A device that mounts wait for stays out for so long, and twice as long each time that this happens again soon.
     private static final Duration HOLD_MIN = Duration.ofSeconds(5);
     private static final Duration HOLD_MAX = Duration.ofMinutes(5);
+    /// A gate that has not confirmed a fence by then has a call that hangs, or does not hear the server.
+    private static final Duration FENCE_MAX = Duration.ofSeconds(5);
     /// An image of a device that is younger than this may pass for the device.
     private static final Duration GENERATION_EVERY = Duration.ofSeconds(5);
 
@@ -38,18 +40,24 @@ final class DeviceDesk {
         long heldUntilTick;
         long holdTicks;
         long generationAtTick;
-        long generationCommits;
+        /// The count of `writes` that the noted generation covers, and that the generation which has been asked for will cover.
+        long generationWrites;
+        long askedWrites;
     }
+
+    /// @param version the first one that the mount cannot know
+    private record Fence(long version, long sinceTick) {}
 
     private final MapDesk maps;
     private final Duration tick;
     private final LongSupplier unixSeconds;
     private final Map<Integer, Watch> watches = new HashMap<>();
-    /// By rid of a mount that is given up, the first version that it cannot know.
-    private final Map<Long, Long> fences = new HashMap<>();
+    /// By rid of a mount that is given up.
+    private final Map<Long, Fence> fences = new HashMap<>();
     private long gateVersion;
     private long ticks;
-    private long commits;
+    /// Begins at 1, for the last commits of the former term.
+    private long writes = 1;
 
     DeviceDesk(MapDesk maps, ServerSettings settings, LongSupplier unixSeconds) {
         this.maps = maps;
@@ -73,8 +81,9 @@ final class DeviceDesk {
         ownedAndIn().forEach(this::watch);
     }
 
-    void committed() {
-        commits++;
+    /// A commit, a merge or a copy job relies on something that it has written.
+    void written() {
+        writes++;
     }
 
     void tick(DecisionDraft draft) {
@@ -82,6 +91,9 @@ final class DeviceDesk {
         for (var device : ownedAndIn()) {
             if (ticks - watch(device).heardAtTick > SILENCE.dividedBy(tick)) {
                 putOut(draft, device.toBuilder(), "its node is silent");
+            } else if (fences.values().stream().anyMatch(
+                    fence -> watch(device).gateVersion < fence.version && ticks - fence.sinceTick > FENCE_MAX.dividedBy(tick))) {
+                putOut(draft, device.toBuilder(), "it has not confirmed a fence");
             }
         }
     }
@@ -131,9 +143,13 @@ final class DeviceDesk {
                 follow(draft, device, heard);
                 var now = maps.map().device(device.getNr());
                 var watch = watch(now);
+                boolean stores = !now.getOut() && watch.generationWrites != writes
+                        && ticks - watch.generationAtTick >= GENERATION_EVERY.dividedBy(tick);
+                if (stores && watch.askedWrites == watch.generationWrites) {
+                    watch.askedWrites = writes;
+                }
                 wanted.addGatesBuilder().setUuid(now.getUuid()).setNr(now.getNr()).setVersion(Math.max(gateVersion, now.getSinceVersion()))
-                        .setStoreGeneration(!now.getOut() && watch.generationCommits != commits
-                                && ticks - watch.generationAtTick >= GENERATION_EVERY.dividedBy(tick));
+                        .setStoreGeneration(stores);
             });
         }
         return wanted.build();
@@ -167,7 +183,7 @@ final class DeviceDesk {
             }
         } else if (reported.getGeneration() > device.getGeneration()) {
             watch.generationAtTick = ticks;
-            watch.generationCommits = commits;
+            watch.generationWrites = watch.askedWrites;
             maps.change(draft, ChunkMapDelta.newBuilder().addDevices(device.toBuilder().setGeneration(reported.getGeneration())));
         }
     }
@@ -180,13 +196,20 @@ final class DeviceDesk {
                 .setLinkAddress(reported.getLinkAddress()).setLinkPort(reported.getLinkPort()).setPath(reported.getPath()),
                 oldImage ? "it is older than it was" : "its node has just opened it");
         if (oldImage) {
-            for (var space : Role.values()) {
-                for (var chunk : List.copyOf(maps.map().chunks(space))) {
-                    chunk.copies().stream().filter(copy -> copy.device() == device.getNr())
-                            .forEach(copy -> maps.damaged(draft, ChunkMap.message(copy, List.of(chunk.blocks()))));
-                }
-            }
+            outdated(draft, device.getNr());
         }
+    }
+
+    /// The device's copies miss whatever another device has.
+    private void outdated(DecisionDraft draft, int nr) {
+        var map = maps.map();
+        var change = ChunkMapDelta.newBuilder();
+        for (var chunk : Stream.of(Role.values()).flatMap(space -> map.chunks(space).stream()).toList()) {
+            var others = chunk.copies().stream().filter(copy -> copy.device() != nr).toList();
+            chunk.copies().stream().filter(copy -> copy.device() == nr)
+                    .forEach(copy -> change.addMissed(ChunkMap.message(copy, map.heldByAny(others, chunk.blocks()).toList())));
+        }
+        maps.change(draft, change);
     }
 
     // ---- fencing
@@ -199,9 +222,9 @@ final class DeviceDesk {
         if (!fences.containsKey(rid)) {
             maps.change(draft, ChunkMapDelta.newBuilder());
             gateVersion = maps.map().version();
-            fences.put(rid, gateVersion);
+            fences.put(rid, new Fence(gateVersion, ticks));
         }
-        return ownedAndIn().stream().allMatch(device -> watch(device).gateVersion >= fences.get(rid));
+        return ownedAndIn().stream().allMatch(device -> watch(device).gateVersion >= fences.get(rid).version);
     }
 
     /// The mounts whose fences have been asked for.

@@ -33,6 +33,8 @@ final class MapDesk {
     private final ServerState state;
     private final LongPredicate lives;
     private final Map<Long, Long> settled = new HashMap<>();
+    /// By rid, the last report that has been applied. Several requests carry a report until one of them is answered.
+    private final Map<Long, Long> reportedThrough = new HashMap<>();
     /// By copy, the last version in which its missing set has grown, and the last one in which it has shrunk.
     private final Map<Copy, Long> grownIn = new HashMap<>();
     private final Map<Copy, Long> shrunkIn = new HashMap<>();
@@ -96,8 +98,12 @@ final class MapDesk {
     /// Adds the blocks of each report to the missing sets of the copies that it does not name.
     ///
     /// @return false when a block would be missing in all its copies; nothing has changed for that report then
-    boolean reported(DecisionDraft draft, List<WriteReport> reports) {
+    boolean reported(DecisionDraft draft, long rid, List<WriteReport> reports) {
         for (var report : reports) {
+            // The blocks may have been repaired and written by another mount since.
+            if (report.getNr() <= reportedThrough.getOrDefault(rid, 0L)) {
+                continue;
+            }
             var holders = Copy.of(report.getHoldersList());
             if (holders.isEmpty() || report.getBlocksList().stream().anyMatch(Runs::badExtent)) {
                 return false;
@@ -124,8 +130,14 @@ final class MapDesk {
             if (change.getMissedCount() > 0) {
                 change(draft, change);
             }
+            reportedThrough.put(rid, report.getNr());
         }
         return true;
+    }
+
+    /// The journal has the answer to a request with these reports, so this server or a former one has applied them.
+    void applied(long rid, List<WriteReport> reports) {
+        reports.forEach(report -> reportedThrough.merge(rid, report.getNr(), Math::max));
     }
 
     /// The copy has these blocks bad. They become missing there as far as another copy has them.
@@ -174,6 +186,7 @@ final class MapDesk {
             }
         }
         settled.keySet().retainAll(state.mounts().keySet());
+        reportedThrough.keySet().retainAll(state.mounts().keySet());
         long version = settledVersion();
         grownIn.values().removeIf(grown -> grown <= version);
         shrunkIn.values().removeIf(shrunk -> shrunk <= version);

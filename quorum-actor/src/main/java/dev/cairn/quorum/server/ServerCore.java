@@ -213,11 +213,14 @@ public final class ServerCore {
         }
         leases.heard(rid, nowNanos);
         fileLocks.heard(rid);
-        if (!chunks.maps.reported(draft, request.getWritesList())) {
+        if (request.getWritesCount() > 0 && state.mounts().get(rid).kept(request.getRequestNr()) != null)
+            chunks.maps.applied(rid, request.getWritesList());
+        if (!chunks.maps.reported(draft, rid, request.getWritesList())) {
             draft.refuse(request, Refused.Kind.WRITES_LOST, "no copy has some of its writes any more");
             return;
         }
         if (request.hasCommitLog()) chunks.committed(nowNanos);
+        if (request.hasCompleteMerge()) chunks.devices.written();
         answer.run();
     }
 

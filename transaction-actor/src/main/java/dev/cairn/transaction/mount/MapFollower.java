@@ -72,13 +72,15 @@ final class MapFollower {
     void jobEnded(CopyJobEnded ended) {
         copying = false;
         endedJob = ended;
-        ask(true);
+        ask(false);
     }
 
-    private void ask(boolean mayClaim) {
+    /// @param onTick a job that has copied nothing would come again at once, so the next one is claimed only with a tick
+    private void ask(boolean onTick) {
         if (asking || chunks.hasEnded() || (chunks.version() == 0 && !chunks.isBehind())) {
             return;
         }
+        boolean mayClaim = onTick || (endedJob != null && endedJob.getCopiedCount() > 0);
         var follow = FollowMap.newBuilder().setWantsMap(chunks.isBehind()).addAllSlowDevices(slowDevices())
                 .addAllDamaged(chunks.takeDamage()).setClaimsJob(mayClaim && !copying && chunks.look(MapFollower::hasWork));
         if (endedJob != null) {
@@ -113,7 +115,7 @@ final class MapFollower {
             effects.add(new MountEffect.Copy(reply.getMapFollowed().getJob(), session.term()));
         }
         if (chunks.isBehind() || endedJob != null) {
-            ask(true);
+            ask(false);
         }
     }
 
