@@ -1,8 +1,11 @@
 package dev.cairn.chunks;
 
+import dev.cairn.block.CheckedRead;
+import dev.cairn.block.CheckedRead.Findings;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceOperation;
+import dev.cairn.block.UnreachableException;
 import dev.cairn.chunks.ChunkIo.Outcome;
 import dev.cairn.chunks.ChunkIo.Transfer;
 import dev.cairn.chunks.Route.Target;
@@ -13,7 +16,7 @@ import java.util.Comparator;
 import java.util.List;
 
 /// The reads of a [ChunkedDevice]. A read goes to one copy that does not miss its blocks, if possible to one on this node. When that
-/// fails, the next copy is asked, and the server hears of the bad one.
+/// fails, the next copy is asked. The server hears of a bad copy only when the reader's check has accepted another one.
 final class ChunkReader {
     /// Readers without a local copy change the copy after so many bytes of the space, so that all disks work.
     private static final long TURN_BYTES = 16 << 20;
@@ -70,7 +73,111 @@ final class ChunkReader {
                 if (readAny(route, preferred(route), byteOffset + done, piece, uncached)) {
                     done += piece.byteSize();
                 } else {
-                    io.pauseFor(route.targets().isEmpty() ? route.away().stream().map(Target::device).toList() : List.of());
+                    pause(route);
+                }
+            }
+        } finally {
+            io.endWait();
+        }
+    }
+
+    private void pause(Route route) throws DeviceException {
+        io.pauseFor(route != null && route.targets().isEmpty() ? route.away().stream().map(Target::device).toList() : List.of());
+    }
+
+    Findings readChecked(CheckedRead read) throws DeviceException {
+        try {
+            return readChecked(read, 0, read.into().byteSize(), ChunkedDevice.PIECE_BYTES_MAX);
+        } finally {
+            io.endWait();
+        }
+    }
+
+    /// Reads the part of the caller's memory from `start` up to `end`.
+    private Findings readChecked(CheckedRead read, long start, long end, int pieceBytesMax) throws DeviceException {
+        var all = Findings.GOOD;
+        for (long done = start; done < end; ) {
+            var rest = read.into().asSlice(done, Math.min(pieceBytesMax, end - done));
+            var route = route(read.byteOffset() + done, rest);
+            if (route != null && route.targets().isEmpty() && route.away().isEmpty()) {
+                throw ChunkedDevice.noCopy(route);
+            }
+            var piece = route == null || route.targets().isEmpty() ? null : ChunkedDevice.piece(route, read.byteOffset() + done, rest);
+            var found = piece == null ? null : readPiece(read, route, done, piece);
+            if (found == null) {
+                pause(route);
+            } else {
+                all = all.and(found);
+                done += piece.byteSize();
+            }
+        }
+        return all;
+    }
+
+    /// Once one copy is bad, all are read: repair does not verify, so it must not take another bad one as its source.
+    ///
+    /// @param start where the piece is in the caller's memory
+    /// @return null when the read has to be routed again
+    private Findings readPiece(CheckedRead read, Route route, long start, MemorySegment piece) throws DeviceException {
+        int firstIndex = (int) (start / space.blockBytes());
+        var targets = preferred(route);
+        CopyComparison copies = null;
+        for (var target : targets) {
+            try (var scratch = copies != null && copies.hasBytes() ? new TransferMemory(piece.byteSize()) : null) {
+                var bytes = scratch == null ? piece : scratch.segment();
+                var outcome = readCopy(route, target, read.byteOffset() + start, bytes, read.everyCopy());
+                if (copies == null && outcome == Outcome.Plain.DONE && (!read.everyCopy() || targets.size() == 1)
+                        && read.check().accepts(firstIndex, piece)) {
+                    return findings(route, true, 0);
+                }
+                copies = copies != null ? copies : new CopyComparison(read.check(), firstIndex, piece, space.blockBytes());
+                if (outcome instanceof Outcome.Failed(var why)) {
+                    copies.addFailure(target.copy(), why);
+                } else if (outcome == Outcome.Plain.DONE) {
+                    copies.add(target.copy(), bytes);
+                } else {
+                    return null;
+                }
+            }
+        }
+        // A device does not say which block it has failed at. A program's read need not know, if the other copies have them all.
+        if (copies.failure() != null && copies.failure().isOfMedium() && targets.size() > 1 && route.blocks().count() > 1
+                && (read.everyCopy() || !copies.isAllGood())) {
+            return readChecked(read, start, start + piece.byteSize(), space.blockBytes());
+        }
+        return conclude(route, copies);
+    }
+
+    private Findings conclude(Route route, CopyComparison copies) throws DeviceException {
+        int healed = copies.forEachHealable(route.blocks().start(), io.chunks()::foundDamaged);
+        if (!copies.isAllGood() && !route.away().isEmpty()) {
+            throw new UnreachableException("%s blocks %s are not all good in the copies that are in, and another copy is on %s, which is out"
+                    .formatted(space.word(), route.blocks(), ChunkIo.describe(route.away().getFirst().device())), copies.failure());
+        }
+        if (!copies.isAllGood() && copies.failure() != null && (!copies.hasBytes() || !copies.failure().isOfMedium())) {
+            throw copies.failure();
+        }
+        return findings(route, copies.isAllGood(), healed);
+    }
+
+    private static Findings findings(Route route, boolean accepted, long healedBlocks) {
+        return accepted && healedBlocks == 0 && route.away().isEmpty() ? Findings.GOOD
+                : new Findings(accepted, healedBlocks, route.away().isEmpty() ? 0 : route.blocks().count());
+    }
+
+    void probe(long byteOffset, MemorySegment block) throws DeviceException {
+        var route = route(byteOffset, block);
+        if (route == null || !route.away().isEmpty()) {
+            throw new UnreachableException("a copy of %s block %d cannot be read now"
+                    .formatted(space.word(), byteOffset / space.blockBytes()), null);
+        }
+        try {
+            for (var device : route.targets().stream().map(Target::device).distinct().toList()) {
+                var label = new Transfer(device, new DeviceOperation.Read(0, block, true));
+                var outcome = io.run(route.version(), List.of(label), null).getFirst();
+                if (outcome != Outcome.Plain.DONE) {
+                    throw outcome instanceof Outcome.Failed(var why) ? why
+                            : new UnreachableException(ChunkIo.describe(device) + " does not answer", null);
                 }
             }
         } finally {
@@ -88,9 +195,6 @@ final class ChunkReader {
             if (outcome instanceof Outcome.Failed(var why)) {
                 failure = failure == null ? why : failure;
                 continue;
-            }
-            if (outcome == Outcome.Plain.DONE) {
-                targets.subList(0, i).forEach(bad -> io.chunks().foundDamaged(bad.copy(), route.blocks()));
             }
             return outcome == Outcome.Plain.DONE;
         }

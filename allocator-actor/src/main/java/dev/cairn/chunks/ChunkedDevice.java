@@ -1,6 +1,7 @@
 package dev.cairn.chunks;
 
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceOperation;
@@ -103,6 +104,16 @@ public final class ChunkedDevice implements BlockDevice {
     @Override
     public void readUncached(long byteOffset, MemorySegment into) throws DeviceException {
         reader.read(byteOffset, into, true);
+    }
+
+    @Override
+    public CheckedRead.Findings readChecked(CheckedRead read) throws DeviceException {
+        return reader.readChecked(read);
+    }
+
+    @Override
+    public void probe(long byteOffset, MemorySegment block) throws DeviceException {
+        reader.probe(byteOffset, block);
     }
 
     @Override

@@ -34,6 +34,20 @@ public interface BlockDevice extends AutoCloseable {
         read(byteOffset, into);
     }
 
+    /// Reads blocks that the caller can check, from a good copy of each.
+    ///
+    /// @throws UnreachableException when a block is bad in the copies that could be read, and may be good in another one
+    default CheckedRead.Findings readChecked(CheckedRead read) throws DeviceException {
+        return read.fromOnlyCopy(this);
+    }
+
+    /// Tells a bad block from a failed device: reads the label of each device that has the block at this offset.
+    ///
+    /// @param block aligned memory for one block
+    default void probe(long byteOffset, MemorySegment block) throws DeviceException {
+        readUncached(0, block);
+    }
+
     void write(long byteOffset, MemorySegment from) throws DeviceException;
 
     void flush() throws DeviceException;

@@ -14,4 +14,9 @@ public class DeviceException extends IOException {
     public DeviceException(String message, Throwable cause) {
         super(message, cause);
     }
+
+    /// Whether the medium has failed. Each subclass says that the call has not reached it.
+    public final boolean isOfMedium() {
+        return getClass() == DeviceException.class;
+    }
 }

@@ -61,13 +61,22 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
     /// One device of the volume.
     ///
     /// @param blocks used by the volume, the label area included
-    public record Part(UUID uuid, long blocks, int blockBytes, long firstUsableBlock) {
+    /// @param copies of each block that the volume begins with on this device. Afterwards the chunk map counts
+    public record Part(UUID uuid, long blocks, int blockBytes, long firstUsableBlock, int copies) {
+        public Part(UUID uuid, long blocks, int blockBytes, long firstUsableBlock) {
+            this(uuid, blocks, blockBytes, firstUsableBlock, 1);
+        }
+
         public long bytes() {
             return blocks * blockBytes;
         }
 
         Part withBlocks(long newBlocks) {
-            return new Part(uuid, newBlocks, blockBytes, firstUsableBlock);
+            return new Part(uuid, newBlocks, blockBytes, firstUsableBlock, copies);
+        }
+
+        Part withCopies(int newCopies) {
+            return new Part(uuid, blocks, blockBytes, firstUsableBlock, newCopies);
         }
 
         static Part of(Role role, long blocks) {
@@ -158,7 +167,7 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
         var uuid = ByteBuffer.allocate(16).putLong(part.uuid.getMostSignificantBits())
                 .putLong(part.uuid.getLeastSignificantBits()).flip();
         return LabelledDevice.newBuilder().setUuid(ByteString.copyFrom(uuid)).setBlocks(part.blocks)
-                .setBlockBytes(part.blockBytes).setFirstUsableBlock(part.firstUsableBlock).build();
+                .setBlockBytes(part.blockBytes).setFirstUsableBlock(part.firstUsableBlock).setCopies(part.copies > 1 ? part.copies : 0).build();
     }
 
     /// Its checksum was right, so what does not make sense here was written by another program, or by a fault of ours.
@@ -197,6 +206,6 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
             throw new IllegalArgumentException("%s device of %d blocks, usable from %d"
                     .formatted(role.word(), blocks, first));
         var uuid = message.getUuid().asReadOnlyByteBuffer();
-        return new Part(new UUID(uuid.getLong(), uuid.getLong()), blocks, message.getBlockBytes(), first);
+        return new Part(new UUID(uuid.getLong(), uuid.getLong()), blocks, message.getBlockBytes(), first, Math.max(1, message.getCopies()));
     }
 }

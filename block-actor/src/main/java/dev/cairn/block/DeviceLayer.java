@@ -20,6 +20,18 @@ public abstract class DeviceLayer extends ForwardingDevice {
         carryOut(new DeviceOperation.Read(byteOffset, into, true));
     }
 
+    /// {@inheritDoc} A layer over several copies has to forward this.
+    @Override
+    public CheckedRead.Findings readChecked(CheckedRead read) throws DeviceException {
+        return read.fromOnlyCopy(this);
+    }
+
+    /// {@inheritDoc} A layer over several copies has to forward this.
+    @Override
+    public void probe(long byteOffset, MemorySegment block) throws DeviceException {
+        readUncached(0, block);
+    }
+
     @Override
     public final void write(long byteOffset, MemorySegment from) throws DeviceException {
         carryOut(new DeviceOperation.Write(byteOffset, from));

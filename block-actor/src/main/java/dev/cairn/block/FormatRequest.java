@@ -16,15 +16,16 @@ import java.util.OptionalLong;
 /// @param exclusive only one mount at a time: its kernel may remember everything for as long as it likes
 /// @param compliance not even root shortens a retention
 /// @param format see [Formats]
+/// @param metadataCopies 1 or 2; 0: two where the format allows it and each half of the device has `minimumMetaBytes`
 /// @param force overwrite a file system, partition table or Cairn label that is there; never one in use
 public record FormatRequest(Path metaPath, Path dataPath, OptionalLong metaBytes, OptionalLong dataBytes,
         List<QuorumSlot> slots, long dataAllocZoneBlocks, long minimumMetaBytes, long minimumDataBytes, boolean allowSmall, boolean force,
-        boolean exclusive, boolean compliance, int format) {
-    /// A volume for any number of mounts.
+        boolean exclusive, boolean compliance, int format, int metadataCopies) {
+    /// A volume for any number of mounts, with one copy of its metadata.
     public FormatRequest(Path metaPath, Path dataPath, OptionalLong metaBytes, OptionalLong dataBytes, List<QuorumSlot> slots,
             long dataAllocZoneBlocks, long minimumMetaBytes, long minimumDataBytes, boolean allowSmall, boolean force) {
         this(metaPath, dataPath, metaBytes, dataBytes, slots, dataAllocZoneBlocks, minimumMetaBytes, minimumDataBytes, allowSmall, force, false, false,
-                Formats.NEWEST);
+                Formats.NEWEST, 1);
     }
 
     public FormatRequest {

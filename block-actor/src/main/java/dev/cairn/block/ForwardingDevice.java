@@ -46,6 +46,16 @@ public abstract class ForwardingDevice implements BlockDevice {
     }
 
     @Override
+    public CheckedRead.Findings readChecked(CheckedRead read) throws DeviceException {
+        return device.readChecked(read);
+    }
+
+    @Override
+    public void probe(long byteOffset, MemorySegment block) throws DeviceException {
+        device.probe(byteOffset, block);
+    }
+
+    @Override
     public void write(long byteOffset, MemorySegment from) throws DeviceException {
         device.write(byteOffset, from);
     }

@@ -20,7 +20,7 @@ public final class VolumeFormat {
     public static final long META_BYTES_MIN = 16L << 20, DATA_BYTES_MIN = 4L << 20;
 
     /// What was made. Blocks include the label area.
-    public record Formatted(long fsid, long metaBlocks, long dataBlocks, List<QuorumSlot> slots) {}
+    public record Formatted(long fsid, long metaBlocks, long dataBlocks, List<QuorumSlot> slots, int metadataCopies) {}
 
     private VolumeFormat() {}
 
@@ -33,8 +33,9 @@ public final class VolumeFormat {
                 meta.checkShareable();
                 data.checkShareable();
             }
-            long metaBlocks = blocks(meta, Role.METADATA, request.metaBytes(), request.minimumMetaBytes(),
-                    META_BYTES_MIN, request.allowSmall());
+            int copiesAsked = Math.max(1, request.metadataCopies());
+            long metaBlocks = blocks(meta, Role.METADATA, request.metaBytes(), copiesAsked * request.minimumMetaBytes(),
+                    copiesAsked * META_BYTES_MIN, request.allowSmall());
             long dataBlocks = blocks(data, Role.DATA, request.dataBytes(), request.minimumDataBytes(),
                     DATA_BYTES_MIN, request.allowSmall());
             checkZones(request.dataAllocZoneBlocks(), dataBlocks);
@@ -86,6 +87,12 @@ public final class VolumeFormat {
         return blocks;
     }
 
+    private static int metadataCopies(FormatRequest request, long metaBlocks) {
+        if (request.metadataCopies() > 0) return request.metadataCopies();
+        long halfBytes = metaBlocks / 2 * Role.METADATA.blockBytes();
+        return request.format() >= Formats.V4 && halfBytes >= Math.max(META_BYTES_MIN, request.minimumMetaBytes()) ? 2 : 1;
+    }
+
     private static void checkZones(long zoneBlocks, long dataBlocks) throws IOException {
         long least = Math.ceilDiv(dataBlocks, (long) ZONES_MAX);
         if (zoneBlocks != 0 && (zoneBlocks < least || zoneBlocks > dataBlocks))
@@ -116,12 +123,13 @@ public final class VolumeFormat {
         if (eraseData) Signatures.erase(data);
         wipeLabels(meta);
         wipeLabels(data);
-        var label = new DeviceLabel(Role.METADATA, randomFsid(), 1, Part.of(Role.METADATA, metaBlocks),
+        int copies = metadataCopies(request, metaBlocks);
+        var label = new DeviceLabel(Role.METADATA, randomFsid(), 1, Part.of(Role.METADATA, metaBlocks).withCopies(copies),
                 Part.of(Role.DATA, dataBlocks), Instant.now(), slots, false, request.dataAllocZoneBlocks(),
                 DeviceLabel.newSecret(), request.exclusive(), request.compliance(), request.format());
         LabelArea.write(data, label.withRole(Role.DATA));
         LabelArea.write(meta, label);
-        return new Formatted(label.fsid(), metaBlocks, dataBlocks, slots.all());
+        return new Formatted(label.fsid(), metaBlocks, dataBlocks, slots.all(), copies);
     }
 
     private static void wipeLabels(LocalDevice file) throws DeviceException {

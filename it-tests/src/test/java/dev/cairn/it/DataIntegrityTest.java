@@ -8,6 +8,7 @@ import static org.junit.jupiter.api.Assertions.assertArrayEquals;
 import ch.qos.logback.classic.Level;
 import ch.qos.logback.classic.Logger;
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.Formats;
 import dev.cairn.block.ForwardingDevice;
@@ -146,6 +147,11 @@ class DataIntegrityTest {
                 super.read(offset, into);
                 long index = at - offset;
                 if (index >= 0 && index < into.byteSize()) into.set(JAVA_BYTE, index, (byte) (into.get(JAVA_BYTE, index) ^ (1 << bit)));
+            }
+
+            @Override
+            public CheckedRead.Findings readChecked(CheckedRead read) throws DeviceException {
+                return read.fromOnlyCopy(this);
             }
 
             @Override

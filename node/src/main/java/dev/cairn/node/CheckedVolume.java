@@ -1,9 +1,12 @@
 package dev.cairn.node;
 
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Formats;
 import dev.cairn.block.LocalDevice;
 import dev.cairn.block.VolumeDevices;
+import dev.cairn.chunks.ChunkAudit;
+import dev.cairn.chunks.ChunkIo;
 import dev.cairn.filesystem.Format1Items;
 import dev.cairn.filesystem.VolumeCheck;
 import dev.cairn.node.repair.ServerAccount;
@@ -36,6 +39,7 @@ public final class CheckedVolume {
                     .formatted(Advice.quote(meta), Advice.quote(data)));
             var state = RecordedState.read(label, devices.metadata(), devices.data(), journals.apply(label.fsidText()));
             if (state == null) return CheckReport.getDefaultInstance();
+            StoppedVolume.requirePair(state);
             if (halfConverted(state, devices)) throw new IOException("the conversion from format 1 was interrupted; mount the volume, then check it");
             return of(state, devices.metadata());
         }
@@ -50,12 +54,15 @@ public final class CheckedVolume {
     }
 
     /// A state that nothing can follow meanwhile.
+    ///
+    /// @param metadata the metadata device of a pair
     public static CheckReport of(ServerState state, BlockDevice metadata) {
-        return of(state, metadata, () -> state).orElseThrow();
+        return of(state, ChunkIo.of(state.chunks(), metadata, metadata).device(Role.METADATA), () -> state).orElseThrow();
     }
 
+    /// @param metadata the metadata space, with its copies
     /// @param now gives the newest state. A block that has left it since may have been reused, and is not damaged
-    /// @return empty when such a block has spoilt the walk
+    /// @return empty when such a block, or a move of copies, has spoilt the walk
     static Optional<CheckReport> of(ServerState state, BlockDevice metadata, Supplier<ServerState> now) {
         var report = CheckReport.newBuilder().setEventNr(state.eventNr());
         try {
@@ -63,6 +70,7 @@ public final class CheckedVolume {
         } catch (IllegalStateException e) {
             report.addProblems(e.getMessage());
         }
+        report.addAllProblems(ChunkAudit.problems(state.chunks()));
         var runs = new StoredRuns(metadata, state.geometry().getFsid());
         try {
             var found = VolumeCheck.run(runs.items(state.manifest()), new ServerAccount(state));
@@ -71,10 +79,14 @@ public final class CheckedVolume {
             var newest = bad.isEmpty() ? state : now.get();
             var damaged = StoredRuns.usedBy(newest.manifest(), bad);
             if (found.count() > 0 && damaged.size() < StoredRuns.usedBy(state.manifest(), bad).size()) return Optional.empty();
+            // A copy may have been dropped meanwhile, and its place used again.
+            if (!damaged.isEmpty() && !newest.chunks().toMessage().getChunksList().equals(state.chunks().toMessage().getChunksList()))
+                return Optional.empty();
             damaged.forEach(block -> report.addProblems(block.damage()));
             report.setProblemCount(report.getProblemsCount() + found.count()).addAllProblems(found.problems())
                     .addAllMissing(found.missing().messages()).addAllTrees(found.trees()).addAllNotes(runs.snapshotLosses(newest, bad))
-                    .putChecked("runs", state.manifest().getRunsCount()).putChecked("metadata_blocks", state.geometry().getMetadataBlocks())
+                    .addAllNotes(runs.copyNotes())
+                    .putChecked("runs", state.manifest().getRunsCount()).putChecked("metadata_blocks", state.pools().policy().metadataBlocks())
                     .putAllChecked(found.checked());
         } catch (CommittedItems.Unreadable e) {
             report.addProblems("the metadata device fails: " + e.getMessage()).setProblemCount(report.getProblemsCount());

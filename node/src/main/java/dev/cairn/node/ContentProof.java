@@ -6,6 +6,7 @@ import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.LabelProof;
 import dev.cairn.block.MetadataBlock;
+import dev.cairn.chunks.ChunkIo;
 import dev.cairn.filesystem.DataSample;
 import dev.cairn.quorum.journal.JournalNotes;
 import dev.cairn.quorum.journal.LogScan;
@@ -70,8 +71,9 @@ record ContentProof(List<Path> journals) implements LabelProof {
         if (state == null) {
             return false;
         }
-        var items = new CommittedItems(state.manifest(), metadata, label.fsid(), CACHE_BYTES).salvaging();
-        return DataSample.of(items, data).provesOwnership();
+        var io = ChunkIo.of(state.chunks(), metadata, data);
+        var items = new CommittedItems(state.manifest(), io.device(Role.METADATA), label.fsid(), CACHE_BYTES).salvaging();
+        return DataSample.of(items, io.device(Role.DATA)).provesOwnership();
     }
 
     private ServerState state(DeviceLabel label, BlockDevice metadata, BlockDevice data) throws DeviceException {

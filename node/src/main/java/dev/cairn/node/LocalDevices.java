@@ -111,7 +111,7 @@ final class LocalDevices extends NodeDevices implements DeviceSizes, SlotLabels 
                 .setMetadataBlocks(label.metadata().blocks()).setMetadataFirst(label.metadata().firstUsableBlock())
                 .setDataBlocks(label.data().blocks()).setDataFirst(label.data().firstUsableBlock())
                 .setDataZoneBlocks(label.dataAllocZoneBlocks()).setExclusive(label.exclusive()).setCompliance(label.compliance())
-                .setFormat(label.format()).build();
+                .setFormat(label.format()).setMetadataCopies(label.metadata().copies() > 1 ? label.metadata().copies() : 0).build();
     }
 
     @Override

@@ -66,6 +66,7 @@ public final class RescueDevices extends NodeDevices {
             if (recorded == null) {
                 throw new IOException("no journal of this volume was found; name the state directory that its node had");
             }
+            StoppedVolume.requirePair(recorded);
             var data = new OverlayDevice(files.data(), files.data().blocks(), scratch());
             for (Path journal : files.label().format() == Formats.V1 ? volume.journals() : List.<Path>of()) {
                 Format1Journal.replayData(journal, files.label().fsid(), data);

@@ -116,6 +116,13 @@ public final class StoppedVolume {
         }
     }
 
+    /// Fails unless the two devices of mkfs are all that the volume has.
+    public static void requirePair(ServerState state) throws IOException {
+        if (state.chunks().hasOwnedDevices()) {
+            throw new IOException("the volume's devices belong to the nodes of a cluster; start the nodes, and run 'cairn check DIR'");
+        }
+    }
+
     /// Fails while a node of this machine has the devices.
     private static VolumeDevices open(NodeConfig.Devices volume) throws IOException {
         return VolumeDevices.open(volume.meta(), volume.data(), LocalDevice.Mode.READ_WRITE);

@@ -1,7 +1,6 @@
 package dev.cairn.node;
 
 import dev.cairn.block.DeviceLabel;
-import dev.cairn.block.DeviceUser;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.proto.ChangeSecret;
 import dev.cairn.proto.CheckReport;
@@ -27,8 +26,6 @@ record VolumeOrders(LocalVolume volume) {
     private static final Duration ANSWERED_WITHIN = Duration.ofSeconds(20);
     private static final Duration SLOTS_CHANGED_WITHIN = Duration.ofSeconds(30);
     private static final int CHECKS_MAX = 5;
-    /// The node itself as a reader of a device; no mount has this rid.
-    private static final DeviceUser NODE = new DeviceUser(0, 0);
 
     /// Grows the volume to these sizes, rounded down to blocks. Without any size, both parts grow to the size of their devices.
     Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes) {
@@ -101,7 +98,9 @@ record VolumeOrders(LocalVolume volume) {
         if (recount) requireWritable();
         volume.sync();
         for (int attempt = 1; attempt <= CHECKS_MAX; attempt++) {
-            var found = CheckedVolume.of(volume.question().state(), volume.devices().metadata().open(NODE), volume.question()::state);
+            var state = volume.question().state();
+            var metadata = RunningMetadata.open(state.chunks(), volume.devices().directory(), volume.question());
+            var found = CheckedVolume.of(state, metadata, volume.question()::state);
             if (found.isEmpty()) continue;
             if (recount) correctTotals(found.get());
             return found.get();

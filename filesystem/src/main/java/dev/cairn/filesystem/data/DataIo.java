@@ -1,5 +1,6 @@
 package dev.cairn.filesystem.data;
 
+import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceException;
 import dev.cairn.filesystem.Checksums;
 import dev.cairn.filesystem.Extents;
@@ -18,13 +19,13 @@ public final class DataIo {
     private static final ThreadLocal<MemorySegment> SCRATCH = ThreadLocal.withInitial(() -> Arena.ofAuto().allocate(BLOCK, BLOCK));
 
     /// As [#read], if that takes no waiting for the disk.
-    /// @return false when it would: `into` is undefined, call [#read] from a thread that may wait
+    /// @return false when it would, or when a block is bad: `into` is undefined, call [#read] from a thread that may wait
     public static boolean tryReadNow(DataPlan plan, MemorySegment into) throws DeviceException {
         return read(plan, into, false);
     }
 
     /// Reads [DataPlan#bytes] bytes to the start of `into`. The rest of `into` is undefined afterwards.
-    /// @throws ChecksumException for the first damaged block
+    /// @throws ChecksumException for the first block that is damaged in all its copies
     public static void read(DataPlan plan, MemorySegment into) throws DeviceException {
         read(plan, into, true);
     }
@@ -50,24 +51,38 @@ public final class DataIo {
     }
 
     private static boolean readBlocks(DataPlan plan, long first, long place, MemorySegment blocks, boolean mayWait) throws DeviceException {
-        if (plan.firstSums != null) plan.device().readUncached(place * BLOCK, blocks);
-        else if (mayWait) plan.device().read(place * BLOCK, blocks);
-        else if (!plan.device().readWithoutWaiting(place * BLOCK, blocks)) return false;
-        verify(plan, first, place, blocks, plan.sums, (int) (first - plan.offset / BLOCK));
+        int sumsAt = (int) (first - plan.offset / BLOCK);
+        if (!mayWait) return plan.device().readWithoutWaiting(place * BLOCK, blocks) && firstBad(blocks, plan.sums, sumsAt) < 0;
+        readChecked(plan, first, place, blocks, plan.sums, sumsAt);
+        if (plan.firstSums != null) {
+            var bytes = blocks.asByteBuffer();
+            for (int i = 0; i < bytes.capacity() / BLOCK; i++)
+                if (plan.sums[sumsAt + i] == Checksums.NONE) plan.firstSums[sumsAt + i] = Checksums.sum(BLOCK, crc(bytes, i));
+        }
         return true;
     }
 
-    private static void verify(DataPlan plan, long first, long place, MemorySegment blocks, long[] sums, int sumsAt) throws ChecksumException {
+    /// Reads each block from a copy that matches its sum.
+    private static void readChecked(DataPlan plan, long first, long place, MemorySegment blocks, long[] sums, int sumsAt) throws DeviceException {
+        var found = plan.device().readChecked(new CheckedRead(place * BLOCK, blocks, plan.firstSums != null,
+                (index, some) -> firstBad(some, sums, sumsAt + index) < 0));
+        plan.copies = plan.copies.and(found);
+        int bad = found.accepted() ? -1 : firstBad(blocks, sums, sumsAt);
+        if (bad >= 0)
+            throw new ChecksumException(plan.ino, (first + bad) * BLOCK, plan.device().name(), place + bad, crc(blocks.asByteBuffer(), bad),
+                    Checksums.crc(sums[sumsAt + bad]));
+    }
+
+    /// The index of the first block that does not match its sum, or -1. Clears the bytes that were never written.
+    private static int firstBad(MemorySegment blocks, long[] sums, int sumsAt) {
         var bytes = blocks.asByteBuffer();
         for (int i = 0; i < bytes.capacity() / BLOCK; i++) {
             long sum = sums[sumsAt + i];
-            if (sum == Checksums.NONE && plan.firstSums != null) plan.firstSums[sumsAt + i] = Checksums.sum(BLOCK, crc(bytes, i));
             if (sum == Checksums.NONE) continue;
             zero(blocks, (long) i * BLOCK + Checksums.writtenBytes(sum), (i + 1L) * BLOCK);
-            int found = crc(bytes, i);
-            if (found != Checksums.crc(sum))
-                throw new ChecksumException(plan.ino, (first + i) * BLOCK, plan.device().name(), place + i, found, Checksums.crc(sum));
+            if (crc(bytes, i) != Checksums.crc(sum)) return i;
         }
+        return -1;
     }
 
     /// Writes the first [DataPlan#bytes] bytes of `from` (null for a plan of zeros). When it throws, abandon the plan: the file is as
@@ -123,8 +138,7 @@ public final class DataIo {
     }
 
     private static void readEdge(DataPlan plan, DataPlan.Edge edge, MemorySegment block) throws DeviceException {
-        plan.device().read(edge.place() * BLOCK, block);
-        verify(plan, edge.block(), edge.place(), block, new long[] {edge.sum()}, 0);
+        readChecked(plan, edge.block(), edge.place(), block, new long[] {edge.sum()}, 0);
     }
 
     /// Writes the bytes that the one block of a read should have over the damaged ones. The plan's pin keeps the block the file's.

@@ -1,6 +1,7 @@
 package dev.cairn.filesystem.data;
 
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.CheckedRead.Findings;
 import dev.cairn.filesystem.Checksums;
 import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.Inode;
@@ -66,8 +67,9 @@ public final class DataPlan {
     /// Of a read: the online blocks in the order of the file, and the sums from the block with the first byte on.
     final List<Mapping> stored = new ArrayList<>();
     long[] sums;
-    /// Of a scrub's read, else null: [DataIo] reads past the page cache, and computes here the sums of the blocks that have none.
+    /// Of a scrub's read, else null: [DataIo] reads every copy past the page cache, and computes here the sums of the blocks that have none.
     long[] firstSums;
+    Findings copies = Findings.GOOD;
 
     final List<Piece> pieces = new ArrayList<>();
     final List<Edge> edges = new ArrayList<>();
@@ -96,6 +98,11 @@ public final class DataPlan {
     /// The size of the file when the read or write was planned.
     public long fileBytes() {
         return sizeSeen;
+    }
+
+    /// What the plan's reads have found in the copies of its blocks.
+    public Findings copies() {
+        return copies;
     }
 
     long end() {
@@ -145,6 +152,7 @@ public final class DataPlan {
         dataVersion = inode.dataVersion;
         bytes = 0;
         firstSums = null;
+        copies = Findings.GOOD;
         stored.clear();
         pieces.clear();
         edges.clear();

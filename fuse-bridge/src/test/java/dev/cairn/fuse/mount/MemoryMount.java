@@ -1,6 +1,7 @@
 package dev.cairn.fuse.mount;
 
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.filesystem.MemoryVolume;
@@ -125,6 +126,11 @@ final class MemoryMount implements Submitter, AutoCloseable {
         public void read(long byteOffset, MemorySegment into) throws DeviceException {
             if (failReads) throw new DeviceException("memory: no read of " + into.byteSize() + " bytes, on purpose");
             super.read(byteOffset, into);
+        }
+
+        @Override
+        public CheckedRead.Findings readChecked(CheckedRead read) throws DeviceException {
+            return read.fromOnlyCopy(this);
         }
 
         @Override

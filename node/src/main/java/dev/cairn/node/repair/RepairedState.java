@@ -5,6 +5,7 @@ import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.HolderId;
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.filesystem.SummaryRule;
 import dev.cairn.filesystem.repair.Repair;
@@ -53,6 +54,7 @@ final class RepairedState {
 
     /// @param stopped from [#stopped]; the seq of the plan is its next one
     /// @param stored  reads the volume that was planned for
+    /// @param target  the metadata space, which writes all copies
     RepairedState(ServerState stopped, Repair plan, StoredRuns stored, BlockDevice target, VolumeRepair.Journal journal,
             Consumer<String> progress) {
         this.plan = plan;
@@ -78,6 +80,7 @@ final class RepairedState {
         state.manifest().getRunsList().forEach(run -> Runs.liveBlocks(run).forEach(blocks -> avail.removeWithin(blocks)));
         state.pools().metadataSnapshots().kept().toList().forEach(blocks -> avail.removeWithin(blocks));
         state.journalBlocks().toList().forEach(blocks -> avail.removeWithin(blocks));
+        state.pools().unplaced(Role.METADATA).toList().forEach(blocks -> avail.removeWithin(blocks));
         var freed = new ExtentSet();
         state.pools().metadataFreed().toList().forEach(blocks -> avail.removeWithin(blocks).forEach(freed::add));
         return ServerState.restore(state.snapshot().toBuilder().setEventNr(recorded.eventNr()).setMetadataAvail(encode(avail))

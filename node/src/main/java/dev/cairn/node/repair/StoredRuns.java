@@ -1,6 +1,7 @@
 package dev.cairn.node.repair;
 
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.CheckedRead.Findings;
 import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.proto.Manifest;
@@ -29,6 +30,7 @@ public final class StoredRuns {
     private static final long CACHE_BYTES = 64 << 20;
 
     private final BlockCache cache;
+    private Findings copies = Findings.GOOD;
 
     public StoredRuns(BlockDevice metadata, long fsid) {
         cache = new BlockCache(metadata, fsid, CACHE_BYTES, new SimpleMeterRegistry(), Tags.empty());
@@ -43,7 +45,7 @@ public final class StoredRuns {
         return items(Manifest.newBuilder().addRuns(run).build());
     }
 
-    /// Verifies every block of the volume's runs and of its snapshots' runs, each once.
+    /// Verifies every copy of every block of the volume's runs and of its snapshots' runs, each once.
     ///
     /// @param progress hears how many blocks have been read
     public List<RunScrub.Verified> damagedBlocks(ServerState state, LongConsumer progress) {
@@ -62,11 +64,25 @@ public final class StoredRuns {
                     if (block.damage() != null) {
                         damaged.add(block);
                     }
+                    copies = copies.and(block.copies());
                     progress.accept(++count);
                 }
             }
         }
         return damaged;
+    }
+
+    /// What [#damagedBlocks] has found in the copies of the blocks that are sound.
+    public List<String> copyNotes() {
+        var notes = new ArrayList<String>();
+        if (copies.healedBlocks() > 0) {
+            notes.add("%d metadata blocks are bad in one copy and good in another; 'cairn scrub start DIR' rewrites the bad copies"
+                    .formatted(copies.healedBlocks()));
+        }
+        if (copies.awayBlocks() > 0) {
+            notes.add("%d metadata blocks have a copy on a device that is out, which was not checked".formatted(copies.awayBlocks()));
+        }
+        return notes;
     }
 
     /// Those of the blocks that a manifest uses.

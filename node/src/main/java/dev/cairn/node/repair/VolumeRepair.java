@@ -1,10 +1,17 @@
 package dev.cairn.node.repair;
 
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
+import dev.cairn.chunks.Chunk;
+import dev.cairn.chunks.ChunkIo;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Copy;
 import dev.cairn.filesystem.repair.AffectedFile;
 import dev.cairn.filesystem.repair.Repair;
 import dev.cairn.filesystem.values.Time;
+import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.RunRef;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.quorum.state.ServerState;
@@ -58,7 +65,7 @@ public final class VolumeRepair implements AutoCloseable {
         this.data = data;
         this.options = options;
         state = RepairedState.stopped(recorded);
-        stored = new StoredRuns(metadata, state.geometry().getFsid());
+        stored = new StoredRuns(space(state, metadata), state.geometry().getFsid());
         scratch = new ScratchFile(options.scratch);
     }
 
@@ -76,6 +83,11 @@ public final class VolumeRepair implements AutoCloseable {
         }
     }
 
+    /// The metadata space with its copies. The data space of a pair is its data device.
+    private BlockDevice space(ServerState of, BlockDevice metadataDevice) {
+        return ChunkIo.of(of.chunks(), metadataDevice, data).device(Role.METADATA);
+    }
+
     private void plan() throws IOException {
         damaged = stored.damagedBlocks(state, count -> options.progress.accept("verifying metadata: %d blocks".formatted(count)));
         if (planWithTiersOf(stored.items(state.manifest()))) {
@@ -84,7 +96,8 @@ public final class VolumeRepair implements AutoCloseable {
         // The damage has hit the tiers' own files, which the first plan may have restored.
         Preview first = preview();
         try (OverlayDevice overlay = first.metadata) {
-            if (!planWithTiersOf(new StoredRuns(overlay, state.geometry().getFsid()).items(first.state.manifest()))) {
+            if (!planWithTiersOf(new StoredRuns(space(first.state, overlay), state.geometry().getFsid())
+                    .items(first.state.manifest()))) {
                 warnings.add("the files in .cairn/tiers are damaged, so a tier's catalogue may have been left out");
             }
         }
@@ -149,6 +162,7 @@ public final class VolumeRepair implements AutoCloseable {
     public List<String> notes() {
         var notes = new ArrayList<>(warnings);
         notes.addAll(stored.snapshotLosses(state, damaged));
+        notes.addAll(stored.copyNotes());
         long gone = -plan.after().missing().inodes();
         if (gone > 0 && plan.hasLosses()) {
             notes.add("the number of files falls by %d".formatted(gone));
@@ -172,7 +186,7 @@ public final class VolumeRepair implements AutoCloseable {
     ///
     /// @return the repaired state
     public ServerState apply(Journal journal) throws IOException {
-        return new RepairedState(state, plan, stored, metadata, journal, options.progress).write(damagedRuns());
+        return new RepairedState(state, plan, stored, space(state, metadata), journal, options.progress).write(damagedRuns());
     }
 
     /// Writes the repair to an overlay. That is larger than the device, so it never lacks room.
@@ -181,8 +195,8 @@ public final class VolumeRepair implements AutoCloseable {
         var overlay = new OverlayDevice(metadata, larger.geometry().getMetadataBlocks(), options.scratch);
         try {
             return new Preview(isNeeded()
-                    ? new RepairedState(larger, plan, stored, overlay, next -> next, options.progress).write(damagedRuns()) : larger,
-                            overlay);
+                    ? new RepairedState(larger, plan, stored, space(larger, overlay), next -> next, options.progress).write(damagedRuns())
+                    : larger, overlay);
         } catch (IOException | RuntimeException e) {
             overlay.close();
             throw e;
@@ -201,6 +215,14 @@ public final class VolumeRepair implements AutoCloseable {
                 .setMetadataBlocks(metadataBlocks).setDataBlocks(state.geometry().getDataBlocks())).build());
         copy.apply(ServerEvent.newBuilder().setNr(copy.eventNr() + 1)
                 .setFormatRaised(ServerEvent.FormatRaised.newBuilder().setFormat(Math.max(state.format(), Formats.V4))).build());
+        // The added blocks are only in the overlay, so one copy is enough.
+        if (copy.chunks().version() > 0) {
+            long formerEnd = state.geometry().getMetadataBlocks();
+            var added = new Chunk(Role.METADATA, new Extent(formerEnd, metadataBlocks - formerEnd),
+                    List.of(new Copy(Role.METADATA, ChunkMap.METADATA_DEVICE, 0)), List.of());
+            copy.apply(ServerEvent.newBuilder().setNr(copy.eventNr() + 1).setChunkMapChanged(
+                    ChunkMapDelta.newBuilder().setVersion(copy.chunks().version() + 1).addChunks(added.toMessage())).build());
+        }
         return copy;
     }
 

@@ -16,17 +16,22 @@ final class ChunkDesks {
     final MapDesk maps;
     final DeviceDesk devices;
     final CopyDesk copies;
+    final MirrorDesk mirror;
+    private final HealingDesk healing;
     final OperatorDesk operators;
 
     /// @param timeOfDay in milliseconds since 1970
     ChunkDesks(ServerState state, ServerSettings settings, LeaseDesk leases, LongSupplier timeOfDay) {
         maps = new MapDesk(state, leases::lives);
+        mirror = new MirrorDesk(state, maps);
+        healing = new HealingDesk(state, maps, () -> timeOfDay.getAsLong() / 1000);
         devices = new DeviceDesk(maps, settings, () -> timeOfDay.getAsLong() / 1000);
         copies = new CopyDesk(state, maps, rid -> leases.lives(rid) && leases.isHeard(rid));
         operators = new OperatorDesk(maps, () -> timeOfDay.getAsLong() / 1000);
     }
 
     void startTerm(DecisionDraft draft, long nowNanos) {
+        mirror.startTerm(draft);
         maps.startTerm(draft);
         devices.startTerm();
         copies.startTerm(nowNanos);
@@ -54,7 +59,7 @@ final class ChunkDesks {
         var answer = MapFollowed.newBuilder();
         maps.settled(rid, follow.getSettledVersion());
         devices.slow(draft, follow.getSlowDevicesList());
-        follow.getDamagedList().forEach(damage -> maps.damaged(draft, damage));
+        follow.getDamagedList().forEach(damage -> healing.foundBad(draft, damage).ifPresent(answer::addHealing));
         copies.ended(draft, rid, follow.getEnded(), nowNanos);
         if (follow.getEnded().getCopiedCount() > 0) {
             devices.written();

@@ -31,7 +31,7 @@ record JournalSpace(ServerState state, List<BlockPair> current) {
 
     /// The pairs of a generation while the state is small.
     private long usualPairs() {
-        return Math.clamp(state.geometry().getMetadataBlocks() / USUAL_PART_OF_DEVICE, USUAL_PAIRS_MIN, USUAL_PAIRS_MAX);
+        return Math.clamp(state.pools().policy().metadataBlocks() / USUAL_PART_OF_DEVICE, USUAL_PAIRS_MIN, USUAL_PAIRS_MAX);
     }
 
     private static long leastPairs(long imageBytes) {

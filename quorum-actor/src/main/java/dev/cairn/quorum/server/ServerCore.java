@@ -84,7 +84,7 @@ public final class ServerCore {
         slots = new SlotDesk(state, settings);
         leases = new LeaseDesk(state, settings, lockTable, slots);
         chunks = new ChunkDesks(state, settings, leases, timeOfDay);
-        size = new SizeDesk(state, capacity);
+        size = new SizeDesk(state, capacity, chunks.mirror);
         snapshots = new SnapshotDesk(state, () -> lockTable.allKnown() ? horizon.now(draft.nextSeq()) : 0);
         formats = new FormatDesk(state);
         cuts = new CutDesk(state, snapshots, leases, lockTable, horizon, formats, clock);

@@ -14,9 +14,11 @@ import java.util.function.Supplier;
 final class SizeDesk {
     private final ServerState state;
     private final Supplier<VolumeGeometry> capacity;
+    private final MirrorDesk mirror;
 
     /// @param capacity how large the devices are, in blocks, at the moment it is asked
-    SizeDesk(ServerState state, Supplier<VolumeGeometry> capacity) {
+    SizeDesk(ServerState state, Supplier<VolumeGeometry> capacity, MirrorDesk mirror) {
+        this.mirror = mirror;
         this.state = state;
         this.capacity = capacity;
     }
@@ -51,6 +53,7 @@ final class SizeDesk {
         }
         if (metadata != before.getMetadataBlocks() || data != before.getDataBlocks()) {
             draft.emit(ServerEvent.newBuilder().setVolumeGrown(ServerEvent.VolumeGrown.newBuilder().setMetadataBlocks(metadata).setDataBlocks(data)));
+            mirror.grown(draft, before.getMetadataBlocks());
             draft.pushGrowth();
         }
         draft.reply(request, ServerReply.newBuilder().setResized(Resized.newBuilder().setMetadataBlocks(metadata).setDataBlocks(data)

@@ -1,6 +1,7 @@
 package dev.cairn.transaction.client;
 
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLayer;
 import dev.cairn.block.DeviceOperation;
@@ -49,6 +50,17 @@ final class Lease {
         protected void carryOut(DeviceOperation operation) throws DeviceException {
             if (operation instanceof DeviceOperation.Read) await();
             operation.applyTo(device);
+        }
+
+        @Override
+        public CheckedRead.Findings readChecked(CheckedRead read) throws DeviceException {
+            await();
+            return device.readChecked(read);
+        }
+
+        @Override
+        public void probe(long byteOffset, MemorySegment block) throws DeviceException {
+            device.probe(byteOffset, block);
         }
 
         @Override

@@ -2,6 +2,7 @@ package dev.cairn.transaction.mount;
 
 import dev.cairn.allocator.MountShare;
 import dev.cairn.allocator.SpaceTerms;
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.transaction.state.Transaction;
 import dev.cairn.transaction.state.Transactions;
 import dev.cairn.transaction.state.Waiting;
@@ -10,8 +11,10 @@ import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
 import java.util.ArrayList;
+import java.util.EnumMap;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicIntegerArray;
@@ -29,6 +32,7 @@ public final class CoordinatorMeters {
     final Timer revokes;
     private final Timer commits;
     private final Counter committedItems, damaged;
+    private final Map<Role, Counter> healed = new EnumMap<>(Role.class);
     /// The blocks that `damaged` has counted, as the log describes them.
     private final Set<String> damagedBlocks = new HashSet<>();
     private final AtomicLong lostItems = new AtomicLong();
@@ -47,6 +51,9 @@ public final class CoordinatorMeters {
         damaged = counter("cairn.metadata.damaged", "Metadata blocks that could not be trusted");
         Gauge.builder("cairn.metadata.lost.items", lostItems::get)
                 .description("Items that damaged metadata blocks have cost; a block counts as one until a merge has met it").register(registry);
+        for (var space : Role.values())
+            healed.put(space, counter("cairn.healed.blocks", "Bad copies of blocks that this mount has found, and has had rewritten from a good one",
+                    "kind", space.word()));
         refills = counter("cairn.refills", "Times that this mount asked the server for blocks, beside those that commits bring");
         revokes = timer("cairn.lock.revokes", "Locks given back because another mount wants them, from the request on");
         leaseLapses = counter("cairn.lease.lapses", "Times that operations had to stop because no server renewed the lease");
@@ -91,6 +98,10 @@ public final class CoordinatorMeters {
     /// Counts each block once, however many operations meet it.
     void damaged(List<String> blocks) {
         for (var block : blocks) if (damagedBlocks.size() < DAMAGED_BLOCKS_MAX && damagedBlocks.add(block)) damaged.increment();
+    }
+
+    void healed(Role space, long blocks) {
+        healed.get(space).increment((double) blocks);
     }
 
     void lost(long items) {

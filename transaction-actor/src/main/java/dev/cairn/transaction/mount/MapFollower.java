@@ -1,8 +1,11 @@
 package dev.cairn.transaction.mount;
 
+import dev.cairn.block.Extent;
 import dev.cairn.chunks.ChunkIo;
 import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Copy;
 import dev.cairn.chunks.MountChunks;
+import dev.cairn.proto.CopyBlocks;
 import dev.cairn.proto.CopyJobEnded;
 import dev.cairn.proto.FollowMap;
 import dev.cairn.proto.ServerMessage;
@@ -12,9 +15,12 @@ import dev.cairn.proto.VolumeDevice;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /// Keeps the mount's chunk map up to date, tells the server how far the mount has followed it, and claims copy jobs, one at a time.
 final class MapFollower {
+    private static final Logger LOG = LoggerFactory.getLogger(MapFollower.class);
     /// A healthy disk under load answers within a second or two.
     private static final Duration SLOW_AFTER = Duration.ofSeconds(5);
     /// Writes under an old map hold up repair, so they are flushed after this time, unless a commit has come first.
@@ -22,6 +28,7 @@ final class MapFollower {
 
     private final ChunkIo io;
     private final MountChunks chunks;
+    private final CoordinatorMeters meters;
     private final Effects effects;
     private final ServerSession session;
     private boolean asking;
@@ -33,7 +40,8 @@ final class MapFollower {
     private long settledVersion;
     private long settledAtNanos;
 
-    MapFollower(ChunkIo io, Effects effects, ServerSession session) {
+    MapFollower(ChunkIo io, CoordinatorMeters meters, Effects effects, ServerSession session) {
+        this.meters = meters;
         this.io = io;
         this.effects = effects;
         this.session = session;
@@ -110,6 +118,7 @@ final class MapFollower {
 
     private void answered(ServerReply reply) {
         asking = false;
+        reply.getMapFollowed().getHealingList().forEach(this::noteHealing);
         if (reply.getMapFollowed().hasJob() && !chunks.hasEnded()) {
             copying = true;
             effects.add(new MountEffect.Copy(reply.getMapFollowed().getJob(), session.term()));
@@ -117,6 +126,16 @@ final class MapFollower {
         if (chunks.isBehind() || endedJob != null) {
             ask(false);
         }
+    }
+
+    private void noteHealing(CopyBlocks bad) {
+        var copy = Copy.of(bad.getCopy());
+        var blocks = Extent.of(bad.getBlocksList());
+        meters.healed(copy.space(), Extent.blocks(blocks));
+        var device = chunks.look(map -> map.device(copy.device()));
+        LOG.warn("{} has {} bad blocks of {}, the first at byte {}; they are rewritten from a good copy",
+                device != null && ChunkMap.isOwned(device) ? ChunkIo.describe(device) : "the " + copy.space().word() + " device",
+                Extent.blocks(blocks), copy.space().word(), copy.byteOffset(blocks.getFirst().start()));
     }
 
     Optional<MountStatus.Wait> waiting(long nowNanos) {

@@ -292,7 +292,7 @@ public final class BlockCache {
                 return;
             }
             int count = batch.stream().mapToInt(f -> f.need.blocks()).sum();
-            RunBlocks.read(meta, first.run(), first.ordinal(), count, buffer);
+            RunBlocks.read(meta, fsid, first.run(), first.ordinal(), count, buffer);
             for (int at = 0; done < batch.size(); done++) {
                 var need = batch.get(done).need;
                 land(batch.get(done), decode(need, buffer, at));
@@ -332,7 +332,7 @@ public final class BlockCache {
         var run = need.run();
         var payloads = new byte[run.indexBlocks][];
         for (int i = 0; i < payloads.length; i++) {
-            RunBlocks.read(meta, run, need.ordinal() + i, 1, buffer);
+            RunBlocks.read(meta, fsid, run, need.ordinal() + i, 1, buffer);
             var opened = RunBlocks.open(fsid, run, need.ordinal() + i, IoBuffers.block(buffer, 0));
             if (!(opened instanceof Decoded.Payload(var raw))) return opened;
             payloads[i] = raw;

@@ -161,7 +161,7 @@ public final class MergeRun {
             try {
                 return read();
             } catch (DeviceException e) {
-                if (e.getClass() != DeviceException.class) throw e;
+                if (!e.isOfMedium()) throw e;
                 if (salvage.read(ordinal) instanceof ItemBlock sound) return sound;
                 var substitute = salvage.items(ordinal);
                 found.accept(new Damage(run.id, ordinal, run.describe(meta, ordinal), substitute.hasLosses()));
@@ -176,7 +176,7 @@ public final class MergeRun {
                 int count = Math.min(bufferedMax, run.dataBlocks - ordinal);
                 bufferedFrom = ordinal;
                 bufferedCount = 0;
-                RunBlocks.read(meta, run, bufferedFrom, count, buffer);
+                RunBlocks.read(meta, fsid, run, bufferedFrom, count, buffer);
                 bufferedCount = count;
             }
             return switch (RunBlocks.decode(fsid, run, ordinal, IoBuffers.block(buffer, ordinal - bufferedFrom))) {

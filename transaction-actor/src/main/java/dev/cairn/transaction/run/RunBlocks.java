@@ -1,6 +1,7 @@
 package dev.cairn.transaction.run;
 
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.MetadataBlock;
 import java.lang.foreign.MemorySegment;
@@ -11,14 +12,33 @@ import net.jpountz.lz4.LZ4Exception;
 final class RunBlocks {
     private RunBlocks() {}
 
-    /// Fills `buffer` with `count` blocks of `run` from `ordinal` on, with as few reads as their places allow.
-    static void read(BlockDevice meta, Run run, int ordinal, int count, MemorySegment buffer) throws DeviceException {
+    /// Fills `buffer` with `count` blocks of `run` from `ordinal` on, with as few reads as their places allow. Each comes from a good
+    /// copy if it has one; decoding says what is wrong with the others.
+    static void read(BlockDevice meta, long fsid, Run run, int ordinal, int count, MemorySegment buffer) throws DeviceException {
         for (int done = 0; done < count; ) {
             int piece = Math.min(count - done, run.contiguous(ordinal + done));
-            meta.read(run.address(ordinal + done) * RunFormat.BLOCK_BYTES,
-                    buffer.asSlice((long) done * RunFormat.BLOCK_BYTES, (long) piece * RunFormat.BLOCK_BYTES));
+            meta.readChecked(checked(fsid, run, ordinal + done,
+                    buffer.asSlice((long) done * RunFormat.BLOCK_BYTES, (long) piece * RunFormat.BLOCK_BYTES), false));
             done += piece;
         }
+    }
+
+    /// Reads every copy of one block, past all caches.
+    static CheckedRead.Findings readEveryCopy(BlockDevice meta, long fsid, Run run, int ordinal, MemorySegment block)
+            throws DeviceException {
+        return meta.readChecked(checked(fsid, run, ordinal, block, true));
+    }
+
+    /// A block of another run counts as bad too: a copy that has lost a write keeps its former contents.
+    private static CheckedRead checked(long fsid, Run run, int ordinal, MemorySegment into, boolean everyCopy) {
+        long address = run.address(ordinal);
+        return new CheckedRead(address * RunFormat.BLOCK_BYTES, into, everyCopy, (first, blocks) -> {
+            for (int i = 0; i < blocks.byteSize() / RunFormat.BLOCK_BYTES; i++) {
+                var expected = new MetadataBlock.Expected(fsid, address + first + i, run.id);
+                if (!(MetadataBlock.read(IoBuffers.block(blocks, i), expected) instanceof MetadataBlock.Whole)) return false;
+            }
+            return true;
+        });
     }
 
     /// Checks one block, and decodes it if it holds items or a part of the filter.

@@ -1,20 +1,21 @@
 package dev.cairn.transaction.run;
 
+import dev.cairn.block.CheckedRead.Findings;
 import dev.cairn.block.DeviceException;
 import java.lang.foreign.MemorySegment;
 import java.util.Comparator;
 import java.util.List;
 import java.util.stream.Collectors;
 
-/// Reads the blocks of one manifest's runs from the device, past all caches, and verifies them. That includes the indexes, the filters
+/// Reads every copy of the blocks of one manifest's runs, past all caches, and verifies them. That includes the indexes, the filters
 /// and the superseded items, which no lookup may need until a merge does. A mount has the runs with damaged blocks rewritten.
 public final class RunScrub {
     public static final int BLOCK_BYTES = RunFormat.BLOCK_BYTES;
 
     /// One block of a run.
     ///
-    /// @param damage null when the block is sound
-    public record Verified(long run, int ordinal, boolean holdsItems, String damage) {}
+    /// @param damage null when the block is sound in some copy
+    public record Verified(long run, int ordinal, boolean holdsItems, String damage, Findings copies) {}
 
     private final List<Run> runs;
     private final BlockCache cache;
@@ -38,12 +39,21 @@ public final class RunScrub {
         for (var run : runs) {
             int ordinal = Math.max(run.trimmed, run.id == runId ? fromOrdinal : 0);
             if (run.id < runId || ordinal >= run.blocks()) continue;
-            var damage = damage(run, ordinal, buffer.asSlice(0, BLOCK_BYTES));
+            var block = buffer.asSlice(0, BLOCK_BYTES);
+            var copies = Findings.BAD;
+            String damage;
+            try {
+                copies = RunBlocks.readEveryCopy(cache.meta, cache.fsid, run, ordinal, block);
+                damage = damage(run, ordinal, block);
+            } catch (DeviceException e) {
+                damage = e.getMessage();
+            }
             boolean holdsItems = ordinal < run.dataBlocks;
             if (damage != null) {
                 cache.substitutes.found(new Substitutes.Damage(run.id, ordinal, run.describe(cache.meta, ordinal), holdsItems));
             }
-            return new Verified(run.id, ordinal, holdsItems, damage == null ? null : run.describe(cache.meta, ordinal) + ": " + damage);
+            return new Verified(run.id, ordinal, holdsItems, damage == null ? null : run.describe(cache.meta, ordinal) + ": " + damage,
+                    copies);
         }
         return null;
     }
@@ -55,11 +65,6 @@ public final class RunScrub {
     }
 
     private String damage(Run run, int ordinal, MemorySegment block) {
-        try {
-            cache.meta.readUncached(run.address(ordinal) * BLOCK_BYTES, block);
-        } catch (DeviceException e) {
-            return e.getMessage();
-        }
         return switch (RunBlocks.open(cache.fsid, run, ordinal, block)) {
             case Decoded.Damaged(var why) -> why;
             case Decoded.Foreign(var why) -> why;

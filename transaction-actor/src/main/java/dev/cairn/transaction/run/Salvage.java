@@ -37,13 +37,13 @@ final class Salvage {
         this.run = run;
     }
 
-    /// Reads a block past all caches. A read that fails twice, although the device answers in between, counts as damage.
+    /// Reads every copy of a block, past all caches. A read that fails twice, although the device answers in between, counts as damage.
     Decoded read(int ordinal) throws DeviceException {
         MemorySegment buffer = IoBuffers.take();
         try {
             MemorySegment block = IoBuffers.block(buffer, 0);
             if (readError(ordinal, block) != null) {
-                meta.readUncached(0, block);
+                meta.probe(run.address(ordinal) * RunFormat.BLOCK_BYTES, block);
                 String error = readError(ordinal, block);
                 if (error != null) {
                     return new Decoded.Damaged(error);
@@ -57,11 +57,10 @@ final class Salvage {
 
     private String readError(int ordinal, MemorySegment block) throws DeviceException {
         try {
-            meta.readUncached(run.address(ordinal) * RunFormat.BLOCK_BYTES, block);
+            RunBlocks.readEveryCopy(meta, fsid, run, ordinal, block);
             return null;
         } catch (DeviceException e) {
-            // Each subclass says that the call has not reached the medium.
-            if (e.getClass() != DeviceException.class) {
+            if (!e.isOfMedium()) {
                 throw e;
             }
             return e.getMessage();

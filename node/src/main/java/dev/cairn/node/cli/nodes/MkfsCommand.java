@@ -54,6 +54,10 @@ final class MkfsCommand extends Cairn.Subcommand {
     @Option(names = "--format", paramLabel = "NR", description = "2 makes a volume that Cairn 0.1 can use too, 3 one for Cairn 0.2. Default: the newest format.")
     int format = Formats.NEWEST;
 
+    @Option(names = "--metadata-copies", paramLabel = "1|2",
+            description = "With 2, the second half of META is a copy of the first. Default: 2 if META has at least 512M.")
+    Integer metadataCopies;
+
     @Option(names = "--json", description = "Print JSON.")
     boolean json;
 
@@ -66,6 +70,8 @@ final class MkfsCommand extends Cairn.Subcommand {
     @Override
     public void run() throws IOException {
         if (format < Formats.V2 || format > Formats.NEWEST) throw usage("--format: this Cairn makes formats 2 to " + Formats.NEWEST);
+        if (metadataCopies != null && metadataCopies != 1 && metadataCopies != 2) throw usage("--metadata-copies: give 1 or 2");
+        if (metadataCopies != null && metadataCopies == 2 && format < Formats.V4) throw usage("--metadata-copies: a second copy needs format 4");
         var quorum = parsed(() -> slots.stream().map(QuorumSlot::parse).toList(), why -> "-Q: " + why);
         for (int i = 0; i < quorum.size(); i++) {
             var host = slots.get(i).split(",", -1)[1];
@@ -76,12 +82,13 @@ final class MkfsCommand extends Cairn.Subcommand {
         var metaPath = environment().absolute(meta);
         var dataPath = environment().absolute(data);
         var request = new FormatRequest(metaPath, dataPath, optionalSize("-m", metaSize), optionalSize("-d", dataSize), quorum, zoneBlocks,
-                META_BYTES_MIN, DATA_BYTES_MIN, allowSmall, force, exclusive, compliance, format);
+                META_BYTES_MIN, DATA_BYTES_MIN, allowSmall, force, exclusive, compliance, format, metadataCopies == null ? 0 : metadataCopies);
         var made = VolumeFormat.format(request);
         if (quorum.size() > 1)
             progress().warn("the slots share the devices, so mount each with fence=COMMAND: " + Fencing.WITHOUT_COMMAND);
         if (json) {
             json(MadeVolume.newBuilder().setFsid("%016x".formatted(made.fsid())).setMetaDevice(metaPath.toString()).setMetaBlocks(made.metaBlocks())
+                    .setMetadataCopies(made.metadataCopies())
                     .setDataDevice(dataPath.toString()).setDataBlocks(made.dataBlocks()).addAllQuorumSlots(made.slots().stream().map(QuorumSlot::toString).toList()));
             return;
         }
@@ -89,6 +96,8 @@ final class MkfsCommand extends Cairn.Subcommand {
         print("  metadata device  %s", metaPath);
         print("  data device      %s", dataPath);
         print("  64KB metadata blocks  %d (%s)", made.metaBlocks(), Bytes.human(made.metaBlocks() * DeviceLabel.METADATA_BLOCK_BYTES));
+        print("  copies of metadata    %s", made.metadataCopies() > 1 ? "2, each in one half of the device"
+                : metadataCopies == null && format >= Formats.V4 ? "1; a device of 512M or more gets 2" : "1");
         print("  4KB data blocks       %d (%s)", made.dataBlocks(), Bytes.human(made.dataBlocks() * DeviceLabel.DATA_BLOCK_BYTES));
         for (var slot : made.slots()) print("  quorum slot %d  %s port %d", slot.nr(), slot.address(), slot.port());
         int slots = made.slots().size();

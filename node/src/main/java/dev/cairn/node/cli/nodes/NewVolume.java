@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.FormatRequest;
 import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
@@ -32,6 +33,7 @@ record NewVolume(Environment environment, StateDirectory state) {
     private static final String LOOPBACK = "127.0.0.1";
     // Below the ports that outgoing connections take, so that nobody sits on it by chance at a later start.
     private static final int PORT_MIN = 20_000, PORT_MAX = 30_000, PORT_TRIES = 200;
+    private static final int METADATA_COPIES = 2;
     private static final long GIB = 1L << 30, META_BYTES_MAX = 64 * GIB, META_BYTES_MIN = 256L << 20, DATA_BYTES_MIN = 256L << 20;
 
     void make(String metaSize, String dataSize, Path mount) throws IOException {
@@ -51,15 +53,15 @@ record NewVolume(Environment environment, StateDirectory state) {
     private void format(String metaSize, String dataSize) throws IOException {
         // Files.getFileStore looks for the mount point, which a chroot may not have.
         long free = state.dir().toFile().getUsableSpace();
-        long metaBytes = metaSize == null ? Math.clamp(roundDown(free / 8), META_BYTES_MIN, META_BYTES_MAX) : parse("--meta-size", metaSize);
+        long metaBytes = metaSize == null ? Math.clamp(roundDown(free / 8 / METADATA_COPIES), META_BYTES_MIN, META_BYTES_MAX) : parse("--meta-size", metaSize);
         long dataBytes = dataSize == null ? Math.max(roundDown(free / 4 * 3), DATA_BYTES_MIN) : parse("--data-size", dataSize);
         var meta = state.dir().resolve("meta.img.new");
         var data = state.dir().resolve("data.img.new");
-        sparse(meta, metaBytes);
+        sparse(meta, METADATA_COPIES * (metaBytes - metaBytes % DeviceLabel.METADATA_BLOCK_BYTES));
         sparse(data, dataBytes);
         try {
             VolumeFormat.format(new FormatRequest(meta, data, OptionalLong.empty(), OptionalLong.empty(),
-                    List.of(new QuorumSlot(0, LOOPBACK, freePort())), 0, 0, 0, true, true, true, false, Formats.NEWEST));
+                    List.of(new QuorumSlot(0, LOOPBACK, freePort())), 0, 0, 0, true, true, true, false, Formats.NEWEST, METADATA_COPIES));
         } catch (IOException e) {
             Files.deleteIfExists(meta);
             Files.deleteIfExists(data);

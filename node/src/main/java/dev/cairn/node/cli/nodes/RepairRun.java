@@ -75,6 +75,7 @@ final class RepairRun {
             if (state == null) {
                 return CheckReport.getDefaultInstance();
             }
+            StoppedVolume.requirePair(state);
             if (confirmed != null && confirmed.getEventNr() != state.eventNr()) {
                 throw new CommandFailure("the volume was used while the question waited; run the command again");
             }

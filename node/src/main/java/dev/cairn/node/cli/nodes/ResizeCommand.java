@@ -22,7 +22,7 @@ import picocli.CommandLine.Parameters;
 final class ResizeCommand extends Cairn.Subcommand {
     private static final Duration WITHIN = Duration.ofSeconds(60);
 
-    @Option(names = {"-m", "--meta-size"}, paramLabel = "SIZE", description = "New size of the volume on the metadata device.")
+    @Option(names = {"-m", "--meta-size"}, paramLabel = "SIZE", description = "New size of the volume on the metadata device, with all its copies.")
     String metaSize;
 
     @Option(names = {"-d", "--data-size"}, paramLabel = "SIZE", description = "New size of the volume on the data device.")

@@ -25,7 +25,7 @@ import picocli.CommandLine.Parameters;
             "run side by side with a --state of their own."})
 final class UpCommand extends StateCommand {
     @Option(names = "--meta-size", paramLabel = "SIZE",
-            description = "Size of a new volume's metadata file. Default: an eighth of the free space, at most 64G.")
+            description = "Room for a new volume's metadata; its file holds two copies. Default: 1/16 of the free space, at most 64G.")
     String metaSize;
 
     @Option(names = "--data-size", paramLabel = "SIZE",

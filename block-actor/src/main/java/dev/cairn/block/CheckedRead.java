@@ -1,0 +1,39 @@
+package dev.cairn.block;
+
+import java.lang.foreign.MemorySegment;
+
+/// A read of whole blocks whose caller can tell good bytes from bad ones. Where blocks have several copies, each block comes from a copy
+/// that passes the check.
+///
+/// @param everyCopy read all copies, past the caches, also when the first one is good
+public record CheckedRead(long byteOffset, MemorySegment into, boolean everyCopy, Check check) {
+    /// The caller's knowledge of the blocks.
+    @FunctionalInterface
+    public interface Check {
+        /// Whether all these blocks are good. The check may clear bytes that are no contents.
+        ///
+        /// @param firstIndex of the first of them, counted from the beginning of the read
+        boolean accepts(int firstIndex, MemorySegment blocks);
+    }
+
+    /// What a read has found.
+    ///
+    /// @param accepted     every block is good. Otherwise a block that is bad in all its copies has the bytes of one of them
+    /// @param healedBlocks blocks that are bad in one copy and good in another one. A mount has them copied again
+    /// @param awayBlocks   blocks with a copy that was not read, because its device is out
+    public record Findings(boolean accepted, long healedBlocks, long awayBlocks) {
+        public static final Findings GOOD = new Findings(true, 0, 0);
+        public static final Findings BAD = new Findings(false, 0, 0);
+
+        public Findings and(Findings other) {
+            return equals(GOOD) ? other
+                    : new Findings(accepted && other.accepted, healedBlocks + other.healedBlocks, awayBlocks + other.awayBlocks);
+        }
+    }
+
+    /// Carries the read out on a device that has one copy of each block.
+    public Findings fromOnlyCopy(BlockDevice device) throws DeviceException {
+        new DeviceOperation.Read(byteOffset, into, everyCopy).applyTo(device);
+        return check.accepts(0, into) ? Findings.GOOD : Findings.BAD;
+    }
+}
