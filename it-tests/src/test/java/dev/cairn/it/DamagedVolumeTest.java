@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import com.typesafe.config.ConfigFactory;
 import dev.cairn.block.MetadataBlock;
+import dev.cairn.quorum.state.ServerState;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.ByteBuffer;
@@ -79,7 +80,7 @@ class DamagedVolumeTest {
 
     @Test
     void up_warns_of_damage_or_refuses_the_volume_instead_of_waiting() throws Exception {
-        try (var volume = TestVolume.create("64M", "64M")) {
+        try (var volume = TestVolume.withOneCopy("64M", "64M")) {
             TestVolume.shell("cd '" + volume.mount + "'; touch file-{1..4000}").orFail();
             volume.sync();
             awaitNoMerge(volume);
@@ -102,7 +103,7 @@ class DamagedVolumeTest {
 
     @Test
     void check_names_the_device_the_block_and_the_reason() throws Exception {
-        try (var volume = TestVolume.create("64M", "64M")) {
+        try (var volume = TestVolume.withOneCopy("64M", "64M")) {
             TestVolume.shell("cd '" + volume.mount + "'; touch file-{1..4000}").orFail();
             volume.sync();
             awaitNoMerge(volume);
@@ -110,7 +111,7 @@ class DamagedVolumeTest {
             TestVolume.cairn("check", "--state", volume.state.toString()).orFail();
 
             var meta = volume.state.resolve("meta.img");
-            long block = RepairTest.blockOfItems(volume, blocks -> blocks / 2);
+            long block = RepairTest.copiesOfItems(volume, ServerState::manifest, blocks -> blocks / 2).getFirst() / MetadataBlock.BYTES;
             var junk = new byte[MetadataBlock.BYTES];
             new SplittableRandom(1).nextBytes(junk);
             var whole = exchange(meta, block, junk);

@@ -4,10 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import com.typesafe.config.ConfigFactory;
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.LocalDevice;
-import dev.cairn.block.MetadataBlock;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.node.ManyFiles;
+import dev.cairn.proto.Manifest;
 import dev.cairn.proto.RunRef;
 import dev.cairn.quorum.server.RecordedState;
 import dev.cairn.quorum.state.Runs;
@@ -21,6 +22,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Function;
 import java.util.function.IntUnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.LongStream;
@@ -33,8 +35,6 @@ import org.junit.jupiter.api.io.TempDir;
 /// `cairn check --repair` and the rescue mount, as a user meets them.
 @Tag("slow")
 class RepairTest {
-    private static final int BLOCK = MetadataBlock.BYTES;
-
     private static ServerState stateOf(TestVolume volume) throws IOException {
         try (var devices = VolumeDevices.open(volume.state.resolve("meta.img"), volume.state.resolve("data.img"),
                 LocalDevice.Mode.READ_ONLY)) {
@@ -42,22 +42,27 @@ class RepairTest {
         }
     }
 
-    /// One block of items of the run that has most of them.
+    /// Where the metadata device has the copies of one block of items, of the run that has most of them.
     ///
     /// @param which its ordinal, given the number of such blocks
-    static long blockOfItems(TestVolume volume, IntUnaryOperator which) throws IOException {
-        RunRef run = stateOf(volume).manifest().getRunsList().stream().max(Comparator.comparingInt(RunRef::getDataBlocks)).orElseThrow();
-        return Runs.liveBlocks(run).stream().flatMapToLong(extent -> LongStream.range(extent.start(), extent.end()))
+    static List<Long> copiesOfItems(TestVolume volume, Function<ServerState, Manifest> manifest, IntUnaryOperator which)
+            throws IOException {
+        ServerState state = stateOf(volume);
+        RunRef run = manifest.apply(state).getRunsList().stream().max(Comparator.comparingInt(RunRef::getDataBlocks)).orElseThrow();
+        long block = Runs.liveBlocks(run).stream().flatMapToLong(extent -> LongStream.range(extent.start(), extent.end()))
                 .skip(which.applyAsInt(run.getDataBlocks() - run.getTrimmedBlocks())).findFirst().orElseThrow();
+        return state.chunks().chunkAt(Role.METADATA, block).copies().stream().map(copy -> copy.byteOffset(block)).toList();
     }
 
+    /// Flips a bit in every copy of the block.
     private static void damage(TestVolume volume, IntUnaryOperator which) throws IOException {
-        long block = blockOfItems(volume, which);
-        try (var file = new RandomAccessFile(volume.state.resolve("meta.img").toFile(), "rw")) {
-            file.seek(block * BLOCK + 100);
-            int old = file.read();
-            file.seek(block * BLOCK + 100);
-            file.write(old ^ 1);
+        for (long byteOffset : copiesOfItems(volume, ServerState::manifest, which)) {
+            try (var file = new RandomAccessFile(volume.state.resolve("meta.img").toFile(), "rw")) {
+                file.seek(byteOffset + 100);
+                int old = file.read();
+                file.seek(byteOffset + 100);
+                file.write(old ^ 1);
+            }
         }
     }
 

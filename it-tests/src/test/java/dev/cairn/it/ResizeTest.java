@@ -85,12 +85,13 @@ class ResizeTest {
             assertThat(write(mount, 80)).isNotZero();
 
             enlarge(device(volume, "data"), 128 * MIB);
-            enlarge(device(volume, "meta"), 320 * MIB);
+            // The device holds two copies of the metadata.
+            enlarge(device(volume, "meta"), 2 * 320 * MIB);
             TestVolume.cairn("resize", "-d", "100M", mount).orFail();
             sizes(volume, 4096, 25_600);
             Scratch.await(SOON, "what was refused goes on", () -> write(mount, 80) == 0);
             var said = TestVolume.cairn("resize", "--json", mount).orFail().out();
-            assertThat(said).contains("\"metadata_blocks_before\": 4096", "\"metadata_blocks\": 5120", "\"data_blocks\": 32768");
+            assertThat(said).contains("\"metadata_blocks_before\": 8192", "\"metadata_blocks\": 10240", "\"data_blocks\": 32768");
             sizes(volume, 5120, 32_768);
             Scratch.await(SOON, "the metrics say it", () -> metric(volume, "cairn_blocks{kind=\"data\",state=\"total\"}") == 32_768
                     && metric(volume, "cairn_blocks{kind=\"metadata\",state=\"total\"}") == 5120);
@@ -125,7 +126,7 @@ class ResizeTest {
                         if e.errno != errno.ENOSPC: raise
                     """, volume.mount.toString());
             assertThat(fill.code()).as(fill.err()).isZero();
-            enlarge(device(volume, "meta"), 128 * MIB);
+            enlarge(device(volume, "meta"), 2 * 128 * MIB);
             TestVolume.cairn("resize", volume.mount.toString()).orFail();
             Scratch.await(SOON, "files can be made", () -> TestVolume.shell("mkdir -p '" + volume.mount + "/new'").code() == 0);
             assertThat(volume.df("metadata", "total")).isEqualTo(2048);
@@ -143,7 +144,7 @@ class ResizeTest {
             long metadataBlocks = 4096, dataBlocks = 16_384;
             // One label alone is VolumeFormatTest's as well.
             for (var behind : LONG ? new Path[][] {{meta, data}, {meta}, {data}} : new Path[][] {{meta, data}}) {
-                enlarge(meta, (metadataBlocks += 64) << 16);
+                enlarge(meta, 2 * (metadataBlocks += 64) << 16);
                 enlarge(data, (dataBlocks += 4096) << 12);
                 byte[] onMeta = labels(meta), onData = labels(data);
                 TestVolume.cairn("resize", volume.mount.toString()).orFail();

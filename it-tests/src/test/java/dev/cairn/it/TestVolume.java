@@ -59,10 +59,19 @@ public final class TestVolume implements AutoCloseable {
 
     /// The same with an older format.
     static TestVolume ofFormat(int format, String metaSize, String dataSize) throws IOException {
+        return ofMkfs("--format " + format, metaSize, dataSize);
+    }
+
+    /// The same with one copy of its metadata.
+    static TestVolume withOneCopy(String metaSize, String dataSize) throws IOException {
+        return ofMkfs("--exclusive --metadata-copies 1", metaSize, dataSize);
+    }
+
+    private static TestVolume ofMkfs(String options, String metaSize, String dataSize) throws IOException {
         var volume = new TestVolume(metaSize, dataSize);
         try {
-            shell("mkdir '%s' && cd '%1$s' && truncate -s %s meta.img && truncate -s %s data.img && '%s' mkfs -A --format %d -Q 0,127.0.0.1,%d meta.img data.img"
-                    .formatted(volume.state, metaSize, dataSize, launcher(), format, Scratch.freePort())).orFail();
+            shell("mkdir '%s' && cd '%1$s' && truncate -s %s meta.img && truncate -s %s data.img && '%s' mkfs -A %s -Q 0,127.0.0.1,%d meta.img data.img"
+                    .formatted(volume.state, metaSize, dataSize, launcher(), options, Scratch.freePort())).orFail();
             volume.up();
             return volume;
         } catch (Throwable e) {

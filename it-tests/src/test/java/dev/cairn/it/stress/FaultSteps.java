@@ -53,7 +53,9 @@ final class FaultSteps {
         run.nodes.kill(victim);
         if (victim == writer) descriptors.forEach(descriptor -> descriptor.closeAfter(ENOTCONN));
         if (victim == 0 && run.nodes.slots == 1) {
-            run.note("zeroed journal block", run.nodes.zeroJournalBlock(run.random.nextInt(Integer.MAX_VALUE)));
+            int choice = run.random.nextInt(Integer.MAX_VALUE);
+            run.note("zeroed journal block", run.nodes.zeroJournalBlock(choice));
+            run.note("zeroed the first copy of metadata block", run.nodes.zeroMetadataCopy(choice));
         }
         run.nodes.start(victim);
         if (victim == 0) run.startAgent();

@@ -2,6 +2,8 @@ package dev.cairn.it.stress;
 
 import static dev.cairn.it.posix.Posix.SELF;
 
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
 import dev.cairn.block.MetadataBlock;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.it.OnTwoMounts;
@@ -11,6 +13,8 @@ import dev.cairn.linux.MountCalls;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.nodes.NodeOrders;
 import dev.cairn.quorum.journal.LogScan;
+import dev.cairn.quorum.server.RecordedState;
+import dev.cairn.quorum.state.Runs;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.nio.file.Files;
@@ -67,7 +71,7 @@ final class Nodes implements AutoCloseable {
     }
 
     void makeVolume() throws IOException {
-        var mkfs = new ArrayList<Object>(List.of("mkfs", scratch.file("meta", 256 << 20), scratch.file("data", DATA_BYTES)));
+        var mkfs = new ArrayList<Object>(List.of("mkfs", scratch.file("meta", 512 << 20), scratch.file("data", DATA_BYTES)));
         if (count == 1) mkfs.add("--exclusive");
         for (int slot = 0; slot < slots; slot++) {
             ports.add(Scratch.freePort());
@@ -128,6 +132,21 @@ final class Nodes implements AutoCloseable {
         try (var devices = VolumeDevices.open(metaDevice, dataDevice); var arena = Arena.ofConfined()) {
             var pairs = LogScan.of(devices.metadata(), devices.data(), devices.label().fsid()).newest().orElseThrow().blocks();
             long block = pairs.get(choice / 2 % 2).copies().get(choice % 2);
+            devices.metadata().write(block * MetadataBlock.BYTES, arena.allocate(MetadataBlock.BYTES));
+            return block;
+        }
+    }
+
+    /// Zeroes the first copy of a block of some run, and returns its number; -1 when no block has two copies. No slot may run.
+    long zeroMetadataCopy(int choice) throws IOException {
+        try (var devices = VolumeDevices.open(metaDevice, dataDevice); var arena = Arena.ofConfined()) {
+            var state = RecordedState.read(devices.metadata(), devices.data(), devices.label().fsid());
+            var blocks = state.manifest().getRunsList().stream().flatMap(run -> Runs.liveBlocks(run).stream()).map(Extent::start)
+                    .filter(block -> state.chunks().chunkAt(Role.METADATA, block).copies().size() > 1).toList();
+            if (blocks.isEmpty()) {
+                return -1;
+            }
+            long block = blocks.get(choice % blocks.size());
             devices.metadata().write(block * MetadataBlock.BYTES, arena.allocate(MetadataBlock.BYTES));
             return block;
         }

@@ -1,5 +1,6 @@
 package dev.cairn.node.scrub;
 
+import dev.cairn.block.CheckedRead.Findings;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.Formats;
 import dev.cairn.filesystem.Attributes;
@@ -137,6 +138,7 @@ final class Pass {
                 progress.setIno(Inode.ROOT_INO);
                 return;
             }
+            count(block.copies());
             // A damaged filter, index or summary costs no file, in a snapshot either. The mount has a live run rewritten.
             if (block.damage() != null && block.holdsItems()) {
                 // A merge may have freed the block. It is damaged only if a later manifest still has it.
@@ -146,6 +148,11 @@ final class Pass {
             }
             progress.setRun(block.run()).setRunBlock(block.ordinal() + 1).setDoneBytes(progress.getDoneBytes() + RunScrub.BLOCK_BYTES);
         }
+    }
+
+    private void count(Findings copies) {
+        progress.setHealedBlocks(progress.getHealedBlocks() + copies.healedBlocks())
+                .setAwayBlocks(progress.getAwayBlocks() + copies.awayBlocks());
     }
 
     private boolean has(RunScrub runs, RunScrub.Verified block) {
@@ -213,6 +220,7 @@ final class Pass {
             plan.release();
         } else if (mount.read(plan, buffer) == null) {
             if (sha256 != null) sha256.update(buffer.asSlice(0, plan.bytes()).asByteBuffer());
+            count(plan.copies());
             if (isLive()) improve();
         } else if (mount.isDeleted()) {
             leaveFile();

@@ -14,8 +14,8 @@ import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 
 @Command(name = "scrub",
-        description = {"Reads all metadata and file data, and reports damage by path.", "",
-            "The node of the mount does it in the background. It repairs a damaged block from a tier that has the file, "
+        description = {"Reads every copy of all metadata and file data, and reports damage by path.", "",
+            "The node of the mount does it in the background. It repairs a bad block from another copy or from a tier, "
             + "adds checksums to data of older formats, and defragments files. See docs/integrity.md."},
         synopsisSubcommandLabel = "ACTION",
         subcommands = {ScrubCommand.Start.class, ScrubCommand.Status.class, ScrubCommand.Stop.class})
@@ -41,6 +41,10 @@ final class ScrubCommand extends Cairn.Group {
             if (done.getUnverifiedBlocks() > 0) {
                 advise("%d blocks have no checksum; a scrub of a writable mount adds them after 'cairn upgrade DIR'",
                         done.getUnverifiedBlocks());
+            }
+            if (done.getHealedBlocks() > 0) print("%d blocks had a bad copy, which is rewritten from a good one", done.getHealedBlocks());
+            if (done.getAwayBlocks() > 0) {
+                print("%d blocks have a copy on a device that was out; scrub again when it is back", done.getAwayBlocks());
             }
             if (done.getDefragmentedBytes() > 0) print("%s defragmented", Bytes.human(done.getDefragmentedBytes()));
             report.getDamageList().forEach(damage -> print("%s", Scrubber.describe(damage)));

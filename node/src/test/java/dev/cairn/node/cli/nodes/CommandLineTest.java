@@ -15,6 +15,7 @@ import java.io.RandomAccessFile;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Instant;
+import java.util.function.Function;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
@@ -81,6 +82,7 @@ class CommandLineTest {
                   metadata device  .*/meta
                   data device      .*/data
                   64KB metadata blocks  4096 \\(256M\\)
+                  copies of metadata    1; a device of 512M or more gets 2
                   4KB data blocks       16384 \\(64M\\)
                   quorum slot 0  127.0.0.1 port 12345
                 """);
@@ -91,6 +93,20 @@ class CommandLineTest {
         assertThat(again.code()).isEqualTo(1);
         assertThat(again.err()).contains("label").contains("-f");
         assertThat(CommandRun.of(dir, "mkfs", "-f", "--json", "-Q", "0,127.0.0.1,1", "-Q", "1,127.0.0.1,3", "meta", "data").out()).contains("\"port\": 3");
+    }
+
+    @Test
+    void mkfs_gives_metadata_two_copies_where_each_half_holds_the_reserve() throws Exception {
+        device("meta", 512 << 20);
+        device("data", 64 << 20);
+        Function<String, CommandRun> mkfs = options -> CommandRun.of(dir, ("mkfs -f -Q 0,127.0.0.1 " + options + " meta data").split(" "));
+        assertThat(mkfs.apply("--json").out()).contains("\"metadata_copies\": 2");
+        for (var one : new String[] {"--metadata-copies 1", "--format 3", "-m 511M"})
+            assertThat(mkfs.apply("--json " + one).out()).as(one).contains("\"metadata_copies\": 1");
+        assertThat(mkfs.apply("-m 256M --metadata-copies 2").err()).contains("too small", "-A");
+        assertThat(mkfs.apply("-m 256M --metadata-copies 2 -A").out()).contains("copies of metadata    2");
+        for (var wrong : new String[] {"--metadata-copies 3", "--metadata-copies 2 --format 3"})
+            assertThat(mkfs.apply(wrong).code()).as(wrong).isEqualTo(2);
     }
 
     @Test
