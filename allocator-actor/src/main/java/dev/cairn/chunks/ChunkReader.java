@@ -52,13 +52,24 @@ final class ChunkReader {
             }
             var piece = ChunkedDevice.piece(route, byteOffset + done, into.asSlice(done));
             var target = preferred(route).getFirst();
-            if (!io.open(target.device()).readWithoutWaiting(byteOffset + done + target.copy().shiftBytes(), piece)
-                    || !io.chunks().stillHolds(route, target)) {
+            if (!readNow(route, target, byteOffset + done, piece) || !io.chunks().stillHolds(route, target)) {
                 return false;
             }
             done += piece.byteSize();
         }
         return true;
+    }
+
+    private boolean readNow(Route route, Target target, long byteOffset, MemorySegment into) throws DeviceException {
+        try {
+            return io.open(target.device()).readWithoutWaiting(byteOffset + target.copy().shiftBytes(), into);
+        } catch (DeviceException e) {
+            if (route.targets().size() + route.away().size() == 1) {
+                throw e;
+            }
+            // The read that may wait meets the failure again, and turns to the other copies.
+            return false;
+        }
     }
 
     void read(long byteOffset, MemorySegment into, boolean uncached) throws DeviceException {
@@ -151,7 +162,7 @@ final class ChunkReader {
     private Findings conclude(Route route, CopyComparison copies) throws DeviceException {
         int healed = copies.forEachHealable(route.blocks().start(), io.chunks()::foundDamaged);
         if (!copies.isAllGood() && !route.away().isEmpty()) {
-            throw new UnreachableException("%s blocks %s are not all good in the copies that are in, and another copy is on %s, which is out"
+            throw new UnreachableException("some of the %s blocks %s are bad, and another copy is on %s, which is out"
                     .formatted(space.word(), route.blocks(), ChunkIo.describe(route.away().getFirst().device())), copies.failure());
         }
         if (!copies.isAllGood() && copies.failure() != null && (!copies.hasBytes() || !copies.failure().isOfMedium())) {
@@ -206,9 +217,9 @@ final class ChunkReader {
 
     Outcome readCopy(Route route, Target target, long byteOffset, MemorySegment into, boolean uncached) throws DeviceException {
         long deviceOffset = byteOffset + target.copy().shiftBytes();
-        boolean abandonable = ChunkedDevice.hasAlternatives(route.targets());
+        boolean abandonable = ChunkedDevice.hasAlternatives(route);
         Outcome outcome = Outcome.Plain.DONE;
-        if (!abandonable || uncached || !io.open(target.device()).readWithoutWaiting(deviceOffset, into)) {
+        if (!abandonable || uncached || !readNow(route, target, byteOffset, into)) {
             try (var memory = abandonable ? new TransferMemory(into.byteSize()) : null) {
                 var read = new DeviceOperation.Read(deviceOffset, memory == null ? into : memory.segment(), uncached);
                 outcome = io.run(route.version(), List.of(new Transfer(target.device(), read)), memory).getFirst();

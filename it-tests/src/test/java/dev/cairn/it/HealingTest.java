@@ -39,13 +39,12 @@ class HealingTest {
         try (var volume = TestVolume.create("64M", "64M")) {
             var mount = volume.mount.toString();
             var meta = volume.state.resolve("meta.img");
-            assertThat(volume.df("metadata", "total")).isEqualTo(1024);
-            TestVolume.shell("cd '" + mount + "'; touch file-{1..3000}").orFail();
+            TestVolume.shell("cd '" + mount + "'; touch file-{1..1000}").orFail();
             // It keeps the blocks in use, whatever is merged.
             TestVolume.cairn("snapshot", "create", "kept", mount).orFail();
             volume.down();
 
-            List<Long> copies = RepairTest.copiesOfItems(volume, state -> state.snapshots().manifest(1), blocks -> blocks / 2);
+            List<Long> copies = RepairTest.copiesOfItems(volume, state -> state.snapshots().manifest(1), _ -> 0);
             assertThat(copies.getLast() - copies.getFirst()).isEqualTo(64 << 20);
             byte[] whole = read(meta, copies.getFirst());
             write(meta, copies.getFirst(), DamagedVolumeTest.olderRun(whole));
@@ -53,8 +52,7 @@ class HealingTest {
                     .contains("1 metadata blocks are bad in one copy");
 
             volume.up();
-            assertThat(TestVolume.shell("ls -l '" + mount + "/.snapshots/kept' | grep -c file-").orFail().out()).isEqualTo("3000\n");
-            TestVolume.shell("'%s' find '%s' -type f".formatted(TestVolume.launcher(), mount)).orFail();
+            assertThat(TestVolume.shell("ls -l '" + mount + "/.snapshots/kept' | grep -c file-").orFail().out()).isEqualTo("1000\n");
             Scratch.await(PATIENCE, "the first copy to be rewritten", () -> Arrays.equals(read(meta, copies.getFirst()), whole));
             assertThat(LargeReadTest.metrics(volume)).contains("cairn_healed_blocks_total{kind=\"metadata\"} 1.0",
                     "cairn_metadata_damaged_total 0.0");

@@ -42,7 +42,9 @@ final class ScrubCommand extends Cairn.Group {
                 advise("%d blocks have no checksum; a scrub of a writable mount adds them after 'cairn upgrade DIR'",
                         done.getUnverifiedBlocks());
             }
-            if (done.getHealedBlocks() > 0) print("%d blocks had a bad copy, which is rewritten from a good one", done.getHealedBlocks());
+            if (done.getHealedBlocks() > 0) {
+                print("%d blocks had a bad copy, which is rewritten from a good one", done.getHealedBlocks());
+            }
             if (done.getAwayBlocks() > 0) {
                 print("%d blocks have a copy on a device that was out; scrub again when it is back", done.getAwayBlocks());
             }
