@@ -342,6 +342,21 @@ public final class SpacePools {
                 && shares.values().stream().noneMatch(share -> share.data.overlaps(extent));
     }
 
+    /// How many of the blocks are in a free pool.
+    public long freeBlocks(Role space, Extent blocks) {
+        var pools = space == Role.DATA ? List.of(dataFree) : List.of(metadataAvail, metadataFreed);
+        return pools.stream().mapToLong(pool -> Extent.blocks(pool.within(blocks.start(), blocks.end(), Integer.MAX_VALUE))).sum();
+    }
+
+    /// Whether all the blocks are in the free pools.
+    public boolean isFree(Role space, Extent blocks) {
+        return space == Role.DATA ? dataFree.contains(blocks) : freeBlocks(space, blocks) == blocks.count();
+    }
+
+    public long metadataUsedBlocks() {
+        return metadataUsed;
+    }
+
     /// Empty before format 4.
     public ExtentSet journalBlocks() {
         var share = shares.get(HolderId.JOURNAL);

@@ -10,9 +10,12 @@ import dev.cairn.proto.VolumeDevice;
 import java.util.ArrayList;
 import java.util.Collection;
 import java.util.Collections;
+import java.util.Comparator;
 import java.util.List;
 import java.util.NavigableMap;
+import java.util.NavigableSet;
 import java.util.TreeMap;
+import java.util.TreeSet;
 
 /// Says on which devices each block has its copies, and which blocks each copy misses. Changed by deltas alone. One thread.
 ///
@@ -30,6 +33,9 @@ public final class ChunkMap {
     /// By first block. Blocks without a copy are in no chunk.
     private final NavigableMap<Long, Chunk> metadata = new TreeMap<>();
     private final NavigableMap<Long, Chunk> data = new TreeMap<>();
+    /// The chunks that have leaving copies.
+    private final NavigableSet<Chunk> withLeaving =
+            new TreeSet<>(Comparator.comparing(Chunk::space).thenComparingLong(chunk -> chunk.blocks().start()));
     /// No set is empty.
     private final NavigableMap<Copy, ExtentSet> missing = new TreeMap<>();
     private CopyPolicy policy = CopyPolicy.getDefaultInstance();
@@ -68,6 +74,7 @@ public final class ChunkMap {
     public void apply(ChunkMapDelta delta) {
         if (delta.getWhole()) {
             List.of(devices, metadata, data, missing).forEach(NavigableMap::clear);
+            withLeaving.clear();
             nextDeviceNr = delta.getNextDeviceNr();
         } else if (delta.getVersion() != version + 1) {
             throw new IllegalStateException("version %d of the chunk map follows version %d".formatted(delta.getVersion(), version));
@@ -98,16 +105,24 @@ public final class ChunkMap {
         long end = chunk.blocks().end();
         for (var part : chunks(chunk.space(), chunk.blocks())) {
             var former = space.remove(space.floorKey(part.blocks().start()));
+            withLeaving.remove(former);
             if (former.blocks().start() < start) {
-                space.put(former.blocks().start(), former.part(former.blocks().start(), start));
+                put(former.part(former.blocks().start(), start));
             }
             if (former.blocks().end() > end) {
-                space.put(end, former.part(end, former.blocks().end()));
+                put(former.part(end, former.blocks().end()));
             }
             part.copies().stream().filter(copy -> !chunk.copies().contains(copy)).forEach(copy -> clear(copy, part.blocks()));
         }
         if (!chunk.copies().isEmpty()) {
-            space.put(start, chunk);
+            put(chunk);
+        }
+    }
+
+    private void put(Chunk chunk) {
+        space(chunk.space()).put(chunk.blocks().start(), chunk);
+        if (!chunk.leaving().isEmpty()) {
+            withLeaving.add(chunk);
         }
     }
 
@@ -172,6 +187,14 @@ public final class ChunkMap {
     /// In the order of their blocks.
     public Collection<Chunk> chunks(Role space) {
         return Collections.unmodifiableCollection(space(space).values());
+    }
+
+    public int chunkCount() {
+        return metadata.size() + data.size();
+    }
+
+    public Collection<Chunk> chunksWithLeavingCopies() {
+        return Collections.unmodifiableCollection(withLeaving);
     }
 
     /// The parts of chunks that these blocks lie in.

@@ -1,6 +1,5 @@
 package dev.cairn.quorum.server;
 
-import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.proto.FollowMap;
 import dev.cairn.proto.MapFollowed;
 import dev.cairn.proto.ServerReply;
@@ -9,7 +8,6 @@ import dev.cairn.quorum.state.ServerState;
 import java.util.HashSet;
 import java.util.Set;
 import java.util.function.LongSupplier;
-import java.util.stream.Stream;
 
 /// The desks that keep the chunk map, and the order in which they act. docs/internals/copies.md has their rules.
 final class ChunkDesks {
@@ -19,15 +17,20 @@ final class ChunkDesks {
     final MirrorDesk mirror;
     private final HealingDesk healing;
     final OperatorDesk operators;
+    private final PlacementDesk placement;
+    private final ProtectionDesk protection;
 
     /// @param timeOfDay in milliseconds since 1970
     ChunkDesks(ServerState state, ServerSettings settings, LeaseDesk leases, LongSupplier timeOfDay) {
+        LongSupplier unixSeconds = () -> timeOfDay.getAsLong() / 1000;
         maps = new MapDesk(state, leases::lives);
         mirror = new MirrorDesk(state, maps);
-        healing = new HealingDesk(state, maps, () -> timeOfDay.getAsLong() / 1000);
-        devices = new DeviceDesk(maps, settings, () -> timeOfDay.getAsLong() / 1000);
+        healing = new HealingDesk(state, maps, unixSeconds);
+        devices = new DeviceDesk(maps, settings, unixSeconds);
         copies = new CopyDesk(state, maps, rid -> leases.lives(rid) && leases.isHeard(rid));
-        operators = new OperatorDesk(maps, () -> timeOfDay.getAsLong() / 1000);
+        placement = new PlacementDesk(state, maps, unixSeconds);
+        protection = new ProtectionDesk(state, copies, placement, settings, unixSeconds);
+        operators = new OperatorDesk(state, maps, mirror, protection, unixSeconds);
     }
 
     void startTerm(DecisionDraft draft, long nowNanos) {
@@ -44,9 +47,12 @@ final class ChunkDesks {
         devices.tick(draft);
         maps.tick(draft);
         copies.tick(draft);
+        // The planner comes first, because each drop makes it wait.
+        placement.tick(draft);
         if (maps.placesAreFree()) {
             copies.dropLeaving(draft);
         }
+        protection.tick();
     }
 
     void committed(long nowNanos) {
@@ -77,7 +83,7 @@ final class ChunkDesks {
     Set<Long> awaited() {
         var map = maps.map();
         boolean repairs = !maps.placesAreFree() || map.missing().keySet().stream().anyMatch(map::isIn)
-                || Stream.of(Role.values()).flatMap(space -> map.chunks(space).stream()).anyMatch(chunk -> !chunk.leaving().isEmpty());
+                || !map.chunksWithLeavingCopies().isEmpty();
         var awaited = new HashSet<Long>();
         if (map.hasOwnedDevices() && repairs) {
             awaited.addAll(maps.lagging());

@@ -3,9 +3,9 @@ package dev.cairn.quorum.server;
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
-import dev.cairn.chunks.Chunk;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Copy;
+import dev.cairn.chunks.Spread;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyJob;
 import dev.cairn.proto.CopyJobEnded;
@@ -13,13 +13,16 @@ import dev.cairn.quorum.state.Runs;
 import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.Random;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.LongPredicate;
+import java.util.stream.Stream;
 
 /// Empties the missing sets by copy jobs, and drops the copies that are leaving. Soft state: a new server knows no job.
 ///
@@ -27,8 +30,12 @@ import java.util.function.LongPredicate;
 /// copy and is reported, so a job clears its blocks less those that were reported meanwhile. A later report makes them missing again.
 final class CopyDesk {
     static final long JOB_BYTES_MAX = 64 << 20;
-    static final long BYTES_PER_SECOND = 200 << 20;
     private static final int JOB_EXTENTS_MAX = 1024;
+    /// A dead machine leaves thousands of copies to fill. A tick looks at so many of them, and a claim compares the first few.
+    private static final int COPIES_PER_TICK = 500;
+    private static final int CANDIDATES_MAX = 16;
+    /// A mount that finds no job asks again at its next tick, so the rate holds only over this time.
+    private static final Duration BURST = Duration.ofSeconds(1);
     private static final Duration RETRY_AFTER = Duration.ofSeconds(10);
     /// Jobs yield for so long after a commit.
     private static final Duration BUSY_FOR = Duration.ofSeconds(6);
@@ -50,6 +57,10 @@ final class CopyDesk {
     /// By rid.
     private final Map<Long, Job> jobs = new TreeMap<>();
     private final Map<Copy, Trouble> troubles = new TreeMap<>();
+    private List<Copy> queue = List.of();
+    private long queueAgeTicks;
+    /// The next tick looks for free blocks in the copies behind this one. Null: from the first.
+    private Copy lastSwept;
     private long jobsGiven;
     private long copiedBytes;
     private long nextJobAtNanos;
@@ -91,7 +102,11 @@ final class CopyDesk {
         jobs.keySet().retainAll(state.mounts().keySet());
         troubles.keySet().retainAll(maps.map().missing().keySet());
         var change = ChunkMapDelta.newBuilder();
-        for (var copy : repairable()) {
+        queueAgeTicks++;
+        var missing = maps.map().missing().navigableKeySet();
+        var swept = (lastSwept == null ? missing : missing.tailSet(lastSwept, false)).stream().limit(COPIES_PER_TICK).toList();
+        lastSwept = swept.size() < COPIES_PER_TICK ? null : swept.getLast();
+        for (var copy : repairable(swept).toList()) {
             var free = freeAndMissing(copy);
             if (!free.isEmpty()) {
                 change.addCleared(ChunkMap.message(copy, free));
@@ -102,12 +117,12 @@ final class CopyDesk {
         }
     }
 
-    /// The copies whose missing blocks no mount and no job writes.
-    private List<Copy> repairable() {
+    /// Those of the copies whose missing blocks no mount and no job writes.
+    private Stream<Copy> repairable(List<Copy> copies) {
         var map = maps.map();
         long settled = maps.settledVersion();
-        return map.missing().keySet().stream().filter(copy -> map.isIn(copy) && maps.missingSince(copy) <= settled
-                && jobs.values().stream().noneMatch(job -> job.copy.equals(copy))).toList();
+        return copies.stream().filter(copy -> map.missing().containsKey(copy) && map.isIn(copy) && maps.missingSince(copy) <= settled
+                && jobs.values().stream().noneMatch(job -> job.copy.equals(copy)));
     }
 
     private List<ExtentSet> freePools(Role space) {
@@ -132,8 +147,8 @@ final class CopyDesk {
     Optional<CopyJob> claim(long rid, long nowNanos) {
         if (!jobs.containsKey(rid) && nowNanos - nextJobAtNanos >= 0) {
             var node = state.mounts().get(rid).nodeId;
-            repairable().stream().filter(copy -> !troubles.containsKey(copy) || nowNanos - troubles.get(copy).retryAtNanos >= 0)
-                    .flatMap(copy -> candidate(copy, node).stream())
+            repairable(queue()).filter(copy -> !troubles.containsKey(copy) || nowNanos - troubles.get(copy).retryAtNanos >= 0)
+                    .flatMap(copy -> candidate(copy, node).stream()).limit(CANDIDATES_MAX)
                     .min(Comparator.comparingLong(Candidate::sources).thenComparing(one -> one.copy.space())
                             .thenComparingInt(Candidate::distance))
                     .ifPresent(best -> give(rid, best, nowNanos));
@@ -141,9 +156,26 @@ final class CopyDesk {
         return Optional.ofNullable(jobs.get(rid)).map(Job::message);
     }
 
+    /// The copies that miss blocks, by the number of sources for their first ones. Equals are mixed, so that jobs go to many devices.
+    private List<Copy> queue() {
+        var map = maps.map();
+        if (queueAgeTicks >= map.missing().size() / COPIES_PER_TICK) {
+            var ranks = new TreeMap<Long, List<Copy>>();
+            map.missing().forEach((copy, missing) -> {
+                var first = missing.within(0, Long.MAX_VALUE, 1).getFirst();
+                long sources = map.chunkAt(copy.space(), first.start()).copies().stream()
+                        .filter(other -> map.isIn(other) && !map.missesAny(other, first)).count();
+                ranks.computeIfAbsent(2 * sources + (copy.space() == Role.METADATA ? 0 : 1), _ -> new ArrayList<>()).add(copy);
+            });
+            ranks.values().forEach(equals -> Collections.shuffle(equals, new Random(map.version())));
+            queue = ranks.values().stream().flatMap(List::stream).toList();
+            queueAgeTicks = 0;
+        }
+        return queue;
+    }
+
     private long bytesPerSecond() {
-        long set = maps.map().policy().getRepairBytesPerSecond();
-        return set == 0 ? BYTES_PER_SECOND : set;
+        return Spread.effective(maps.map().policy()).getRepairBytesPerSecond();
     }
 
     private Optional<Candidate> candidate(Copy copy, String node) {
@@ -158,12 +190,12 @@ final class CopyDesk {
         for (var next = missing.within(from, missing.end(), 1); !next.isEmpty(); ) {
             var chunk = map.chunkAt(copy.space(), next.getFirst().start());
             var sources = chunk.copies().stream().filter(other -> !other.equals(copy) && map.isIn(other)).toList();
-            var blocks = chunk.leaving().contains(copy) ? List.<Extent>of()
+            int distance = distance(copy, sources, node);
+            var blocks = chunk.leaving().contains(copy) || distance < 0 || sources.isEmpty() ? List.<Extent>of()
                     : obtainable(sources, missing.within(next.getFirst().start(), chunk.blocks().end(), MapDesk.EXTENTS_MAX), copy.space());
             if (!blocks.isEmpty()) {
-                int distance = distance(copy, sources, node);
                 long complete = sources.stream().filter(source -> !map.missesAny(source, blocks.getFirst())).count();
-                return distance < 0 ? Optional.empty() : Optional.of(new Candidate(copy, blocks, complete, distance));
+                return Optional.of(new Candidate(copy, blocks, complete, distance));
             }
             next = chunk.blocks().end() < missing.end() ? missing.within(chunk.blocks().end(), missing.end(), 1) : List.of();
         }
@@ -207,7 +239,8 @@ final class CopyDesk {
                 .setYields(nowNanos - busyUntilNanos < 0);
         jobs.put(rid, new Job(job.build(), best.copy, maps.map().device(best.copy.device()).getOpening(), new ExtentSet(best.blocks)));
         long bytes = Extent.blocks(best.blocks) * best.copy.space().blockBytes();
-        nextJobAtNanos = nowNanos + bytes * Duration.ofSeconds(1).toNanos() / bytesPerSecond();
+        long lateNanos = Math.min(nowNanos - nextJobAtNanos, BURST.toNanos());
+        nextJobAtNanos = nowNanos - lateNanos + bytes * Duration.ofSeconds(1).toNanos() / bytesPerSecond();
     }
 
     void ended(DecisionDraft draft, long rid, CopyJobEnded ended, long nowNanos) {
@@ -244,12 +277,10 @@ final class CopyDesk {
         var map = maps.map();
         long settled = maps.settledVersion();
         var change = ChunkMapDelta.newBuilder();
-        for (var space : Role.values()) {
-            for (Chunk chunk : map.chunks(space)) {
-                if (!chunk.leaving().isEmpty() && !chunk.staying().isEmpty() && chunk.staying().stream().allMatch(
-                        copy -> map.isIn(copy) && !map.missesAny(copy, chunk.blocks()) && maps.unchangedSince(copy) <= settled)) {
-                    change.addChunks(chunk.with(chunk.staying(), List.of()).toMessage());
-                }
+        for (var chunk : map.chunksWithLeavingCopies()) {
+            if (!chunk.staying().isEmpty() && chunk.staying().stream().allMatch(
+                    copy -> map.isIn(copy) && !map.missesAny(copy, chunk.blocks()) && maps.unchangedSince(copy) <= settled)) {
+                change.addChunks(chunk.with(chunk.staying(), List.of()).toMessage());
             }
         }
         if (change.getChunksCount() > 0) {

@@ -1,44 +1,191 @@
 package dev.cairn.quorum.server;
 
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Placement;
+import dev.cairn.chunks.Spread;
 import dev.cairn.proto.ChunkMapDelta;
-import dev.cairn.proto.CopiesReport;
+import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.state.ServerState;
+import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.TreeMap;
 import java.util.function.LongSupplier;
 
-/// Carries out what operators ask about devices and copies.
+/// Carries out what operators ask about devices and copies. It only changes the records of devices and the policy: [PlacementDesk] does
+/// the rest.
 final class OperatorDesk {
+    private static final int COPIES_MAX = 8;
+    private static final long DEVICE_BYTES_MIN = 1 << 20;
+    private static final long DEVICE_BYTES_MAX = 1L << 56;
+
+    /// The order is not carried out.
+    private static final class Refusal extends Exception {
+        private static final long serialVersionUID = 1;
+
+        Refusal(String why) {
+            super(why, null, false, false);
+        }
+    }
+
+    private final ServerState state;
     private final MapDesk maps;
+    private final MirrorDesk mirror;
+    private final ProtectionDesk protection;
     private final LongSupplier unixSeconds;
 
-    OperatorDesk(MapDesk maps, LongSupplier unixSeconds) {
+    OperatorDesk(ServerState state, MapDesk maps, MirrorDesk mirror, ProtectionDesk protection, LongSupplier unixSeconds) {
+        this.state = state;
         this.maps = maps;
+        this.mirror = mirror;
+        this.protection = protection;
         this.unixSeconds = unixSeconds;
     }
 
     void manage(DecisionDraft draft, ServerRequest request, ManageCopies order) {
-        var map = maps.map();
-        var change = ChunkMapDelta.newBuilder();
-        if (order.getAddCount() > 0 && !map.hasOwnedDevices()) {
-            draft.invalid(request, "the volume is no cluster");
-            return;
-        }
-        for (var device : order.getAddList()) {
-            if (map.devices().stream().noneMatch(known -> known.getUuid().equals(device.getUuid()))) {
-                change.addDevices(device.toBuilder().setNr(map.nextDeviceNr() + change.getDevicesCount()).setOut(true).clearRemoving()
-                        .setWhyOut("it has just been added").setOutSinceUnixSeconds(unixSeconds.getAsLong())
-                        .setSinceVersion(maps.nextVersion()));
+        try {
+            boolean changes = order.getAddCount() > 0 || order.getRemoveCount() > 0 || order.hasPolicy();
+            long shortfallBytes = changes ? change(draft, order) : 0;
+            var report = protection.report(order.getWantsUsage()).setShortfallBytes(shortfallBytes);
+            if (order.getWantsMap()) {
+                report.setMap(maps.map().toMessage());
             }
+            draft.reply(request, ServerReply.newBuilder().setCopiesReport(report));
+        } catch (Refusal e) {
+            draft.invalid(request, e.getMessage());
         }
-        if (change.getDevicesCount() > 0 && !order.getDryRun()) {
+    }
+
+    /// @return the bytes that the devices lack afterwards
+    private long change(DecisionDraft draft, ManageCopies order) throws Refusal {
+        var map = maps.map();
+        if (!map.hasOwnedDevices()) {
+            changePair(draft, order);
+            return 0;
+        }
+        var devices = new TreeMap<Integer, VolumeDevice>();
+        map.devices().forEach(device -> devices.put(device.getNr(), device));
+        for (var device : order.getAddList()) {
+            add(devices, device);
+        }
+        for (int nr : order.getRemoveList()) {
+            remove(devices, nr, order.getForce());
+        }
+        var policy = order.hasPolicy() ? checked(order.getPolicy()) : map.policy();
+        long shortfallBytes = order.getRemoveCount() > 0 || order.hasPolicy() ? shortfallBytes(order, devices, policy) : 0;
+        var change = ChunkMapDelta.newBuilder();
+        devices.values().stream().filter(device -> !device.equals(map.device(device.getNr()))).forEach(change::addDevices);
+        if (!policy.equals(map.policy())) {
+            change.setPolicy(policy);
+        }
+        if (!order.getDryRun() && (change.hasPolicy() || change.getDevicesCount() > 0)) {
             maps.change(draft, change);
         }
-        var report = CopiesReport.newBuilder().setPolicy(map.policy());
-        map.devices().forEach(device -> report.addDevicesBuilder().setDevice(device));
-        if (order.getWantsMap()) {
-            report.setMap(map.toMessage());
+        return shortfallBytes;
+    }
+
+    /// A pair can get a second copy of its metadata, and nothing else.
+    private void changePair(DecisionDraft draft, ManageCopies order) throws Refusal {
+        var policy = checked(order.getPolicy());
+        if (order.getAddCount() > 0 || order.getRemoveCount() > 0 || policy.getDataCopies() > 1
+                || policy.getMetadataCopies() != Spread.METADATA_COPIES_MIN) {
+            throw new Refusal("the volume has only the two devices that it was made with; 'cairn up --listen ADDRESS MOUNTPOINT' makes it "
+                    + "a cluster, which can have more devices and copies");
         }
-        draft.reply(request, ServerReply.newBuilder().setCopiesReport(report));
+        var refusal = mirror.addSecondCopy(draft, order.getDryRun());
+        if (refusal.isPresent()) {
+            throw new Refusal(refusal.get());
+        }
+    }
+
+    private void add(NavigableMap<Integer, VolumeDevice> devices, VolumeDevice device) throws Refusal {
+        if (devices.values().stream().anyMatch(known -> known.getUuid().equals(device.getUuid()))) {
+            return;
+        }
+        if (device.getUuid().isEmpty() || !ChunkMap.isOwned(device) || device.getFirstByte() < 0 || device.getEndByte() < 0
+                || device.getEndByte() > DEVICE_BYTES_MAX || Spread.bytes(device) < DEVICE_BYTES_MIN) {
+            throw new Refusal("the device %s has no UUID, no node or no room".formatted(device.getPath()));
+        }
+        // A new device most likely replaces those that are out, so their rebuild does not wait any longer.
+        devices.replaceAll((_, other) -> other.getOut() && other.getOpening() != 0 ? lost(other) : other);
+        int nr = Math.max(maps.map().nextDeviceNr(), devices.lastKey() + 1);
+        devices.put(nr, device.toBuilder().setNr(nr).setOut(true).clearRemoving().clearAbandoned().clearLostInVersion().clearOpening()
+                .setWhyOut("it has just been added").setOutSinceUnixSeconds(unixSeconds.getAsLong()).setSinceVersion(maps.nextVersion())
+                .build());
+    }
+
+    private VolumeDevice lost(VolumeDevice device) {
+        return device.getLostInVersion() > device.getSinceVersion() ? device
+                : device.toBuilder().setLostInVersion(maps.nextVersion()).build();
+    }
+
+    private void remove(Map<Integer, VolumeDevice> devices, int nr, boolean force) throws Refusal {
+        var device = devices.get(nr);
+        if (device == null && (nr < 0 || nr >= maps.map().nextDeviceNr())) {
+            throw new Refusal("the volume has no device %d; 'cairn device list MOUNTPOINT' shows its devices".formatted(nr));
+        }
+        if (device != null) {
+            var removed = (device.getOut() ? lost(device) : device).toBuilder().setRemoving(true);
+            devices.put(nr, removed.setAbandoned(device.getAbandoned() || (force && device.getOut())).build());
+        }
+    }
+
+    private static CopyPolicy checked(CopyPolicy policy) throws Refusal {
+        var effective = Spread.effective(policy);
+        if (effective.getDataCopies() < 1 || effective.getDataCopies() > COPIES_MAX
+                || effective.getMetadataCopies() < Spread.METADATA_COPIES_MIN || effective.getMetadataCopies() > COPIES_MAX) {
+            throw new Refusal("data can have 1 to %d copies, and metadata 2 to %d".formatted(COPIES_MAX, COPIES_MAX));
+        }
+        if (effective.getRepairBytesPerSecond() < 0 || effective.getRebuildAfterSeconds() < 0) {
+            throw new Refusal("the rate of repair or the time before a rebuild is too large");
+        }
+        return policy;
+    }
+
+    /// A dead device protects nothing, so it may go even if its copies find no room elsewhere.
+    private long shortfallBytes(ManageCopies order, Map<Integer, VolumeDevice> devices, CopyPolicy policy) throws Refusal {
+        var map = maps.map();
+        var spread = new Spread(devices.values(), policy, unixSeconds.getAsLong());
+        var removed = order.getRemoveList().stream().filter(devices::containsKey).map(devices::get).toList();
+        if (!removed.isEmpty() && spread.copies(Role.DATA) == 0) {
+            throw new Refusal("no working device would be left; add one first, with 'cairn device add MOUNTPOINT PATH'");
+        }
+        long lastBytes = order.getForce() || removed.stream().noneMatch(VolumeDevice::getOut) ? 0 : bytesOnlyOnDead(devices);
+        if (lastBytes > 0) {
+            throw new Refusal(("the last copy of %d MiB is on a device that is out; bring it back, or give that up with --force: "
+                    + "'cairn scrub MOUNTPOINT' then names the files").formatted(Math.ceilDiv(lastBytes, 1 << 20)));
+        }
+        long shortfallBytes = Placement.shortfallBytes(map, state.pools(), spread);
+        var before = Spread.effective(map.policy());
+        var after = Spread.effective(policy);
+        boolean needsRoom = removed.stream().anyMatch(device -> !device.getOut()) || after.getDataCopies() > before.getDataCopies()
+                || after.getMetadataCopies() > before.getMetadataCopies();
+        if (shortfallBytes > 0 && needsRoom && !order.getForce()) {
+            throw new Refusal("the copies would not fit: the devices lack %d MiB; add a device or delete files first, or go on with --force"
+                    .formatted(Math.ceilDiv(shortfallBytes, 1 << 20)));
+        }
+        return shortfallBytes;
+    }
+
+    /// What is in use and held only by devices that are out and being removed.
+    private long bytesOnlyOnDead(Map<Integer, VolumeDevice> devices) {
+        var map = maps.map();
+        long bytes = 0;
+        for (var space : Role.values()) {
+            for (var chunk : map.chunks(space)) {
+                var rest = chunk.copies().stream().filter(copy -> map.isIn(copy) || !devices.get(copy.device()).getRemoving()).toList();
+                List<Extent> last = rest.size() == chunk.copies().size() ? List.of()
+                        : map.heldByAny(rest, chunk.blocks()).outside(chunk.blocks());
+                bytes += last.stream().mapToLong(blocks -> blocks.count() - state.pools().freeBlocks(space, blocks)).sum()
+                        * space.blockBytes();
+            }
+        }
+        return bytes;
     }
 }

@@ -1,0 +1,495 @@
+package dev.cairn.chunks;
+
+import dev.cairn.allocator.ExtentSet;
+import dev.cairn.allocator.ReservePolicy;
+import dev.cairn.allocator.SpacePools;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.chunks.Room.Domain;
+import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.VolumeDevice;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.Deque;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Random;
+import java.util.Set;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
+
+/// Plans where chunks lie on owned devices, one step of the map at a time. The same state gives the same step. In this order it
+///
+/// 1. gives each chunk its copies, the least protected first. When room is lacking, **spare** chunks give up their places: those are
+///    wholly free, and not needed for the share of metadata;
+/// 2. grows the metadata to its share, also at the cost of spare chunks;
+/// 3. moves copies to a domain whose room could otherwise not be used, because the others have none for the further copies;
+/// 4. makes new chunks of data from the remaining room.
+///
+/// It comes to rest, because each move lessens the room that cannot be used, and only a lack of copies or metadata takes a place back.
+public final class Placement {
+    /// Bounds the size of an event.
+    private static final int STEP_CHUNKS_MAX = 4096;
+
+    /// @param change      the places of dropped copies have to be free when it is applied
+    /// @param metadataEnd the spaces have to grow to these ends first
+    /// @param unfinished  a later step may find more to do, when copies have been filled or blocks have been freed
+    /// @param lacksRoom   some chunk in use cannot get its copies
+    public record Step(ChunkMapDelta change, long metadataEnd, long dataEnd, boolean unfinished, boolean lacksRoom) {
+        public boolean isEmpty() {
+            return change.equals(ChunkMapDelta.getDefaultInstance());
+        }
+    }
+
+    /// A chunk or a part of one, as this step leaves it.
+    private static final class Piece {
+        Chunk chunk;
+        /// Nobody has a block of it, so its copies come and go without I/O.
+        final boolean free;
+        boolean spare;
+        boolean changed;
+        List<Copy> added = List.of();
+
+        Piece(Chunk chunk, boolean free) {
+            this.chunk = chunk;
+            this.free = free;
+        }
+    }
+
+    private final ChunkMap map;
+    private final SpacePools pools;
+    private final Spread spread;
+    private final long chunkUnits;
+    private final Random random;
+    private final List<Piece> pieces = new ArrayList<>();
+    private final List<Piece> changed = new ArrayList<>();
+    private final Map<Domain, Deque<Piece>> spares = new HashMap<>();
+    private final ChunkMapDelta.Builder change = ChunkMapDelta.newBuilder();
+    /// While a device is out and not yet lost, nobody knows how much room there is. The size of the volume stays as it is then.
+    private final boolean allIn;
+    private Room room;
+    private boolean waitsForRoom;
+    private boolean lacksRoom;
+
+    private Placement(ChunkMap map, SpacePools pools, Spread spread) {
+        this.map = map;
+        this.pools = pools;
+        this.spread = spread;
+        chunkUnits = spread.chunkBytes() / Room.UNIT_BYTES;
+        random = new Random(map.version());
+        allIn = spread.usable().stream().noneMatch(VolumeDevice::getOut);
+        for (var space : Role.values()) {
+            map.chunks(space).forEach(this::cut);
+        }
+        markSpares();
+    }
+
+    public static Step plan(ChunkMap map, SpacePools pools, long unixSeconds) {
+        var spread = new Spread(map.devices(), map.policy(), unixSeconds);
+        if (spread.usable().isEmpty()) {
+            return new Step(ChunkMapDelta.getDefaultInstance(), pools.end(Role.METADATA), pools.end(Role.DATA), false, false);
+        }
+        return new Placement(map, pools, spread).step();
+    }
+
+    /// How much room the usable devices of `spread` lack for the copies of all chunks that are not spare. 0 when they fit.
+    public static long shortfallBytes(ChunkMap map, SpacePools pools, Spread spread) {
+        var needed = new Placement(map, pools, spread).pieces.stream().filter(piece -> !piece.spare).map(piece -> piece.chunk).toList();
+        long data = needed.stream().filter(chunk -> chunk.space() == Role.DATA).mapToLong(Chunk::bytes).sum();
+        long metadata = needed.stream().filter(chunk -> chunk.space() == Role.METADATA).mapToLong(Chunk::bytes).sum();
+        long metadataEach = spread.doubles(Role.METADATA) ? 2 * metadata : metadata;
+        long dataCopies = data * spread.copies(Role.DATA);
+        long metadataCopies = Math.min(metadata * spread.copies(Role.METADATA), spread.roomBytes(metadataEach));
+        return Math.max(Math.max(0, metadata * spread.copiesRequired(Role.METADATA) - metadataCopies),
+                Math.max(dataCopies - spread.roomBytes(data), dataCopies + metadataCopies - spread.roomBytes(data + metadataEach)));
+    }
+
+    /// Whether the metadata has outgrown the share that it has. Costs nothing.
+    public static boolean isMetadataTight(SpacePools pools) {
+        return 3 * pools.metadataUsedBlocks() > pools.policy().metadataBlocks();
+    }
+
+    /// The map gets a cut only where a piece changes.
+    private void cut(Chunk chunk) {
+        long blocksMax = Room.blocks(chunk.space(), chunkUnits);
+        long end = chunk.blocks().end();
+        for (long start = chunk.blocks().start(); start < end; ) {
+            long next = chunk.blocks().count() <= blocksMax ? end : Math.min(end, (start / blocksMax + 1) * blocksMax);
+            var part = chunk.blocks().count() <= blocksMax ? chunk : chunk.part(start, next);
+            pieces.add(new Piece(part, pools.isFree(part.space(), part.blocks())));
+            start = next;
+        }
+    }
+
+    /// A sixteenth of the data up to 64 GiB, at least 1/128 of it, and three times what is in use: a snapshot counts that twice.
+    private long metadataBlocksWanted() {
+        long dataBytes = spread.dataCapacityBytes();
+        long shareBytes = Math.max(Math.min(dataBytes / 16, 64L << 30), dataBytes / 128);
+        return Math.max(shareBytes / Role.METADATA.blockBytes(), 3 * pools.metadataUsedBlocks());
+    }
+
+    private void markSpares() {
+        long metadata = pools.policy().metadataBlocks();
+        long taken = metadata - pools.metadataAvail().blocks() - pools.metadataFreed().blocks();
+        long excess = metadata - Math.max(metadataBlocksWanted(), Math.max(ReservePolicy.METADATA_BLOCKS_MIN, 3 * taken));
+        Piece firstOfData = null;
+        for (var piece : pieces.reversed()) {
+            if (piece.chunk.space() == Role.DATA) {
+                piece.spare = piece.free;
+                firstOfData = piece;
+            } else if (piece.free && piece.chunk.blocks().count() <= excess) {
+                piece.spare = true;
+                excess -= piece.chunk.blocks().count();
+            }
+        }
+        if (firstOfData != null) {
+            // A space never becomes empty.
+            firstOfData.spare = false;
+        }
+    }
+
+    private Step step() {
+        room = new Room(map, spread, random);
+        removeEmptyDevices();
+        var irregular = pieces.stream().filter(piece -> !isRegular(piece.chunk)).toList();
+        Stream.concat(irregular.reversed().stream(), pieces.reversed().stream().filter(piece -> isRegular(piece.chunk)))
+                .filter(piece -> piece.spare).forEach(piece -> piece.chunk.copies()
+                        .forEach(copy -> spares.computeIfAbsent(room.domain(copy), _ -> new ArrayDeque<>()).add(piece)));
+        var queue = new ArrayDeque<>(irregular.stream().sorted(Comparator.comparingInt(this::rank)).toList());
+        while (!queue.isEmpty() && !isFull()) {
+            mend(queue.removeFirst(), queue);
+        }
+        long metadataEnd = pools.end(Role.METADATA);
+        long dataEnd = pools.end(Role.DATA);
+        if (allIn && !waitsForRoom) {
+            metadataEnd = growMetadata();
+        }
+        if (allIn && !waitsForRoom && spread.copies(Role.DATA) == spread.domainsWanted(Role.DATA)) {
+            balance();
+            var addresses = new Addresses(Role.DATA);
+            boolean grows = true;
+            while (grows && !isFull()) {
+                grows = addChunk(addresses, Math.ceilDiv(chunkUnits, 16));
+            }
+            dataEnd = addresses.end;
+        }
+        for (var piece : changed) {
+            change.addChunks(piece.chunk.toMessage());
+            if (!piece.free) {
+                piece.added.forEach(copy -> change.addMissed(ChunkMap.message(copy, List.of(piece.chunk.blocks()))));
+            }
+        }
+        boolean unfinished = lacksRoom || map.devices().stream().anyMatch(VolumeDevice::getRemoving)
+                || irregular.stream().anyMatch(piece -> piece.chunk.copies().size() > spread.copies(piece.chunk.space()));
+        return new Step(change.build(), metadataEnd, dataEnd, unfinished, lacksRoom);
+    }
+
+    private boolean isFull() {
+        return changed.size() >= STEP_CHUNKS_MAX;
+    }
+
+    private void set(Piece piece, List<Copy> copies, List<Copy> leaving) {
+        var after = piece.chunk.with(copies, leaving);
+        if (!after.equals(piece.chunk)) {
+            room.changed(piece.chunk, after);
+            piece.chunk = after;
+            touch(piece);
+        }
+    }
+
+    private void touch(Piece piece) {
+        if (!piece.changed) {
+            piece.changed = true;
+            changed.add(piece);
+        }
+    }
+
+    private void addCopy(Piece piece, Room.Device device) {
+        var copy = room.take(device, piece.chunk);
+        piece.added = Stream.concat(piece.added.stream(), Stream.of(copy)).toList();
+        set(piece, Stream.concat(piece.chunk.copies().stream(), Stream.of(copy)).toList(), piece.chunk.leaving());
+    }
+
+    private void removeEmptyDevices() {
+        for (var device : map.devices()) {
+            if (device.getRemoving() && pieces.stream().noneMatch(piece -> piece.chunk.isOn(device.getNr()))) {
+                change.addRemovedDevices(device.getNr());
+            }
+        }
+    }
+
+    // ---- copies
+
+    private boolean isRegular(Chunk chunk) {
+        var copies = chunk.copies();
+        return chunk.leaving().isEmpty() && copies.size() == spread.copies(chunk.space()) && copies.stream().allMatch(spread::isUsable)
+                && (spread.doubles(chunk.space()) || spread.domains(copies) == copies.size());
+    }
+
+    /// Chunks in use by the domains that they have, then spare data, then spare metadata.
+    private int rank(Piece piece) {
+        if (piece.spare) {
+            return piece.chunk.space() == Role.DATA ? Integer.MAX_VALUE - 1 : Integer.MAX_VALUE;
+        }
+        return spread.domains(piece.chunk.copies().stream().filter(map::isIn).toList());
+    }
+
+    /// The copies that a chunk keeps. So a device that returns keeps its copy if that misses less than the one which was to replace it.
+    private List<Copy> best(Chunk chunk) {
+        var kept = new ArrayList<Copy>();
+        chunk.copies().stream().filter(spread::isUsable)
+                .sorted(Comparator.<Copy, Boolean>comparing(chunk.leaving()::contains).thenComparing(copy -> !map.isIn(copy))
+                        .thenComparingLong(copy -> -Extent.blocks(map.held(copy, chunk.blocks())))
+                        .thenComparingLong(copy -> -room.domain(copy).projectedUnits()))
+                .forEach(copy -> {
+                    if (kept.size() < spread.copies(chunk.space()) && (spread.doubles(chunk.space()) || spread.isApart(copy, kept))) {
+                        kept.add(copy);
+                    }
+                });
+        return kept;
+    }
+
+    /// Adds the copies that the piece lacks, and lets the others go. What does not fit into one place is split off into the queue.
+    private void mend(Piece piece, Deque<Piece> queue) {
+        if (piece.chunk.copies().isEmpty()) {
+            return;
+        }
+        var space = piece.chunk.space();
+        var kept = best(piece.chunk);
+        boolean waits = false;
+        while (kept.size() < spread.copies(space)) {
+            var taken = takenBy(space, kept);
+            var domain = room.domains().stream().filter(one -> !taken.contains(one) && one.freeUnits > 0)
+                    .max(Comparator.comparingLong(Domain::projectedUnits));
+            if (domain.isEmpty()) {
+                waits = !allIn || (!piece.spare && reclaim(taken, Room.units(piece.chunk)));
+                break;
+            }
+            var device = room.deviceIn(domain.get(), Room.units(piece.chunk), kept.stream().map(Copy::device).toList());
+            if (device.free().longestRun() < Room.units(piece.chunk)) {
+                queue.addFirst(splitOff(piece, device.free().longestRun()));
+            }
+            addCopy(piece, device);
+            kept.add(piece.added.getLast());
+        }
+        boolean enough = kept.size() == spread.copies(space) || (!waits && kept.size() >= spread.copiesRequired(space));
+        lacksRoom |= !enough && !waits && !piece.spare;
+        if (piece.free && enough && kept.stream().anyMatch(copy -> !map.missesAny(copy, piece.chunk.blocks()))) {
+            set(piece, piece.chunk.copies().stream().filter(kept::contains).toList(), List.of());
+        } else if (piece.spare && !enough && !waits) {
+            set(piece, List.of(), List.of());
+        } else {
+            abandon(piece);
+            set(piece, piece.chunk.copies(), leaving(piece, kept, enough));
+        }
+    }
+
+    /// The domains that cannot take another copy. A copy that is out has no room of its own, so its domain is found by name.
+    private Set<Domain> takenBy(Role space, List<Copy> kept) {
+        var taken = new HashSet<Domain>();
+        if (!spread.doubles(space)) {
+            kept.forEach(copy -> taken.add(room.domain(spread.domain(copy.device()))));
+        }
+        return taken;
+    }
+
+    private Piece splitOff(Piece piece, long unitsLeft) {
+        var chunk = piece.chunk;
+        long cut = chunk.blocks().start() + Room.blocks(chunk.space(), unitsLeft);
+        var rest = new Piece(chunk.part(cut, chunk.blocks().end()), piece.free);
+        rest.spare = piece.spare;
+        rest.added = piece.added;
+        if (piece.changed) {
+            touch(rest);
+        }
+        piece.chunk = chunk.part(chunk.blocks().start(), cut);
+        return rest;
+    }
+
+    /// A lost copy stays until it has been replaced in full, because its device may return. One that an operator has removed does not.
+    private List<Copy> leaving(Piece piece, List<Copy> kept, boolean enough) {
+        var others = piece.chunk.copies().stream().filter(copy -> !kept.contains(copy)).toList();
+        Predicate<Copy> lost = copy -> spread.isLost(map.device(copy.device()));
+        Predicate<Copy> removed = copy -> map.device(copy.device()).getRemoving();
+        if (!enough) {
+            var dead = others.stream().filter(lost.and(removed)).toList();
+            return dead.size() < piece.chunk.copies().size() ? dead : List.of();
+        }
+        boolean replaced = piece.added.isEmpty() && spread.domains(kept) == spread.domainsWanted(piece.chunk.space())
+                && kept.stream().noneMatch(copy -> map.missesAny(copy, piece.chunk.blocks()));
+        // Nothing is dropped while a copy that stays is out.
+        return replaced || !others.stream().allMatch(lost.and(removed.negate())) ? others : List.of();
+    }
+
+    /// Drops the copies that an operator has given up by force. Another copy is declared to hold what only those had, so that readers
+    /// get a checksum error instead of waiting for ever.
+    private void abandon(Piece piece) {
+        var blocks = piece.chunk.blocks();
+        var rest = piece.chunk.copies().stream().filter(copy -> map.isIn(copy) || !map.device(copy.device()).getAbandoned()).toList();
+        if (rest.isEmpty() || rest.size() == piece.chunk.copies().size()) {
+            return;
+        }
+        var orphans = map.heldByAny(rest.stream().filter(copy -> !piece.added.contains(copy)).toList(), blocks).outside(blocks);
+        if (!orphans.isEmpty()) {
+            change.addCleared(ChunkMap.message(rest.getFirst(), orphans));
+        }
+        set(piece, rest, List.of());
+    }
+
+    /// Has spare chunks give up their places in one of the other domains, for the next step.
+    ///
+    /// @return false when there are none
+    private boolean reclaim(Set<Domain> taken, long units) {
+        var found = room.domains().stream().filter(domain -> !taken.contains(domain) && canReclaim(domain))
+                .max(Comparator.<Domain>comparingLong(domain -> domain.droppedUnits).thenComparingInt(domain -> spares(domain).size()));
+        found.ifPresent(domain -> {
+            while (domain.droppedUnits < units && !spares(domain).isEmpty()) {
+                set(spares(domain).removeFirst(), List.of(), List.of());
+            }
+            domain.droppedUnits = Math.max(0, domain.droppedUnits - units);
+            taken.add(domain);
+            waitsForRoom = true;
+        });
+        return found.isPresent();
+    }
+
+    private boolean canReclaim(Domain domain) {
+        return domain.droppedUnits > 0 || !spares(domain).isEmpty();
+    }
+
+    private Deque<Piece> spares(Domain domain) {
+        var queue = spares.computeIfAbsent(domain, _ -> new ArrayDeque<>());
+        while (!queue.isEmpty() && (queue.getFirst().changed || queue.getFirst().chunk.copies().isEmpty())) {
+            queue.removeFirst();
+        }
+        return queue;
+    }
+
+    // ---- growth
+
+    /// Gives out the blocks of a space that have no place: first the gaps, then those behind its end.
+    private final class Addresses {
+        final Role space;
+        final ExtentSet gaps;
+        long end;
+        long givenBlocks;
+
+        Addresses(Role space) {
+            this.space = space;
+            gaps = new ExtentSet(pools.unplaced(space).toList());
+            end = pools.end(space);
+        }
+
+        Extent take(long blocksMax) {
+            var blocks = gaps.isEmpty() ? new Extent(end, blocksMax) : gaps.within(0, end, 1).getFirst();
+            blocks = new Extent(blocks.start(), Math.min(blocksMax, blocks.count()));
+            gaps.exclude(blocks);
+            end = Math.max(end, blocks.end());
+            givenBlocks += blocks.count();
+            return blocks;
+        }
+    }
+
+    private boolean addChunk(Addresses addresses, long unitsMin) {
+        var space = addresses.space;
+        var domains = new ArrayList<>(room.domainsFor(spread.copies(space), unitsMin, chunkUnits));
+        domains.removeIf(domain -> !domain.fits(unitsMin));
+        if (spread.doubles(space) && !domains.isEmpty()) {
+            domains.add(domains.getFirst());
+        }
+        if (domains.size() < spread.copiesRequired(space)) {
+            return false;
+        }
+        var devices = new ArrayList<Room.Device>();
+        long units = chunkUnits;
+        for (var domain : domains) {
+            var device = room.deviceIn(domain, units, devices.stream().map(Room.Device::nr).toList());
+            boolean twice = devices.stream().anyMatch(other -> other.nr() == device.nr());
+            units = Math.min(units, twice ? Room.unitsTwice(device) : device.free().longestRun());
+            devices.add(device);
+        }
+        if (units > 0) {
+            var piece = new Piece(new Chunk(space, addresses.take(Room.blocks(space, units)), List.of(), List.of()), true);
+            devices.forEach(device -> addCopy(piece, device));
+        }
+        return units > 0;
+    }
+
+    /// @return the new end of the space
+    private long growMetadata() {
+        var addresses = new Addresses(Role.METADATA);
+        long lacking = metadataBlocksWanted() - pools.policy().metadataBlocks();
+        boolean grows = true;
+        while (grows && addresses.givenBlocks < lacking && !isFull()) {
+            grows = addChunk(addresses, 1);
+        }
+        boolean doubles = spread.doubles(Role.METADATA);
+        int copies = spread.copiesRequired(Role.METADATA);
+        for (long left = lacking - addresses.givenBlocks; left > 0 && !isFull(); left -= chunkUnits) {
+            var taken = new HashSet<>(room.domains().stream().filter(domain -> !doubles && domain.freeUnits > 0).toList());
+            // A place that is given up in vain would go to data again, and so on for ever.
+            if (room.domains().stream().filter(domain -> taken.contains(domain) || canReclaim(domain)).count() < (doubles ? 1 : copies)) {
+                break;
+            }
+            for (int i = taken.size(); i < copies; i++) {
+                reclaim(doubles ? new HashSet<>() : taken, chunkUnits);
+            }
+        }
+        return addresses.end;
+    }
+
+    // ---- moves
+
+    /// A domain takes chunks in use until it is as full as the others, then free ones, which cost nothing, and then any.
+    private void balance() {
+        long share = room.projectedUnits() / spread.copies(Role.DATA);
+        var receivers = room.domains().stream().filter(domain -> domain.projectedUnits() > share).toList();
+        if (receivers.isEmpty() || isFull()) {
+            return;
+        }
+        var movable = new ArrayList<Piece>();
+        for (var piece : pieces) {
+            var chunk = piece.chunk;
+            if (!piece.free) {
+                chunk.staying().forEach(copy -> room.domain(copy).usedUnits += Room.units(chunk));
+            }
+            if (chunk.space() == Role.DATA && isRegular(chunk)
+                    && chunk.copies().stream().noneMatch(copy -> map.missesAny(copy, chunk.blocks()))) {
+                movable.add(piece);
+            }
+        }
+        Collections.shuffle(movable, random);
+        double fullness = (double) room.domains().stream().mapToLong(domain -> domain.usedUnits).sum()
+                / room.domains().stream().mapToLong(domain -> domain.sizeUnits).sum();
+        for (var to : receivers) {
+            movable.stream().filter(piece -> !piece.free && to.usedUnits < fullness * to.sizeUnits)
+                    .forEach(piece -> move(piece, to, share));
+            movable.stream().filter(piece -> piece.free).forEach(piece -> move(piece, to, share));
+            movable.forEach(piece -> move(piece, to, share));
+        }
+    }
+
+    /// Moves one copy, if neither domain passes its share of the room by that.
+    private void move(Piece piece, Domain to, long share) {
+        long units = Room.units(piece.chunk);
+        var copies = piece.chunk.copies();
+        if (piece.changed || isFull() || to.projectedUnits() - units < share || copies.stream().anyMatch(copy -> room.domain(copy) == to)) {
+            return;
+        }
+        var source = Collections.min(copies, Comparator.comparingLong(copy -> room.domain(copy).projectedUnits()));
+        if (room.domain(source).projectedUnits() + units > share || !to.fits(units)) {
+            return;
+        }
+        addCopy(piece, room.deviceIn(to, units, List.of()));
+        if (piece.free) {
+            set(piece, piece.chunk.copies().stream().filter(copy -> !copy.equals(source)).toList(), List.of());
+        } else {
+            set(piece, piece.chunk.copies(), List.of(source));
+            to.usedUnits += units;
+        }
+    }
+}

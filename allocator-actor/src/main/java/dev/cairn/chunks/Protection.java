@@ -1,0 +1,102 @@
+package dev.cairn.chunks;
+
+import dev.cairn.allocator.SpacePools;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.proto.CopiesReport;
+import dev.cairn.proto.VolumeDevice;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+import java.util.function.Function;
+
+/// Works out from the map how well a volume is protected at this moment. A copy counts when its device is in and it misses no block of
+/// its chunk that is in use.
+public final class Protection {
+    private final ChunkMap map;
+    private final SpacePools pools;
+    private final Spread spread;
+    private final boolean withUsage;
+    private final Map<Integer, CopiesReport.Device.Builder> devices = new TreeMap<>();
+    private final CopiesReport.Builder report = CopiesReport.newBuilder().setFewestMachines(Integer.MAX_VALUE)
+            .setFewestDisks(Integer.MAX_VALUE).setFewestMetadataCopies(Integer.MAX_VALUE);
+
+    private Protection(ChunkMap map, SpacePools pools, Spread spread, boolean withUsage) {
+        this.map = map;
+        this.pools = pools;
+        this.spread = spread;
+        this.withUsage = withUsage;
+    }
+
+    /// @param withUsage also count the used bytes of each device, which looks at every free extent of the volume
+    public static CopiesReport.Builder report(ChunkMap map, SpacePools pools, Spread spread, boolean withUsage) {
+        return new Protection(map, pools, spread, withUsage).report();
+    }
+
+    private CopiesReport.Builder report() {
+        map.devices().forEach(device -> devices.put(device.getNr(), CopiesReport.Device.newBuilder().setDevice(device)
+                .setSecondsToRebuild(device.getOut() ? spread.secondsToRebuild(device) : 0)));
+        for (var space : Role.values()) {
+            map.chunks(space, new Extent(0, pools.end(space))).forEach(this::count);
+        }
+        for (var device : devices.values()) {
+            report.addDevices(device);
+            report.setRepairBytesLeft(report.getRepairBytesLeft() + (device.getDevice().getOut() ? 0 : device.getMissingBytes()));
+        }
+        return report.setPolicy(map.policy()).setDataCopies(spread.domainsWanted(Role.DATA))
+                .setMetadataCopies(Math.max(spread.copies(Role.METADATA), spread.domainsWanted(Role.METADATA)));
+    }
+
+    private long usedBytes(Role space, List<Extent> extents) {
+        return extents.stream().mapToLong(extent -> extent.count() - pools.freeBlocks(space, extent)).sum() * space.blockBytes();
+    }
+
+    private void count(Chunk chunk) {
+        var space = chunk.space();
+        var blocks = chunk.blocks();
+        var in = new ArrayList<Copy>();
+        var whole = new ArrayList<Copy>();
+        long behindBytes = 0;
+        long usedBytes = withUsage ? usedBytes(space, List.of(blocks)) : 0;
+        for (var copy : chunk.copies()) {
+            var device = devices.get(copy.device());
+            long missingBytes = map.missesAny(copy, blocks)
+                    ? usedBytes(space, map.missing(copy).within(blocks.start(), blocks.end(), Integer.MAX_VALUE)) : 0;
+            device.setPlacedBytes(device.getPlacedBytes() + chunk.bytes()).setUsedBytes(device.getUsedBytes() + usedBytes)
+                    .setMissingBytes(device.getMissingBytes() + (chunk.leaving().contains(copy) ? 0 : missingBytes));
+            if (map.isIn(copy)) {
+                in.add(copy);
+                behindBytes = Math.max(behindBytes, missingBytes);
+                if (missingBytes == 0) {
+                    whole.add(copy);
+                }
+            }
+        }
+        if (whole.isEmpty()) {
+            report.setUnreachableBytes(report.getUnreachableBytes() + usedBytes(space, map.heldByAny(in, blocks).outside(blocks)));
+        }
+        int enough = space == Role.METADATA && map.policy().getMetadataCopies() == 0
+                ? Math.min(Spread.METADATA_COPIES_MIN, spread.domainsWanted(space)) : spread.domainsWanted(space);
+        if (spread.domains(whole) < enough) {
+            long bytes = spread.domains(in) < enough ? usedBytes(space, List.of(blocks)) : behindBytes;
+            report.setUnderprotectedBytes(report.getUnderprotectedBytes() + bytes);
+        }
+        report.setFewestMachines(Math.min(report.getFewestMachines(), distinct(whole, VolumeDevice::getNodeId)))
+                .setFewestDisks(Math.min(report.getFewestDisks(), distinct(whole, device -> Spread.disk(device.getNr()))));
+        if (space == Role.METADATA) {
+            report.setFewestMetadataCopies(Math.min(report.getFewestMetadataCopies(), chunk.copies().size()));
+        }
+    }
+
+    private int distinct(List<Copy> copies, Function<VolumeDevice, Object> key) {
+        var keys = new ArrayList<>(copies.size());
+        for (var copy : copies) {
+            var one = key.apply(map.device(copy.device()));
+            if (!keys.contains(one)) {
+                keys.add(one);
+            }
+        }
+        return keys.size();
+    }
+}

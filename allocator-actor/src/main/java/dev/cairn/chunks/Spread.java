@@ -1,0 +1,149 @@
+package dev.cairn.chunks;
+
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.proto.CopyPolicy;
+import dev.cairn.proto.VolumeDevice;
+import java.time.Duration;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.List;
+import java.util.Map;
+import java.util.TreeMap;
+
+/// Says how many copies a chunk can have on the present devices, and which devices count as apart.
+///
+/// Copies lie in different **failure domains**. Those are the machines, or the disks while there is only one machine. A device is
+/// **usable** unless it is being removed or is lost. A lost device still counts as a domain, because it may return.
+public final class Spread {
+    public static final int DATA_COPIES = 2;
+    public static final int METADATA_COPIES = 3;
+    public static final int METADATA_COPIES_MIN = 2;
+    public static final Duration REBUILD_AFTER = Duration.ofMinutes(15);
+    public static final long REPAIR_BYTES_PER_SECOND = 200 << 20;
+
+    private final CopyPolicy policy;
+    private final long unixSeconds;
+    private final Map<Integer, VolumeDevice> usable = new TreeMap<>();
+    private final Map<Integer, String> domains = new HashMap<>();
+    private final Map<String, Long> usableBytes = new TreeMap<>();
+    private final int domainCount;
+
+    public Spread(Collection<VolumeDevice> devices, CopyPolicy policy, long unixSeconds) {
+        this.policy = policy;
+        this.unixSeconds = unixSeconds;
+        var staying = devices.stream().filter(device -> !device.getRemoving()).toList();
+        boolean byMachine = staying.stream().map(VolumeDevice::getNodeId).distinct().count() > 1;
+        devices.forEach(device -> domains.put(device.getNr(), byMachine ? device.getNodeId() : "disk " + disk(device.getNr())));
+        domainCount = (int) staying.stream().map(device -> domain(device.getNr())).distinct().count();
+        for (var device : staying) {
+            if (!isLost(device)) {
+                usable.put(device.getNr(), device);
+                usableBytes.merge(domain(device.getNr()), bytes(device), Long::sum);
+            }
+        }
+    }
+
+    /// The policy with its defaults filled in.
+    public static CopyPolicy effective(CopyPolicy set) {
+        return CopyPolicy.newBuilder().setDataCopies(DATA_COPIES).setMetadataCopies(METADATA_COPIES)
+                .setRepairBytesPerSecond(REPAIR_BYTES_PER_SECOND).setRebuildAfterSeconds((int) REBUILD_AFTER.toSeconds())
+                .mergeFrom(set).build();
+    }
+
+    /// The pair of mkfs counts as one disk. It is often two files on one, and its metadata device is too small to mirror the data.
+    public static int disk(int deviceNr) {
+        return Math.max(deviceNr, ChunkMap.DATA_DEVICE);
+    }
+
+    public static long bytes(VolumeDevice device) {
+        return device.getEndByte() - device.getFirstByte();
+    }
+
+    /// Whether the device is out and its copies are rebuilt elsewhere.
+    public boolean isLost(VolumeDevice device) {
+        return device.getOut() && secondsToRebuild(device) == 0;
+    }
+
+    /// For a device that is out.
+    public long secondsToRebuild(VolumeDevice device) {
+        return device.getLostInVersion() > device.getSinceVersion() ? 0
+                : Math.max(0, device.getOutSinceUnixSeconds() + effective(policy).getRebuildAfterSeconds() - unixSeconds);
+    }
+
+    boolean isUsable(Copy copy) {
+        return usable.containsKey(copy.device());
+    }
+
+    Collection<VolumeDevice> usable() {
+        return usable.values();
+    }
+
+    String domain(int deviceNr) {
+        return domains.get(deviceNr);
+    }
+
+    /// The number of domains that the copies lie in.
+    int domains(List<Copy> copies) {
+        int count = 0;
+        for (int i = 0; i < copies.size(); i++) {
+            count += isApart(copies.get(i), copies.subList(0, i)) ? 1 : 0;
+        }
+        return count;
+    }
+
+    boolean isApart(Copy copy, List<Copy> others) {
+        for (var other : others) {
+            if (domain(other.device()).equals(domain(copy.device()))) {
+                return false;
+            }
+        }
+        return true;
+    }
+
+    /// The domains that a chunk would lie in if no device were lost.
+    public int domainsWanted(Role space) {
+        int set = space == Role.DATA ? policy.getDataCopies() : policy.getMetadataCopies();
+        return Math.min(domainCount, set != 0 ? set : space == Role.DATA ? DATA_COPIES : METADATA_COPIES);
+    }
+
+    /// Whether both copies lie in the only usable domain.
+    boolean doubles(Role space) {
+        return space == Role.METADATA && usableBytes.size() == 1;
+    }
+
+    /// The copies that a chunk gets on the usable devices.
+    public int copies(Role space) {
+        return doubles(space) ? METADATA_COPIES_MIN : Math.min(usableBytes.size(), domainsWanted(space));
+    }
+
+    /// The copies without which a chunk is not given out. The default's third copy of metadata is made only where there is room.
+    int copiesRequired(Role space) {
+        return space == Role.METADATA && policy.getMetadataCopies() == 0 ? Math.min(copies(space), METADATA_COPIES_MIN) : copies(space);
+    }
+
+    /// What the usable domains can hold together if none holds more than `bytesEach`.
+    long roomBytes(long bytesEach) {
+        return usableBytes.values().stream().mapToLong(bytes -> Math.min(bytes, bytesEach)).sum();
+    }
+
+    /// The data that would fit if there were no metadata.
+    long dataCapacityBytes() {
+        long rest = roomBytes(Long.MAX_VALUE);
+        int copies = copies(Role.DATA);
+        // A domain that is larger than the result holds one copy of everything, and the others share the remaining copies.
+        for (long bytes : usableBytes.values().stream().sorted().toList().reversed()) {
+            if (copies > 1 && bytes > rest / copies) {
+                rest -= bytes;
+                copies--;
+            }
+        }
+        return rest / Math.max(1, copies);
+    }
+
+    /// About a thousandth of the average disk, as a power of two from 16 MiB to 16 GiB. A tiny disk still holds some chunks.
+    long chunkBytes() {
+        long diskBytes = roomBytes(Long.MAX_VALUE) / Math.max(1, usable.keySet().stream().map(Spread::disk).distinct().count());
+        long least = Math.clamp(Long.highestOneBit(diskBytes / 16), Room.UNIT_BYTES, 16L << 20);
+        return Math.clamp(Long.highestOneBit(diskBytes / 500), least, 16L << 30);
+    }
+}

@@ -1,0 +1,80 @@
+package dev.cairn.quorum.server;
+
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.chunks.Placement;
+import dev.cairn.chunks.Spread;
+import dev.cairn.proto.ServerEvent;
+import dev.cairn.quorum.state.ServerState;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.LongSupplier;
+
+/// Carries out the steps of [Placement] on owned devices. A step looks at every chunk, so the desk asks for one only when the devices or
+/// the policy have changed, after a step that has changed something, and now and then while work is unfinished.
+final class PlacementDesk {
+    /// Work in the background looks at so many chunks for each tick, on average.
+    static final int CHUNKS_PER_TICK = 2000;
+    /// Ten minutes. Meanwhile deleted files may have made room for an optional copy.
+    private static final int REST_TICKS = 1200;
+
+    private final ServerState state;
+    private final MapDesk maps;
+    private final LongSupplier unixSeconds;
+    private List<Object> plannedFor = List.of();
+    private long ticksSinceStep;
+    private boolean unfinished;
+    private boolean lacksRoom;
+
+    PlacementDesk(ServerState state, MapDesk maps, LongSupplier unixSeconds) {
+        this.state = state;
+        this.maps = maps;
+        this.unixSeconds = unixSeconds;
+    }
+
+    boolean lacksRoom() {
+        return lacksRoom;
+    }
+
+    /// What a plan depends on, apart from the chunks and their blocks.
+    List<Object> situation() {
+        var map = maps.map();
+        var spread = new Spread(List.of(), map.policy(), unixSeconds.getAsLong());
+        var situation = new ArrayList<Object>(List.of(map.policy()));
+        for (var device : map.devices()) {
+            situation.add(List.of(device.getNr(), device.getSinceVersion(), device.getEndByte(), device.getRemoving(),
+                    device.getAbandoned(), spread.isLost(device)));
+        }
+        return situation;
+    }
+
+    void tick(DecisionDraft draft) {
+        var map = maps.map();
+        var pools = state.pools();
+        ticksSinceStep++;
+        if (!map.hasOwnedDevices() || !maps.placesAreFree()) {
+            return;
+        }
+        var situation = situation();
+        long pauseTicks = unfinished || Placement.isMetadataTight(pools) ? 1 + map.chunkCount() / CHUNKS_PER_TICK : REST_TICKS;
+        if (situation.equals(plannedFor) && ticksSinceStep < pauseTicks) {
+            return;
+        }
+        var step = Placement.plan(map, pools, unixSeconds.getAsLong());
+        ticksSinceStep = 0;
+        unfinished = step.unfinished();
+        lacksRoom = step.lacksRoom();
+        plannedFor = step.isEmpty() ? situation : List.of();
+        if (step.isEmpty()) {
+            return;
+        }
+        var sizes = pools.policy();
+        if (step.metadataEnd() > pools.end(Role.METADATA) || step.dataEnd() > pools.end(Role.DATA)) {
+            draft.emit(ServerEvent.newBuilder().setVolumeGrown(
+                    ServerEvent.VolumeGrown.newBuilder().setMetadataBlocks(step.metadataEnd()).setDataBlocks(step.dataEnd())));
+        }
+        maps.change(draft, step.change().toBuilder());
+        if (!pools.policy().equals(sizes)) {
+            draft.pushGrowth();
+        }
+    }
+}

@@ -1,0 +1,77 @@
+package dev.cairn.quorum.server;
+
+import dev.cairn.chunks.Protection;
+import dev.cairn.chunks.Spread;
+import dev.cairn.proto.CopiesReport;
+import dev.cairn.quorum.state.ServerState;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.List;
+import java.util.function.LongSupplier;
+
+/// Reports how well the volume is protected and how repair gets on. Every node asks all the time, so a large map is counted only now
+/// and then, or when a device has changed.
+final class ProtectionDesk {
+    private static final Duration RATE_OVER = Duration.ofSeconds(20);
+
+    private final ServerState state;
+    private final CopyDesk copies;
+    private final PlacementDesk placement;
+    private final Duration tick;
+    private final LongSupplier unixSeconds;
+    /// The bytes that jobs had copied at the last ticks of the present repair, oldest first.
+    private final Deque<Long> samples = new ArrayDeque<>();
+    private long copiedBeforeBytes;
+    private long stalledTicks;
+    private CopiesReport counted = CopiesReport.getDefaultInstance();
+    private List<Object> countedFor = List.of();
+    private long countedAtCopiedBytes;
+    private long ticksSinceCount;
+
+    ProtectionDesk(ServerState state, CopyDesk copies, PlacementDesk placement, ServerSettings settings, LongSupplier unixSeconds) {
+        this.state = state;
+        this.copies = copies;
+        this.placement = placement;
+        this.unixSeconds = unixSeconds;
+        tick = settings.tick();
+    }
+
+    void tick() {
+        var map = state.chunks();
+        ticksSinceCount++;
+        if (map.missing().keySet().stream().noneMatch(map::isIn)) {
+            samples.clear();
+            copiedBeforeBytes = copies.copiedBytes();
+        }
+        stalledTicks = !samples.isEmpty() && samples.getLast() == copies.copiedBytes() ? stalledTicks + 1 : 0;
+        samples.addLast(copies.copiedBytes());
+        if (samples.size() > RATE_OVER.dividedBy(tick)) {
+            samples.removeFirst();
+        }
+    }
+
+    CopiesReport.Builder report(boolean withUsage) {
+        var map = state.chunks();
+        var situation = placement.situation();
+        if (withUsage || !situation.equals(countedFor) || ticksSinceCount >= map.chunkCount() / PlacementDesk.CHUNKS_PER_TICK) {
+            counted = Protection.report(map, state.pools(), new Spread(map.devices(), map.policy(), unixSeconds.getAsLong()), withUsage)
+                    .build();
+            countedFor = situation;
+            countedAtCopiedBytes = copies.copiedBytes();
+            ticksSinceCount = 0;
+        }
+        var report = counted.toBuilder().setLacksRoom(placement.lacksRoom());
+        copies.troubles().forEach((copy, trouble) -> report.getDevicesBuilderList().stream()
+                .filter(device -> device.getDevice().getNr() == copy.device()).forEach(device -> device.setTrouble(trouble.why())));
+        if (report.getRepairBytesLeft() > 0) {
+            report.setRepairBytesDone(Math.max(0, countedAtCopiedBytes - copiedBeforeBytes))
+                    .setRepairStalledSeconds(tick.multipliedBy(stalledTicks).toSeconds());
+            if (samples.size() > 1) {
+                report.setRepairBytesPerSecond((samples.getLast() - samples.getFirst()) * 1000
+                        / Math.max(1, tick.multipliedBy(samples.size() - 1).toMillis()));
+            }
+        }
+        return report;
+    }
+}

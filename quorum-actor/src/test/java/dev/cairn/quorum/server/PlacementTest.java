@@ -1,0 +1,270 @@
+package dev.cairn.quorum.server;
+
+import static dev.cairn.quorum.server.PlacedVolume.GIB;
+import static dev.cairn.quorum.server.PlacedVolume.MIB;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.withinPercentage;
+
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.chunks.Copy;
+import dev.cairn.chunks.Placement;
+import dev.cairn.chunks.Spread;
+import dev.cairn.proto.CopyPolicy;
+import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.VolumeDevice;
+import java.time.Duration;
+import java.util.List;
+import java.util.Random;
+import java.util.stream.Collectors;
+import java.util.stream.LongStream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
+
+class PlacementTest {
+    private static PlacedVolume cluster(String... otherMachines) {
+        var volume = new PlacedVolume(2 * GIB);
+        for (var machine : otherMachines) {
+            volume.add(machine, 2 * GIB);
+        }
+        volume.settle();
+        volume.useMetadata(10 * MIB);
+        return volume;
+    }
+
+    private static void waitForRebuild(PlacedVolume volume) {
+        volume.nowNanos += Spread.REBUILD_AFTER.toNanos();
+    }
+
+    @Test
+    void a_single_disk_is_used_whole_and_has_its_metadata_twice_and_far_apart() {
+        var volume = new PlacedVolume(64 * GIB);
+        volume.settle();
+
+        assertThat(volume.totalBytes(Role.METADATA)).isEqualTo(4 * GIB);
+        assertThat(volume.totalBytes(Role.DATA)).isEqualTo(56 * GIB);
+        assertThat(volume.map.chunks(Role.METADATA)).allSatisfy(chunk -> assertThat(
+                Math.abs(chunk.copies().get(0).shiftBytes() - chunk.copies().get(1).shiftBytes())).isGreaterThan(32 * GIB));
+        assertThat(volume.report().getFewestDisks()).isEqualTo(1);
+    }
+
+    @Test
+    void a_second_disk_in_the_only_machine_mirrors_the_first() {
+        var volume = cluster();
+        volume.fill(0.5);
+        volume.add("a", 2 * GIB);
+        volume.settle();
+
+        assertThat(volume.report().getFewestDisks()).isEqualTo(2);
+        assertThat(volume.report().getFewestMachines()).isEqualTo(1);
+    }
+
+    @Test
+    void a_third_machine_gets_its_part_of_the_data_and_the_volume_grows_by_half() {
+        var volume = cluster("b");
+        volume.fill(0.3);
+        long before = volume.totalBytes(Role.DATA);
+        long used = volume.state.report().getData().getUsed() * Role.DATA.blockBytes();
+        long copied = volume.copies.copiedBytes();
+        volume.add("c", 2 * GIB);
+        volume.settle();
+
+        assertThat(volume.totalBytes(Role.DATA)).isCloseTo(before * 3 / 2, withinPercentage(3));
+        assertThat(volume.copies.copiedBytes() - copied).isCloseTo(used * 2 / 3, withinPercentage(10));
+        assertThat(volume.map.chunks(Role.METADATA)).allSatisfy(chunk -> assertThat(chunk.copies()).hasSize(3));
+    }
+
+    @Test
+    void a_smaller_second_machine_makes_the_volume_smaller_instead_of_leaving_data_with_one_copy() {
+        var volume = cluster();
+        volume.fill(0.2);
+        volume.add("b", GIB);
+        volume.settle();
+
+        assertThat(volume.totalBytes(Role.DATA)).isEqualTo(GIB - 256 * MIB);
+        assertThat(volume.report().getFewestMachines()).isEqualTo(2);
+    }
+
+    @Test
+    void a_dead_disk_is_rebuilt_after_the_set_time_from_all_onto_all() {
+        var volume = cluster("b", "c", "d", "e");
+        volume.fill(0.6);
+        volume.setOut(0, true);
+        long version = volume.map.version();
+        volume.nowNanos += Duration.ofMinutes(14).toNanos();
+        volume.settle();
+        assertThat(volume.map.version()).isEqualTo(version);
+        assertThat(volume.report().getUnderprotectedBytes()).isPositive();
+
+        waitForRebuild(volume);
+        volume.tick();
+        volume.tick();
+        assertThat(volume.map.missing().keySet().stream().filter(copy -> copy.space() == Role.DATA).map(Copy::device).distinct())
+                .hasSize(4);
+        volume.runJob();
+        volume.tick();
+        assertThat(volume.report().getRepairBytesLeft()).isPositive();
+        assertThat(volume.report().getRepairBytesDone()).isPositive();
+        volume.settle();
+
+        assertThat(volume.report().getFewestMachines()).isEqualTo(2);
+        assertThat(volume.report().getDevices(0).getPlacedBytes()).isZero();
+    }
+
+    @Test
+    void a_disk_that_returns_during_its_rebuild_keeps_its_data() {
+        var volume = cluster("b", "c", "d");
+        volume.fill(0.5);
+        long used = volume.report().getDevices(0).getUsedBytes();
+        long copied = volume.copies.copiedBytes();
+        volume.setOut(0, true);
+        waitForRebuild(volume);
+        volume.tick();
+        volume.tick();
+        assertThat(volume.report().getRepairBytesLeft()).isEqualTo(used);
+        volume.setOut(0, false);
+        volume.tick();
+        volume.settle();
+
+        assertThat(volume.copies.copiedBytes() - copied).isLessThan(used / 4);
+    }
+
+    @Test
+    void one_of_two_machines_may_stay_away_and_is_not_copied_anew() {
+        var volume = cluster("b");
+        volume.fill(0.5);
+        long total = volume.totalBytes(Role.DATA);
+        volume.setOut(2, true);
+        waitForRebuild(volume);
+        volume.settle();
+        long copied = volume.copies.copiedBytes();
+        volume.setOut(2, false);
+        volume.settle();
+
+        assertThat(volume.copies.copiedBytes()).isEqualTo(copied);
+        assertThat(volume.totalBytes(Role.DATA)).isEqualTo(total);
+        assertThat(volume.report().getFewestMachines()).isEqualTo(2);
+    }
+
+    @Test
+    void a_new_machine_takes_the_place_of_a_dead_one_at_once_on_a_full_volume() {
+        var volume = cluster("b", "c");
+        volume.fill(1);
+        volume.setOut(2, true);
+        volume.add("d", 2 * GIB);
+        volume.tick();
+
+        assertThat(volume.report().getRepairBytesLeft()).isGreaterThan(GIB);
+        volume.settle();
+        assertThat(volume.report().getUnderprotectedBytes()).isZero();
+    }
+
+    @Test
+    void a_full_volume_refuses_to_lose_a_working_disk_but_replaces_it_and_lets_a_dead_one_go() {
+        var volume = cluster("b", "c");
+        volume.fill(1);
+        assertThat(volume.order(ManageCopies.newBuilder().addRemove(0)).getRefused().getWhy()).contains("would not fit");
+        assertThat(volume.order(ManageCopies.newBuilder().setPolicy(CopyPolicy.newBuilder().setDataCopies(3))).hasRefused()).isTrue();
+
+        volume.add("a", 2 * GIB);
+        assertThat(volume.order(ManageCopies.newBuilder().addRemove(0)).hasRefused()).isFalse();
+        volume.settle();
+        assertThat(volume.map.device(0)).isNull();
+        assertThat(volume.report().getFewestMachines()).isEqualTo(2);
+
+        volume.setOut(2, true);
+        assertThat(volume.order(ManageCopies.newBuilder().addRemove(2)).getCopiesReport().getShortfallBytes()).isPositive();
+        volume.settle();
+        assertThat(volume.map.device(2)).isNull();
+        assertThat(volume.report().getLacksRoom()).isTrue();
+        assertThat(volume.report().getUnreachableBytes()).isZero();
+    }
+
+    @Test
+    void the_last_copy_goes_only_by_force_and_then_nobody_waits_for_it() {
+        var volume = cluster("b", "c", "d");
+        volume.fill(0.3);
+        volume.setOut(0, true);
+        volume.setOut(2, true);
+        assertThat(volume.report().getUnreachableBytes()).isPositive();
+        assertThat(volume.order(ManageCopies.newBuilder().addRemove(0).addRemove(2)).getRefused().getWhy()).contains("last copy");
+
+        volume.order(ManageCopies.newBuilder().addRemove(0).addRemove(2).setForce(true));
+        volume.settle();
+
+        assertThat(volume.map.devices()).hasSize(2);
+        assertThat(volume.report().getUnreachableBytes()).isZero();
+    }
+
+    @Test
+    void metadata_that_outgrows_its_share_takes_room_from_free_data() {
+        var volume = cluster("b", "c");
+        long data = volume.totalBytes(Role.DATA);
+        volume.useMetadata(190 * MIB);
+        volume.settle();
+
+        assertThat(volume.totalBytes(Role.METADATA)).isBetween(600 * MIB, 616 * MIB);
+        assertThat(volume.totalBytes(Role.DATA)).isLessThan(data);
+    }
+
+    static LongStream seeds() {
+        return LongStream.range(0, Long.getLong("cairn.placement.seeds", 12));
+    }
+
+    @ParameterizedTest
+    @MethodSource("seeds")
+    void unequal_disks_come_and_die_and_go_and_the_map_comes_to_rest(long seed) {
+        var random = new Random(seed);
+        var volume = new PlacedVolume(GIB);
+        for (int i = 0; i < 14; i++) {
+            var devices = volume.map.devices().stream().filter(device -> !device.getRemoving()).toList();
+            var device = devices.get(random.nextInt(devices.size()));
+            var before = volume.report();
+            boolean promised = false;
+            switch (random.nextInt(8)) {
+                case 0, 1, 2 -> volume.add("abcde".substring(random.nextInt(5)).substring(0, 1), random.nextLong(300, 3000) * MIB + 4096);
+                case 3 -> volume.fill(random.nextBoolean() ? 1 : random.nextDouble());
+                case 4 -> volume.useMetadata(random.nextLong(60) * MIB);
+                case 5 -> {
+                    var reply = volume.order(ManageCopies.newBuilder().addRemove(device.getNr()));
+                    promised = !reply.hasRefused() && reply.getCopiesReport().getShortfallBytes() == 0;
+                }
+                case 6 -> volume.order(ManageCopies.newBuilder().setPolicy(CopyPolicy.newBuilder().setDataCopies(1 + random.nextInt(3))));
+                default -> {
+                    volume.setOut(device.getNr(), !device.getOut());
+                    waitForRebuild(volume);
+                }
+            }
+            if (random.nextInt(3) == 0) {
+                // The next event meets the work half done.
+                volume.tick();
+                volume.runJob();
+                volume.verify();
+                continue;
+            }
+            volume.settle();
+            assertThat(Placement.plan(volume.map, volume.state.pools(), volume.nowNanos / 1_000_000_000).isEmpty()).isTrue();
+            if (volume.map.devices().stream().noneMatch(VolumeDevice::getOut)) {
+                assertAtItsBest(volume, promised && before.getUnderprotectedBytes() == 0 ? device.getNr() : -1);
+            }
+        }
+    }
+
+    private static void assertAtItsBest(PlacedVolume volume, int removedNr) {
+        var report = volume.report();
+        assertThat(volume.map.missing()).isEmpty();
+        assertThat(volume.map.device(removedNr)).as("a device whose copies were said to fit").isNull();
+        if (report.getLacksRoom()) {
+            return;
+        }
+        assertThat(report.getUnderprotectedBytes()).isZero();
+        assertThat(report.getFewestMetadataCopies()).isGreaterThanOrEqualTo(2);
+        assertThat(volume.bytesOf(Role.DATA, chunk -> chunk.copies().size() != report.getDataCopies())).isZero();
+        boolean oneMachine = volume.map.devices().stream().map(VolumeDevice::getNodeId).distinct().count() == 1;
+        var room = report.getDevicesList().stream().collect(Collectors.groupingBy(
+                one -> oneMachine ? List.of(one.getDevice().getNr()) : List.of(one.getDevice().getNodeId()),
+                Collectors.summingLong(one -> Spread.bytes(one.getDevice()) - one.getPlacedBytes())));
+        assertThat(room.values().stream().filter(bytes -> bytes > 16 * MIB).count()).as("domains with room: " + room)
+                .isLessThan(report.getDataCopies());
+    }
+}
