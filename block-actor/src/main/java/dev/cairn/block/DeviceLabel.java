@@ -24,9 +24,10 @@ import java.util.stream.Stream;
 /// @param compliance not even root shortens a retention
 /// @param format see [Formats]
 /// @param leftOut ids of the nodes that a change of the secret has left out, the latest last
+/// @param owned each device is a [Disk] of one node, and each node has the label in a [LabelFile]. The parts only say how the volume began
 public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Part data, Instant created,
         SlotTable slots, boolean journalBorn, long dataAllocZoneBlocks, String secret, boolean exclusive, boolean compliance, int format,
-        List<String> leftOut) {
+        List<String> leftOut, boolean owned) {
     private static final int SECRET_BYTES = 32;
     /// So many node ids of 64 characters leave room for the rest of a label.
     private static final int LEFT_OUT_MAX = 16;
@@ -79,6 +80,11 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
             return new Part(uuid, blocks, blockBytes, firstUsableBlock, newCopies);
         }
 
+        /// The same device in the blocks of a [Disk].
+        public Part asDisk() {
+            return new Part(uuid, bytes() / DATA_BLOCK_BYTES, DATA_BLOCK_BYTES, Role.DATA.firstUsableBlock());
+        }
+
         static Part of(Role role, long blocks) {
             return new Part(UUID.randomUUID(), blocks, role.blockBytes(), role.firstUsableBlock());
         }
@@ -92,7 +98,7 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
     /// The label of a volume that has left out no node.
     public DeviceLabel(Role role, long fsid, long sequence, Part metadata, Part data, Instant created, SlotTable slots, boolean journalBorn,
             long dataAllocZoneBlocks, String secret, boolean exclusive, boolean compliance, int format) {
-        this(role, fsid, sequence, metadata, data, created, slots, journalBorn, dataAllocZoneBlocks, secret, exclusive, compliance, format, List.of());
+        this(role, fsid, sequence, metadata, data, created, slots, journalBorn, dataAllocZoneBlocks, secret, exclusive, compliance, format, List.of(), false);
     }
 
     public Part part(Role of) {
@@ -102,31 +108,48 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
     /// The same volume's label for the device of this role.
     public DeviceLabel withRole(Role other) {
         return new DeviceLabel(other, fsid, sequence, metadata, data, created, slots, journalBorn,
-                dataAllocZoneBlocks, secret, exclusive, compliance, format, leftOut);
+                dataAllocZoneBlocks, secret, exclusive, compliance, format, leftOut, owned);
     }
 
     DeviceLabel withJournalBorn() {
-        return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, slots, true, dataAllocZoneBlocks, secret, exclusive, compliance, format, leftOut);
+        return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, slots, true, dataAllocZoneBlocks, secret, exclusive, compliance, format, leftOut, owned);
     }
 
     DeviceLabel withBlocks(long metadataBlocks, long dataBlocks) {
         return new DeviceLabel(role, fsid, sequence + 1, metadata.withBlocks(metadataBlocks), data.withBlocks(dataBlocks),
-                created, slots, journalBorn, dataAllocZoneBlocks, secret, exclusive, compliance, format, leftOut);
+                created, slots, journalBorn, dataAllocZoneBlocks, secret, exclusive, compliance, format, leftOut, owned);
     }
 
     DeviceLabel withSlots(SlotTable next) {
-        return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, next, journalBorn, dataAllocZoneBlocks, secret, exclusive, compliance, format, leftOut);
+        return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, next, journalBorn, dataAllocZoneBlocks, secret, exclusive, compliance, format, leftOut, owned);
     }
 
     public DeviceLabel withFormat(int next) {
         return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, slots, journalBorn, dataAllocZoneBlocks,
-                secret.isEmpty() ? newSecret() : secret, exclusive, compliance, next, leftOut);
+                secret.isEmpty() ? newSecret() : secret, exclusive, compliance, next, leftOut, owned);
     }
 
-    DeviceLabel withSecret(String next, List<String> alsoLeftOut) {
+    public DeviceLabel withSecret(String next, List<String> alsoLeftOut) {
         var all = Stream.concat(leftOut.stream().filter(node -> !alsoLeftOut.contains(node)), alsoLeftOut.stream()).toList();
         return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, slots, journalBorn, dataAllocZoneBlocks, next, exclusive, compliance,
-                format, all.subList(Math.max(0, all.size() - LEFT_OUT_MAX), all.size()));
+                format, all.subList(Math.max(0, all.size() - LEFT_OUT_MAX), all.size()), owned);
+    }
+
+    /// The label of a new volume with owned devices.
+    public static DeviceLabel ofCluster(long fsid, long metadataBlocks, long dataBlocks, QuorumSlot slot) {
+        return new DeviceLabel(Role.METADATA, fsid, 0, Part.of(Role.METADATA, metadataBlocks), Part.of(Role.DATA, dataBlocks), Instant.now(),
+                SlotTable.of(List.of()), true, 0, newSecret(), false, false, Formats.NEWEST).foundedBy(slot);
+    }
+
+    /// The same volume with owned devices, and with this slot as the only one of a new group.
+    public DeviceLabel foundedBy(QuorumSlot slot) {
+        return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, new SlotTable(slots.version(), List.of(slot)).refounded(),
+                true, dataAllocZoneBlocks, secret, false, compliance, format, leftOut, true);
+    }
+
+    DeviceLabel forDisk(Part disk) {
+        return new DeviceLabel(Role.DATA, fsid, sequence + 1, metadata, disk, created, slots, journalBorn, dataAllocZoneBlocks, secret,
+                exclusive, compliance, format, leftOut, true).forOtherNodes();
     }
 
     /// What other nodes are told. From format 4 on the secret can change, and a node with the former one must not learn the new one.
@@ -134,7 +157,7 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
     public DeviceLabel forOtherNodes() {
         if (format < Formats.V4) return this;
         return new DeviceLabel(role, fsid, sequence, metadata, data, created, slots, journalBorn, dataAllocZoneBlocks, "00".repeat(SECRET_BYTES),
-                exclusive, compliance, format, List.of());
+                exclusive, compliance, format, List.of(), owned);
     }
 
     public static String newSecret() {
@@ -159,7 +182,7 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
                 .setJournalBorn(journalBorn).setDataAllocZoneBlocks(dataAllocZoneBlocks)
                 .setSecret(ByteString.copyFrom(HexFormat.of().parseHex(secret))).setExclusive(exclusive).setCompliance(compliance).setSlots(slots.toMessage());
         if (format > Formats.V2) message.setFormat(format);
-        message.addAllLeftOut(leftOut);
+        message.addAllLeftOut(leftOut).setOwned(owned);
         return format == Formats.V1 ? Format1Label.toBytes(message.build()) : message.build().toByteArray();
     }
 
@@ -189,7 +212,7 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
                     fromMessage(Role.METADATA, message.getMetadata()), fromMessage(Role.DATA, message.getData()),
                     Instant.ofEpochMilli(message.getCreatedUnixMillis()), SlotTable.of(message.getSlots()), message.getJournalBorn(),
                     message.getDataAllocZoneBlocks(), HexFormat.of().formatHex(message.getSecret().toByteArray()), message.getExclusive(), message.getCompliance(),
-                    Formats.ofField(message.getFormat()), message.getLeftOutList());
+                    Formats.ofField(message.getFormat()), message.getLeftOutList(), message.getOwned());
         } catch (InvalidProtocolBufferException e) {
             throw new IllegalArgumentException("is not a label message: " + e.getMessage(), e);
         }

@@ -14,6 +14,7 @@ import org.slf4j.LoggerFactory;
 ///          0  nothing of Cairn's: boot loaders and partition tables may have it
 ///     64 KiB  label, place 0: 4 KiB
 ///     68 KiB  [LabelNote#JOURNAL_ANCHOR]
+///     72 KiB  an owned disk only: [LabelNote#GENERATION]
 ///    128 KiB  label, place 1: 4 KiB
 ///    132 KiB  metadata device only: [LabelNote#CLAIM]
 ///    136 KiB  metadata device only: [LabelNote#JOURNAL_WRITER]

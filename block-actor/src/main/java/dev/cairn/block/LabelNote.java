@@ -17,6 +17,8 @@ import java.util.zip.CRC32C;
 public enum LabelNote {
     /// Where the journal begins. Both devices have it.
     JOURNAL_ANCHOR("CAIRNJA1", 68),
+    /// Only on a [Disk]: a u64 that rises while the volume is written. The journal follows it, and so knows an old image of the disk.
+    GENERATION("CAIRNGN1", 72),
     /// Which machine has the devices of a volume with one slot: see [DeviceClaim].
     CLAIM("CAIRNCL1", 132),
     /// Which term of the server has begun last, on a volume with several slots.

@@ -20,6 +20,7 @@ record LostLabel(Role role, DeviceLabel label, LocalDevice metadata, LocalDevice
         var lost = onMetadata ? metadata : data;
         var other = onMetadata ? data : metadata;
         var label = LabelArea.read(other);
+        VolumeDevices.refuseOwned(other, label);
         if (label.role() == role) {
             throw new DeviceException("%s is the %s device of volume %s, and %s carries no Cairn label; check the paths and their order"
                     .formatted(other.name(), role.word(), label.fsidText(), lost.name()));

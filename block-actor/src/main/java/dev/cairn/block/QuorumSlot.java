@@ -52,6 +52,18 @@ public record QuorumSlot(int nr, String address, int port, long since) {
         }
     }
 
+    /// An address without a slot's number. A host name is looked up now.
+    ///
+    /// @throws IllegalArgumentException saying in words what is wrong
+    public static QuorumSlot at(String host, int port) {
+        if (port < 1 || port > 65535) throw new IllegalArgumentException("port %d is not within 1 and 65535".formatted(port));
+        try {
+            return new QuorumSlot(0, addressOf(InetAddress.getAllByName(host)), port);
+        } catch (UnknownHostException e) {
+            throw new IllegalArgumentException("'%s' is neither a numeric IPv4 or IPv6 address nor a known host name".formatted(host), e);
+        }
+    }
+
     /// Many machines resolve their own name to a loopback address as well, which is of no use to the others.
     static String addressOf(InetAddress... found) {
         return Stream.of(found).filter(address -> !address.isLoopbackAddress()).findFirst().orElse(found[0]).getHostAddress();

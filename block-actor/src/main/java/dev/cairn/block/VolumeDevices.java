@@ -4,27 +4,23 @@ import dev.cairn.block.DeviceLabel.Part;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.linux.Libc;
 import java.nio.file.Path;
-import java.util.List;
 import java.util.Optional;
-import java.util.function.UnaryOperator;
 
 /// The two devices of one volume, open, locked for this process, and known to belong together.
-public final class VolumeDevices implements AutoCloseable {
+public final class VolumeDevices extends VolumeLabels implements AutoCloseable {
     private static final LabelProof NO_PROOF = (_, _, _, _) -> false;
 
     private final LocalDevice metadata, data;
-    /// Read without the lock, which is held while a device may hang.
-    private volatile DeviceLabel label;
 
     private final Optional<Role> labelLost;
     private final Optional<DeviceClaim> claim;
 
     private VolumeDevices(LocalDevice metadata, LocalDevice data, DeviceLabel label, Optional<Role> labelLost, Optional<DeviceClaim> claim) {
+        super(label);
         this.labelLost = labelLost;
         this.claim = claim;
         this.metadata = metadata;
         this.data = data;
-        this.label = label;
     }
 
     /// Opens the pair for reading and writing, for this node alone or together with the volume's other slots, as its label says. A
@@ -98,6 +94,8 @@ public final class VolumeDevices implements AutoCloseable {
     static DeviceLabel pair(BlockDevice meta, BlockDevice data) throws DeviceException {
         var onMeta = LabelArea.read(meta);
         var onData = LabelArea.read(data);
+        refuseOwned(meta, onMeta);
+        refuseOwned(data, onData);
         if (onMeta.role() == Role.DATA && onData.role() == Role.METADATA)
             throw new DeviceException(("%s is the data device and %s the metadata device: they "
                     + "are swapped, give them the other way round").formatted(meta.name(), data.name()));
@@ -110,6 +108,13 @@ public final class VolumeDevices implements AutoCloseable {
         checkCounterpart(meta, onMeta, data, onData, Role.METADATA);
         checkCounterpart(meta, onMeta, data, onData, Role.DATA);
         return (onMeta.sequence() >= onData.sequence() ? onMeta : onData).withRole(Role.METADATA);
+    }
+
+    static void refuseOwned(BlockDevice device, DeviceLabel label) throws DeviceException {
+        if (label.owned()) {
+            throw new DeviceException(("%s: is a disk of the cluster of volume %s, which only its own node opens: start that with "
+                    + "'cairn up --state STATE DIR', and use the command on the mount").formatted(device.name(), label.fsidText()));
+        }
     }
 
     private static void checkRole(BlockDevice device, DeviceLabel label, Role wanted) throws DeviceException {
@@ -164,56 +169,16 @@ public final class VolumeDevices implements AutoCloseable {
         return data;
     }
 
-    public DeviceLabel label() {
-        return label;
+    @Override
+    DeviceLabel load() throws DeviceException {
+        return pair(metadata, data);
     }
 
-    /// Writes to both labels that the server's journal exists from now on. To be called when the journal has been
-    /// started for the first time; a later start that finds it empty has lost it. Does nothing when it stands there.
-    public synchronized void markJournalBorn() throws DeviceException {
-        if (!label.journalBorn()) change(DeviceLabel::withJournalBorn);
-    }
-
-    private void change(UnaryOperator<DeviceLabel> how) throws DeviceException {
-        // The server may have been on another node, which has changed them.
-        var next = how.apply(pair(metadata, data));
+    @Override
+    void store(DeviceLabel next) throws DeviceException {
         // Either label alone says it: a power cut between the two is mended at the next open.
         LabelArea.write(metadata, next.withRole(Role.METADATA));
         LabelArea.write(data, next.withRole(Role.DATA));
-        label = next;
-    }
-
-    /// Reads the labels again: what another node has changed shows in [#label] from now on.
-    public synchronized DeviceLabel reread() throws DeviceException {
-        return label = pair(metadata, data);
-    }
-
-    /// Writes to both labels that the volume has these slots from now on, unless they say so, or have a later version.
-    public synchronized void follow(SlotTable slots) throws DeviceException {
-        if (slots.version() > label.slots().version()) change(now -> slots.version() > now.slots().version() ? now.withSlots(slots) : now);
-    }
-
-    /// Writes new addresses of slots to both labels, see [SlotTable#at]. No node of the volume may run.
-    public synchronized void move(List<QuorumSlot> moved) throws DeviceException {
-        change(now -> now.withSlots(now.slots().at(moved)));
-    }
-
-    /// Writes a secret to both labels, and adds nodes to those that are left out.
-    ///
-    /// @throws DeviceException when the labels do not have the secret `before` any more; nothing has changed then
-    public synchronized void changeSecret(String before, String next, List<String> leftOut) throws DeviceException {
-        if (!reread().secret().equals(before)) throw new DeviceException("another command has changed the secret at the same moment; try again");
-        change(now -> now.withSecret(next, leftOut));
-    }
-
-    /// Writes to both labels that all slots are new, see [SlotTable#refounded]. No node of the volume may run.
-    public synchronized void refoundSlots() throws DeviceException {
-        change(now -> now.withSlots(now.slots().refounded()));
-    }
-
-    /// Writes a higher format to both labels. Programs that do not know it refuse the devices from then on.
-    public synchronized void raiseFormat(int format) throws DeviceException {
-        if (format > label.format()) change(now -> format > now.format() ? now.withFormat(format) : now);
     }
 
     /// The volume uses so many blocks of each device from now on, the label area included: the open devices follow, then
@@ -226,7 +191,7 @@ public final class VolumeDevices implements AutoCloseable {
         checkGrowth(data, dataBlocks);
         metadata.grow(metadataBlocks);
         data.grow(dataBlocks);
-        if (label.metadata().blocks() == metadataBlocks && label.data().blocks() == dataBlocks) return;
+        if (label().metadata().blocks() == metadataBlocks && label().data().blocks() == dataBlocks) return;
         change(now -> now.withBlocks(metadataBlocks, dataBlocks));
     }
 

@@ -142,7 +142,7 @@ public final class VolumeFormat {
     }
 
     // 0 would look like "no volume" in messages.
-    private static long randomFsid() {
+    public static long randomFsid() {
         var random = new SecureRandom();
         long fsid;
         do fsid = random.nextLong(); while (fsid == 0);

@@ -1,5 +1,6 @@
 package dev.cairn.link;
 
+import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceCall;
@@ -7,6 +8,7 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.DeviceUser;
+import dev.cairn.block.Disk;
 import dev.cairn.block.Extent;
 import dev.cairn.block.FencedException;
 import dev.cairn.block.ShutOutException;
@@ -17,6 +19,7 @@ import dev.cairn.proto.DeviceReply;
 import dev.cairn.proto.DeviceRequest;
 import dev.cairn.proto.DeviceSession;
 import dev.cairn.proto.FindMount;
+import dev.cairn.proto.OpenDevice;
 import dev.cairn.proto.VerifyWrites;
 import io.netty.buffer.ByteBuf;
 import java.lang.foreign.MemorySegment;
@@ -24,9 +27,11 @@ import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.Function;
 import java.util.function.Supplier;
 
 /// Carries the calls of other nodes, which use a [RemoteDevice], to the actors of this node's devices. They are the same calls as those
@@ -50,7 +55,10 @@ public final class DeviceService implements LinkService {
     /// @param id by which the session can be fenced; 0 where only this node has the device
     private record Session(Link link, Served served, DeviceUser user, long id, BlockDevice device, AtomicInteger calls) {}
 
-    private final Map<DeviceLabel.Role, Served> devices;
+    /// Null for a device that this node does not have.
+    private final Function<OpenDevice, DeviceGate> gates;
+    private final Supplier<LinkBudget> budgets;
+    private final Map<DeviceGate, Served> devices = new ConcurrentHashMap<>();
     private final Admission admission;
     private final long incarnation;
     private final Optional<DeviceSession> shared;
@@ -62,12 +70,27 @@ public final class DeviceService implements LinkService {
     /// @param labelBytes at the start of each device are not served: they have the secret, which may be newer than the link's
     public DeviceService(DeviceGate metadata, DeviceGate data, Optional<DeviceSession> shared, Admission admission,
             Supplier<LinkBudget> budgets, long labelBytes) {
+        this(open -> open.getUuid().isEmpty()
+                ? Map.of(DeviceLabel.Role.METADATA, metadata, DeviceLabel.Role.DATA, data).get(open.getDevice())
+                : null, shared, admission, budgets, labelBytes);
+    }
+
+    /// Serves the devices that this node owns. Their gates refuse a fenced mount by its map version, so nobody is asked about it.
+    ///
+    /// @param gates by uuid; null for a device that this node does not have
+    public static DeviceService ofOwned(Function<ByteString, DeviceGate> gates) {
+        return new DeviceService(open -> gates.apply(open.getUuid()), Optional.empty(), _ -> CompletableFuture.completedFuture(true),
+                LinkBudget::ofDirectMemory, Disk.FIRST_BYTE);
+    }
+
+    private DeviceService(Function<OpenDevice, DeviceGate> gates, Optional<DeviceSession> shared, Admission admission,
+            Supplier<LinkBudget> budgets, long labelBytes) {
+        this.gates = gates;
+        this.budgets = budgets;
         this.labelBytes = labelBytes;
         this.shared = shared;
         this.admission = admission;
         incarnation = shared.isPresent() ? UnflushedWrites.SHARED : new SecureRandom().nextLong();
-        devices = Map.of(DeviceLabel.Role.METADATA, new Served(metadata, budgets.get()),
-                DeviceLabel.Role.DATA, new Served(data, budgets.get()));
     }
 
     @Override
@@ -92,11 +115,12 @@ public final class DeviceService implements LinkService {
     /// link, and then something newer to the same block; the device goes on, and the first write comes last.
     private void open(LinkRequest request, DeviceRequest asked) {
         var open = asked.getOpen();
-        var served = devices.get(open.getDevice());
-        if (served == null) {
-            request.fail("this node has no device " + open.getDeviceValue());
+        var gate = gates.apply(open);
+        if (gate == null) {
+            request.fail("this node has no device " + (open.getUuid().isEmpty() ? open.getDeviceValue() : "with that uuid"));
             return;
         }
+        var served = devices.computeIfAbsent(gate, _ -> new Served(gate, budgets.get()));
         var user = new DeviceUser(open.getRid(), open.getEpoch());
         // The same for each open over one link: the mount may miss the answer to a second one.
         long id = shared.isPresent() ? request.link().id() ^ asked.getOpener() : 0;

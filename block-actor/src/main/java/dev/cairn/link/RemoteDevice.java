@@ -1,5 +1,6 @@
 package dev.cairn.link;
 
+import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceException;
@@ -59,6 +60,7 @@ public final class RemoteDevice implements BlockDevice {
 
     private final LinkClient client;
     private final Role role;
+    private final ByteString uuid;
     private final DeviceUser caller;
     private final Duration patience;
     private final long opener = new SecureRandom().nextLong();
@@ -75,6 +77,12 @@ public final class RemoteDevice implements BlockDevice {
     /// @param client   to the node that has the device, with or without a link just now
     /// @param patience how long a call waits for a link before it fails
     public RemoteDevice(LinkClient client, Role role, DeviceUser caller, Duration patience) {
+        this(client, role, ByteString.EMPTY, caller, patience);
+    }
+
+    /// @param uuid of an owned device: see [RemoteDisk]
+    RemoteDevice(LinkClient client, Role role, ByteString uuid, DeviceUser caller, Duration patience) {
+        this.uuid = uuid;
         this.client = client;
         this.role = role;
         this.caller = caller;
@@ -192,7 +200,7 @@ public final class RemoteDevice implements BlockDevice {
 
     /// @param from is sent along
     /// @param into is filled with what comes back
-    private DeviceReply call(DeviceRequest.Builder request, MemorySegment from, MemorySegment into) throws DeviceException {
+    DeviceReply call(DeviceRequest.Builder request, MemorySegment from, MemorySegment into) throws DeviceException {
         var asked = request.setOpener(opener).build();
         // Counts from the first loss: until then it is the device that takes its time.
         long lostNanos = 0, busyNanos = BUSY_NANOS_MIN;
@@ -248,7 +256,7 @@ public final class RemoteDevice implements BlockDevice {
     private synchronized Session open(Link link) throws LinkException {
         var before = session;
         if (before != null && before.isOpenOn(link)) return before;
-        var open = OpenDevice.newBuilder().setRid(caller.rid()).setEpoch(caller.epoch())
+        var open = OpenDevice.newBuilder().setRid(caller.rid()).setEpoch(caller.epoch()).setUuid(uuid)
                 .setDevice(role == Role.METADATA ? DeviceLabel.Role.METADATA : DeviceLabel.Role.DATA);
         if (before != null && before.unanswered.get() > 0 && before.opened.hasSession()) open.setUnsettled(before.opened.getSession());
         var request = DeviceRequest.newBuilder().setOpener(opener).setOpen(open).build();

@@ -5,6 +5,7 @@ import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.security.GeneralSecurityException;
 import java.security.PublicKey;
+import java.util.Arrays;
 import java.util.HexFormat;
 import javax.crypto.Mac;
 import javax.crypto.spec.SecretKeySpec;
@@ -33,6 +34,11 @@ public final class Secret {
     byte[] proof(Side side, long fsid, byte[] clientNonce, byte[] serverNonce, byte[] certificate) {
         // The nonces have a fixed length, checked before: nothing can move from one to the other.
         return hmac("cairn link, " + side, ByteBuffer.allocate(8).putLong(0, fsid).array(), clientNonce, serverNonce, certificate);
+    }
+
+    /// The key of a token. Nobody can tell this secret from it, and it ends with this secret.
+    public Secret forInvitation(long id) {
+        return new Secret(Arrays.copyOf(hmac("cairn invitation", ByteBuffer.allocate(8).putLong(0, id).array()), BYTES_MIN));
     }
 
     /// The serial number for a certificate of this key: see [SlotTls].

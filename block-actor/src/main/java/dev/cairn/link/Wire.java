@@ -1,6 +1,5 @@
 package dev.cairn.link;
 
-import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.link.Secret.Side;
 import dev.cairn.proto.Handshake;
 import io.netty.buffer.ByteBufAllocator;
@@ -23,6 +22,7 @@ import io.netty.handler.timeout.IdleStateEvent;
 import io.netty.handler.timeout.IdleStateHandler;
 import io.netty.util.NetUtil;
 import io.netty.util.concurrent.DefaultThreadFactory;
+import java.io.IOException;
 import java.net.ConnectException;
 import java.net.InetSocketAddress;
 import java.net.SocketAddress;
@@ -82,7 +82,7 @@ final class Wire {
     /// Carries out what [Greeting] decides, then makes room for the link.
     private static final class Greeter extends SimpleChannelInboundHandler<Frame> {
         private final Side side;
-        private final LinkSettings settings;
+        private LinkSettings settings;
         private final Certificate own;
         private final SslHandler tls;
         private final FrameReader frames;
@@ -102,13 +102,18 @@ final class Wire {
         @Override
         public void userEventTriggered(ChannelHandlerContext context, Object event) throws Exception {
             if (event instanceof SslHandshakeCompletionEvent done && done.isSuccess()) {
-                var nonce = new byte[32];
-                new SecureRandom().nextBytes(nonce);
-                greeting = new Greeting(side, Greeting.PROTOCOL, settings.fsid(), settings.keyring().all(), certificate(), nonce);
+                begin(settings);
                 if (side == Side.CLIENT) say(context, greeting.hello());
             } else if (event instanceof IdleStateEvent idle && idle.state() == IdleState.READER_IDLE) {
                 fail(context, new LinkException("it does not answer"));
             }
+        }
+
+        private void begin(LinkSettings chosen) throws CertificateEncodingException, SSLPeerUnverifiedException {
+            var nonce = new byte[32];
+            new SecureRandom().nextBytes(nonce);
+            settings = chosen;
+            greeting = new Greeting(side, Greeting.PROTOCOL, chosen.fsid(), chosen.keyring().all(), certificate(), nonce);
         }
 
         private byte[] certificate() throws CertificateEncodingException, SSLPeerUnverifiedException {
@@ -116,11 +121,14 @@ final class Wire {
         }
 
         @Override
-        protected void channelRead0(ChannelHandlerContext context, Frame frame) throws InvalidProtocolBufferException, LinkException {
+        protected void channelRead0(ChannelHandlerContext context, Frame frame) throws IOException, CertificateEncodingException {
             Greeting.Step step;
             try {
                 if (frame.kind() != Frame.Kind.HANDSHAKE) throw new LinkException("the peer sent data before it proved the secret");
-                step = greeting.on(frame.message(Handshake.parser()));
+                var heard = frame.message(Handshake.parser());
+                var invited = side == Side.SERVER && heard.hasHello() ? settings.invited().apply(heard.getHello().getFsid()).orElse(null) : null;
+                if (invited != null) begin(invited);
+                step = greeting.on(heard);
             } finally {
                 frame.body().release();
             }

@@ -39,7 +39,7 @@ import org.slf4j.LoggerFactory;
 ///     GET  /history   [?since=MILLIS] the samples that the page draws, as JSON
 ///     POST /mount?dir=DIR, /unmount?dir=DIR[&lazy=true], /sync, /check[?recount=true], /stop[?lazy=true], /resize[?meta=BYTES][&data=BYTES],
 ///     /scrub?do=start|status|stop[&rate=BYTES][&restart=true],
-///     /fence?rid=RID, /fence?slot=NR, /slots?do=add|replace|remove&slot=SLOT, /upgrade,
+///     /fence?rid=RID, /fence?slot=NR, /slots?do=add|replace|remove&slot=SLOT, /upgrade, /invite?seconds=N, /disks[?add=PATH],
 ///     /secret[?without=NODE,...][&dry_run=true]
 ///                     only with `Authorization: Bearer` and the token of the state directory, which only its owner can
 ///                     read; the answer comes when it is done
@@ -180,6 +180,12 @@ final class AdminHttp implements AutoCloseable {
             };
             case "/secret" -> query -> orders().changeSecret(ChangeSecret.newBuilder().setDryRun(flag(query, "dry_run"))
                     .addAllWithout(Stream.of(query.getOrDefault("without", "").split(",")).filter(id -> !id.isEmpty()).toList()).build());
+            case "/invite" -> query -> orders().invite(Duration.ofSeconds(Integer.parseInt(query.getOrDefault("seconds", ""))));
+            case "/disks" -> query -> {
+                if (query.containsKey("add")) return orders().addDisk(Path.of(query.get("add")));
+                orders().awaitDisks();
+                return done(Optional.empty());
+            };
             case "/upgrade" -> _ -> orders().upgrade();
             case "/slots" -> query -> orders().change(SlotChange.parse(query.getOrDefault("do", ""), query.getOrDefault("slot", "")));
             case "/scrub" -> query -> switch (query.getOrDefault("do", "")) {

@@ -9,6 +9,7 @@ import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
 import dev.cairn.block.SlotTable;
 import dev.cairn.block.VolumeDevices;
+import dev.cairn.block.VolumeLabels;
 import dev.cairn.link.Keyring;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.QuorumException;
@@ -30,7 +31,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// The volume's devices as files or block devices of this machine. Nothing else of a node knows that they are.
-final class LocalDevices extends NodeDevices implements DeviceSizes, SlotLabels {
+final class LocalDevices extends PairDevices implements DeviceSizes, SlotLabels {
     private static final Logger LOG = LoggerFactory.getLogger(LocalDevices.class);
     private static final Duration LET_IN_AGAIN = Duration.ofSeconds(5);
 
@@ -106,12 +107,7 @@ final class LocalDevices extends NodeDevices implements DeviceSizes, SlotLabels 
     // ---- how much of them the volume uses
 
     VolumeGeometry geometry() {
-        var label = label();
-        return VolumeGeometry.newBuilder().setFsid(label.fsid())
-                .setMetadataBlocks(label.metadata().blocks()).setMetadataFirst(label.metadata().firstUsableBlock())
-                .setDataBlocks(label.data().blocks()).setDataFirst(label.data().firstUsableBlock())
-                .setDataZoneBlocks(label.dataAllocZoneBlocks()).setExclusive(label.exclusive()).setCompliance(label.compliance())
-                .setFormat(label.format()).setMetadataCopies(label.metadata().copies() > 1 ? label.metadata().copies() : 0).build();
+        return StoppedVolume.geometry(label());
     }
 
     @Override
@@ -185,9 +181,8 @@ final class LocalDevices extends NodeDevices implements DeviceSizes, SlotLabels 
         files.metadata().flush();
     }
 
-    /// See [VolumeDevices#changeSecret].
-    void changeSecret(String before, String next, List<String> leftOut) throws DeviceException {
-        files.changeSecret(before, next, leftOut);
+    VolumeLabels labels() {
+        return files;
     }
 
     @Override

@@ -2,11 +2,18 @@ package dev.cairn.node;
 
 import com.typesafe.config.ConfigFactory;
 import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.LabelFile;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
+import dev.cairn.link.DeviceService;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkRefusedException;
+import dev.cairn.link.LinkService;
 import dev.cairn.link.LinkSettings;
+import dev.cairn.node.member.Admission;
+import dev.cairn.node.member.Inviter;
+import dev.cairn.node.member.MemberFile;
+import dev.cairn.node.member.RemoteDisks;
 import dev.cairn.proto.Introduce;
 import dev.cairn.quorum.access.FencingCommand;
 import dev.cairn.quorum.access.MemoryServer;
@@ -22,7 +29,7 @@ import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.access.SlotDoor;
 import dev.cairn.quorum.access.SummaryExchange;
 import dev.cairn.quorum.journal.JournalException;
-import dev.cairn.quorum.server.Fencing;
+import dev.cairn.quorum.journal.SlotLabels;
 import dev.cairn.quorum.server.ServerEntity;
 import dev.cairn.quorum.slots.QuorumNode;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -32,6 +39,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayDeque;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -56,6 +64,7 @@ final class LocalVolume {
     private final ServerQuestion question;
     private final Optional<QuorumSlot> slot;    // that this node has started with
     private final Optional<SlotDoor> door;
+    private volatile Optional<Inviter> inviter = Optional.empty();
     private final Presence presence;
     private final SummaryExchange exchange;
     private volatile SlotTable slotTable;
@@ -72,7 +81,8 @@ final class LocalVolume {
         this.identity = identity;
         this.server = server;
         question = new ServerQuestion(server.system(), devices.label().fsid());
-        slot = config.slot().stream().boxed().findFirst().flatMap(devices.label().slots()::slot);
+        slot = config.slot().stream().boxed().findFirst().flatMap(devices.label().slots()::slot)
+                .flatMap(labelled -> devices instanceof OwnedDevices owned ? owned.slot() : Optional.of(labelled));
         this.door = door;
         this.presence = presence;
         this.exchange = exchange;
@@ -82,7 +92,7 @@ final class LocalVolume {
     }
 
     /// Errors name the device, the port or the file that is in the way.
-    static LocalVolume open(NodeConfig config, StateDirectory state, MeterRegistry meters, Consumer<Path> unmounted) throws IOException {
+    static LocalVolume open(NodeConfig given, StateDirectory state, MeterRegistry meters, Consumer<Path> unmounted) throws IOException {
         var opened = new ArrayDeque<AutoCloseable>();
         var mounts = CompletableFuture.supplyAsync(() -> QuorumNode.startMounts(ConfigFactory.empty()), task -> Thread.ofPlatform().daemon().name("cairn-actors").start(task));
         opened.push(() -> mounts.thenAccept(ActorSystem::terminate));
@@ -93,12 +103,24 @@ final class LocalVolume {
             NodeDevices devices;
             ServerAccess server;
             SecretKeeper secrets;
+            var config = given;
             if (config.volume() instanceof NodeConfig.Rescue rescue) {
                 var overlays = RescueDevices.open(rescue, state);
                 opened.push(overlays);
                 devices = overlays;
                 secrets = SecretKeeper.of(overlays.label(), state);
                 server = new MemoryServer(overlays.state(), mounts.join());
+                opened.push(server::stop);
+            } else if (config.volume() instanceof NodeConfig.Owned) {
+                var labels = LabelFile.open(state.label());
+                opened.push(labels);
+                secrets = SecretKeeper.of(labels, state);
+                var owned = new OwnedDevices(labels, secrets.keyring, new MemberFile(state), identity, mounts.join(), meters);
+                opened.push(owned);
+                devices = owned;
+                config = given.withSlot(owned.slot().stream().mapToInt(QuorumSlot::nr).findFirst());
+                server = owned.slot().isEmpty() ? guest(owned.label(), secrets.keyring, List.of(), mounts.join())
+                        : takeSlot(owned.forServer(), owned, owned.read(), state, identity, neighbours, mounts.join());
                 opened.push(server::stop);
             } else if (config.volume() instanceof NodeConfig.Devices files) {
                 var fence = config.fence().map(FencingCommand::new);
@@ -113,9 +135,8 @@ final class LocalVolume {
                     // It fences for a server of its own, so the node is there by then.
                     var node = new CompletableFuture<QuorumNode>();
                     var fencing = new NodeFencing(local.label().slots().isShared(), () -> node.join().voters(), slot, identity, neighbours, local::fence, fence);
-                    node.complete(QuorumNode.start(quorumSettings(slot, state, local, fencing), mounts.join()));
-                    node.join().believe(neighbours);
-                    node.join().watchSlots(identity, neighbours);
+                    var settings = new ServerEntity.Settings(local.geometry(), local, local.forJournal(), slot, local.journalBorn(), local::markJournalBorn, fencing);
+                    node.complete(takeSlot(settings, local, local.label().slots(), state, identity, neighbours, mounts.join()));
                     server = node.join();
                 } else server = guest(local.label(), secrets.keyring, List.of(), mounts.join());
                 opened.push(server::stop);
@@ -126,26 +147,38 @@ final class LocalVolume {
                 var remote = guest(label, secrets.keyring, served.links(), mounts.join());
                 opened.push(remote::stop);
                 server = remote;
-                devices = new ServedDevices(label, remote.client());
+                devices = new ServedDevices(label, remote.client(), new RemoteDisks(remote.system(), label.fsid(), secrets.keyring));
+                opened.push(devices);
             }
-            devices.start(server.system(), meters);
+            if (devices instanceof PairDevices pair) pair.start(server.system(), meters);
             var label = devices.label();
             opened.push(secrets);
             secrets.start(() -> isRefused(server));
             var summaries = new NodeSummaries(identity.nodeId(), identity.incarnation(), System::nanoTime);
             var service = new NodeService(() -> new NodeService.Description(devices.label(), server), neighbours, devices::fence,
                     summaries);
+            var services = new HashMap<Integer, LinkService>(Map.of(NodeService.NUMBER, service));
             var door = Optional.<SlotDoor>empty();
-            if (config.slot().isPresent()) {
-                int slot = config.slot().getAsInt();
-                var change = new SecretChange(secrets, (LocalDevices) devices, (QuorumNode) server, neighbours, slot, identity.nodeId());
-                var links = new LinkSettings(label.fsid(), secrets.keyring, Map.of(NodeService.NUMBER, service, SecretKeeper.SERVICE, change));
-                door = Optional.of(SlotDoor.open(label, slot, server, devices.metadata(), devices.data(), links, neighbours, identity));
-                opened.push(door.get());
+            var inviter = Optional.<Inviter>empty();
+            if (server instanceof QuorumNode node) {
+                var labels = devices instanceof OwnedDevices owned ? owned.labels : ((LocalDevices) devices).labels();
+                services.put(SecretKeeper.SERVICE, new SecretChange(secrets, labels, node, neighbours, config.slot().getAsInt(), identity.nodeId()));
             }
+            var links = new LinkSettings(label.fsid(), secrets.keyring, services);
+            if (devices instanceof OwnedDevices owned) {
+                inviter = owned.slot().map(slot -> new Inviter(state, label.fsid(), secrets.keyring, slot,
+                        new Admission(owned.labels, secrets.keyring, (QuorumNode) server, slot)));
+                door = Optional.of(SlotDoor.open(MemberFile.link(new MemberFile(state).read()), server, DeviceService.ofOwned(owned.disks::gate),
+                        inviter.map(one -> links.inviting(one::settings)).orElse(links), neighbours));
+            } else if (devices instanceof LocalDevices local && config.slot().isPresent()) {
+                door = Optional.of(SlotDoor.open(label, config.slot().getAsInt(), server, local.metadata(), local.data(), links, neighbours, identity));
+            }
+            door.ifPresent(opened::push);
             var volume = new LocalVolume(config, devices, identity, server, door, presence(config, identity, label, service, secrets),
                     new SummaryExchange(label.fsid(), secrets.keyring, summaries), secrets, meters, unmounted);
+            volume.inviter = inviter;
             volume.followSlots();
+            if (devices instanceof OwnedDevices owned) owned.disks.startReporting();
             if (server instanceof QuorumNode node) node.removed().thenRun(volume::goOnWithoutSlot);
             return volume;
         } catch (IOException | RuntimeException e) {
@@ -157,7 +190,7 @@ final class LocalVolume {
     }
 
     private static Presence presence(NodeConfig config, NodeIdentity identity, DeviceLabel label, NodeService service, SecretKeeper secrets) throws IOException {
-        var self = Introduce.newBuilder().setNodeId(identity.nodeId()).setNodeIncarnation(identity.incarnation()).setServed(config.volume() instanceof NodeConfig.Served)
+        var self = Introduce.newBuilder().setNodeId(identity.nodeId()).setNodeIncarnation(identity.incarnation()).setServed(config.volume() instanceof NodeConfig.Served || label.owned())
                 .setHost(Files.readString(Path.of("/proc/sys/kernel/hostname")).strip());
         config.slot().ifPresent(slot -> self.setSlot(slot).setSlotSince(label.slots().slot(slot).orElseThrow().since()));
         return new Presence(new LinkSettings(label.fsid(), secrets.keyring, Map.of(NodeService.NUMBER, service, SecretKeeper.SERVICE, secrets)), self.build());
@@ -171,6 +204,7 @@ final class LocalVolume {
 
     private void meet(SlotTable slots) {
         slotTable = slots;
+        if (devices instanceof OwnedDevices owned) owned.write(slots);
         var others = slots.all().stream().filter(other -> !slot.equals(Optional.of(other))).map(QuorumSlot::link).toList();
         presence.keep(others);
         exchange.keep(server instanceof RemoteQuorum ? List.of() : others);
@@ -181,8 +215,9 @@ final class LocalVolume {
         var label = devices.label();
         server = RemoteQuorum.start(label.fsid(), secrets.keyring, List.of(), label.slots(), server.system());
         followSlots();
-        // Who is fenced is kept from writing at the slots' nodes, and this is none.
-        door.ifPresent(SlotDoor::close);
+        inviter = Optional.empty();
+        // Who is fenced is kept from writing at the slots' nodes, and this is none. Owned disks have their own gates.
+        if (!label.owned()) door.ifPresent(SlotDoor::close);
     }
 
     private static void close(AutoCloseable part, Exception why) {
@@ -217,6 +252,8 @@ final class LocalVolume {
 
     /// What to do, if the slots refuse the secret of this node without devices.
     Optional<String> refusedSecret() {
+        if (devices instanceof OwnedDevices && isRefused(server))
+            return Optional.of("the secret was changed while this machine was away; let it join again with a token of 'cairn invite DIR'");
         return config.volume() instanceof NodeConfig.Served served && isRefused(server) ? Optional.of(SecretKeeper.remedy(served.secret())) : Optional.empty();
     }
 
@@ -233,10 +270,17 @@ final class LocalVolume {
         return secrets.leftOut();
     }
 
-    private static QuorumNode.Settings quorumSettings(int slot, StateDirectory state, LocalDevices devices, Fencing fencing) {
-        var label = devices.label();
-        var server = new ServerEntity.Settings(devices.geometry(), devices, devices.forJournal(), slot, label.journalBorn(), devices::markJournalBorn, fencing);
-        return new QuorumNode.Settings(server, label.slots(), devices, state.journal(), ConfigFactory.empty());
+    private static QuorumNode takeSlot(ServerEntity.Settings server, SlotLabels labels, SlotTable slots, StateDirectory state, NodeIdentity identity,
+            Neighbours neighbours, ActorSystem<?> mounts) {
+        var node = QuorumNode.start(new QuorumNode.Settings(server, slots, labels, state.journal(), ConfigFactory.empty()), mounts);
+        node.believe(neighbours);
+        node.watchSlots(identity, neighbours);
+        return node;
+    }
+
+    /// Present on a machine of a cluster while it has a slot.
+    Optional<Inviter> inviter() {
+        return inviter;
     }
 
     ServerAccess server() {

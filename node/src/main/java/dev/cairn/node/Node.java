@@ -190,8 +190,8 @@ final class Node implements AutoCloseable {
         var report = NodeReport.newBuilder().setPid((int) ProcessHandle.current().pid()).setVersion(Formats.programVersion())
                 .setState(state.dir().toString()).setHttp(http == null ? "" : http.address())
                 .setUptimeSeconds((int) Duration.ofNanos(System.nanoTime() - startedNanos).toSeconds());
-        config.slot().ifPresent(report::setSlot);
         var open = volume;
+        (open == null ? config : open.config).slot().ifPresent(report::setSlot);
         if (open == null) return NodeStatus.of(report.setServer("not started yet"), List.of(starting("it is opening its devices and journal")));
         var health = new VolumeHealth(open, meters);
         health.addFacts(report);

@@ -59,6 +59,14 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         }
     }
 
+    /// The disks of a machine of a cluster. The node keeps their list, and its slot, in its state directory.
+    public record Owned() implements Volume {
+        @Override
+        public String source() {
+            return "cluster";
+        }
+    }
+
     /// Devices of this machine that the node only reads, for a rescue mount.
     ///
     /// @param journals directories that may hold a slot's journal; they are only read as well
@@ -205,6 +213,15 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         return new NodeConfig(state, slot, volume, others, http, stopWhenUnmounted, cacheBytes, logLevel, fence);
     }
 
+    /// The same node as a machine of a cluster. Others need its disks, so it outlives its mount.
+    public NodeConfig asMember() {
+        return new NodeConfig(state, OptionalInt.empty(), new Owned(), mounts, http, false, cacheBytes, logLevel, Optional.empty());
+    }
+
+    NodeConfig withSlot(OptionalInt other) {
+        return new NodeConfig(state, other, volume, mounts, http, stopWhenUnmounted, cacheBytes, logLevel, fence);
+    }
+
     public NodeConfig withHttp(Http other) {
         return new NodeConfig(state, slot, volume, mounts, other, stopWhenUnmounted, cacheBytes, logLevel, fence);
     }
@@ -213,7 +230,7 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         UnaryOperator<Path> moved = path -> path.startsWith(state) ? dir.resolve(state.relativize(path)) : path;
         Volume there = switch (volume) {
             case Devices(var meta, var data) -> new Devices(moved.apply(meta), moved.apply(data));
-            case Rescue rescue -> rescue;
+            case Rescue _, Owned _ -> volume;
             case Served(var hosts, var secret) -> new Served(hosts, moved.apply(secret));
         };
         return new NodeConfig(dir, slot, there, mounts, http, stopWhenUnmounted, cacheBytes, logLevel, fence);
@@ -289,6 +306,7 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
     }
 
     private static Volume devices(Given given) {
+        if (given.flag(Setting.OWNED, false)) return new Owned();
         var devices = new Devices(given.path(Setting.META), given.path(Setting.DATA));
         var journals = given.values.hasPath(Setting.JOURNALS.key) ? given.values.getStringList(Setting.JOURNALS.key) : List.<String>of();
         return given.flag(Setting.RESCUE, false) ? new Rescue(devices, journals.stream().map(Path::of).toList()) : devices;

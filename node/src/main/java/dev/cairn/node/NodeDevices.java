@@ -12,35 +12,18 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.TimeUnit;
-import org.apache.pekko.actor.typed.ActorSystem;
 
-/// The volume's two devices as a node has them: what their label says, the one way to each, and how they are. It opens them
-/// ([LocalDevices]), or another node does ([ServedDevices]).
+/// The volume's devices as a node has them: what their label says, the one way to each, and how they are. They are the two of mkfs
+/// ([PairDevices]), or each is opened by one node of a cluster ([OwnedDevices]).
 abstract class NodeDevices implements AutoCloseable {
     /// A device that has worked without a failure for this long counts as well again.
     private static final Duration ERROR_HOLDS = Duration.ofMinutes(5);
     /// A healthy disk under load answers within a second or two.
     private static final Duration STALLED_AFTER = Duration.ofSeconds(5);
 
-    private record Gates(DeviceGate metadata, DeviceGate data) {
-        List<DeviceGate> both() {
-            return List.of(metadata, data);
-        }
-    }
-
-    // The server may have to fence before it is known which system the devices' actors live in.
-    private final CompletableFuture<Gates> gates = new CompletableFuture<>();
     private volatile long forgottenNanos = System.nanoTime();
 
-    /// Before anybody reads or writes.
-    void start(ActorSystem<?> system, MeterRegistry meters) {
-        var started = new Gates(gate(system, DeviceLabel.Role.METADATA), gate(system, DeviceLabel.Role.DATA));
-        watch("metadata", started.metadata, meters);
-        watch("data", started.data, meters);
-        gates.complete(started);
-    }
-
-    private static void watch(String kind, DeviceGate device, MeterRegistry meters) {
+    static void watch(String kind, DeviceGate device, MeterRegistry meters) {
         FunctionCounter.builder("cairn.device.failures", device, one -> one.health().failures().count())
                 .description("Reads, writes, flushes and discards that the device could not carry out").tag("device", kind).register(meters);
         TimeGauge.builder("cairn.device.waiting", device, TimeUnit.MILLISECONDS,
@@ -48,19 +31,10 @@ abstract class NodeDevices implements AutoCloseable {
                 .description("Age of the device's oldest unfinished call").tag("device", kind).register(meters);
     }
 
-    DeviceGate metadata() {
-        return gates.join().metadata;
-    }
+    abstract DeviceDirectory directory();
 
-    DeviceGate data() {
-        return gates.join().data;
-    }
-
-    DeviceDirectory directory() {
-        return DeviceDirectory.ofPair(metadata(), data());
-    }
-
-    abstract DeviceGate gate(ActorSystem<?> system, DeviceLabel.Role role);
+    /// The devices whose health this node answers for.
+    abstract List<DeviceGate> gates();
 
     abstract DeviceLabel label();
 
@@ -68,10 +42,7 @@ abstract class NodeDevices implements AutoCloseable {
     public abstract void close();
 
     /// Refuses the mount's I/O, for good: one that comes back has another rid. Done when all that had begun has ended.
-    CompletionStage<Void> fence(long rid) {
-        return gates.thenCompose(known -> CompletableFuture.allOf(known.both().stream()
-                .map(gate -> gate.fence(rid, Long.MAX_VALUE).toCompletableFuture()).toArray(CompletableFuture[]::new)));
-    }
+    abstract CompletionStage<Void> fence(long rid);
 
     /// Lets this node write again after others have shut it out. Done when it can.
     CompletionStage<Void> letIn() {
@@ -83,20 +54,16 @@ abstract class NodeDevices implements AutoCloseable {
         forgottenNanos = System.nanoTime();
     }
 
-    /// Returns when every call that goes on now has ended.
-    final void awaitCalls() {
-        gates.join().both().forEach(gate -> gate.drain(_ -> true).toCompletableFuture().join());
-    }
-
     List<Condition> conditions() {
         var conditions = new ArrayList<Condition>();
-        for (var device : gates.join().both()) {
+        for (var device : gates()) {
             var health = device.health();
             var failures = health.failures();
             var ago = Duration.ofNanos(System.nanoTime() - failures.lastNanos());
-            if (failures.count() > 0 && failures.lastNanos() - forgottenNanos > 0 && ago.compareTo(ERROR_HOLDS) < 0)
+            if (failures.count() > 0 && failures.lastNanos() - forgottenNanos > 0 && ago.compareTo(ERROR_HOLDS) < 0) {
                 conditions.add(new Condition(Condition.Name.DEVICE_ERROR, "%d failures since the node started, the last one %d s ago: %s"
                         .formatted(failures.count(), ago.toSeconds(), failures.last())));
+            }
             health.oldest().filter(call -> call.lasts().compareTo(STALLED_AFTER) > 0).ifPresent(call -> conditions.add(new Condition(
                     Condition.Name.DEVICE_STALLED, "%s has been going on for %d s".formatted(call.what(), call.lasts().toSeconds()))));
         }

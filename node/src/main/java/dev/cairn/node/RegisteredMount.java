@@ -82,7 +82,8 @@ record RegisteredMount(MountClient mount, VolumeClient client, KernelListener li
             });
             var started = new RegisteredMount(mount, client, listener);
             started.awaitRoot(root, who, server, new ServerQuestion(server.system(), devices.label().fsid()), cancelled);
-            Deadline.await(root, Duration.ZERO, () -> "the volume's root directory cannot be read from " + devices.metadata().name()
+            Deadline.await(root, Duration.ZERO, () -> devices.label().owned() ? "the volume's root directory cannot be read from any copy"
+                    : "the volume's root directory cannot be read from " + devices.gates().getFirst().name()
                     + "; copy the files out of a mount with -o rescue, or run 'cairn check --repair --state STATE'");
             if (old.get()) Format1Conversion.items(client, () -> {
                 if (devices instanceof LocalDevices local) new ServerQuestion(server.system(), local.label().fsid())

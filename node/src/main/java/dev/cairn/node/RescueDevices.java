@@ -26,7 +26,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// The devices of a rescue mount. They are open for reading only, and overlays show the volume as a repair would leave it.
-public final class RescueDevices extends NodeDevices {
+public final class RescueDevices extends PairDevices {
     /// How [#progress] begins.
     public static final String PREPARING = "preparing the rescue mount: ";
 

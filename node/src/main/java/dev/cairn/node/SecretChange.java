@@ -4,11 +4,11 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
+import dev.cairn.block.VolumeLabels;
 import dev.cairn.filesystem.client.Deadline;
 import dev.cairn.link.LinkRequest;
 import dev.cairn.link.LinkService;
 import dev.cairn.proto.ChangeSecret;
-import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NextSecret;
 import dev.cairn.proto.NextSecretStored;
 import dev.cairn.proto.SecretChanged;
@@ -25,12 +25,13 @@ import java.util.HashMap;
 import java.util.HashSet;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.locks.LockSupport;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// A slot's part in changing the secret. docs/internals/secret.md has the steps, and why they have this order.
-record SecretChange(SecretKeeper keeper, LocalDevices devices, QuorumNode node, Neighbours neighbours, int slot, String nodeId)
+record SecretChange(SecretKeeper keeper, VolumeLabels devices, QuorumNode node, Neighbours neighbours, int slot, String nodeId)
         implements LinkService {
     private static final Logger LOG = LoggerFactory.getLogger(SecretChange.class);
     private static final Duration ANSWER_WITHIN = Duration.ofSeconds(15), LOOK_AGAIN = Duration.ofMillis(100);
@@ -91,6 +92,7 @@ record SecretChange(SecretKeeper keeper, LocalDevices devices, QuorumNode node, 
             }
             LockSupport.parkNanos(LOOK_AGAIN.toNanos());
         }
+        requireSlots(label, linked);
         var recipients = linked.stream().filter(one -> !without.contains(one.who().getNodeId())).toList();
         if (!asked.getDryRun()) {
             var next = DeviceLabel.newSecret();
@@ -120,9 +122,21 @@ record SecretChange(SecretKeeper keeper, LocalDevices devices, QuorumNode node, 
         mounts.forEach(mount -> others.add(mount.getNode()));
         var peers = linked.stream()
                 .map(one -> new SecretPlan.Peer(one.who().getNodeId(), addressOf(one), one.link().address().isLoopbackAddress()));
-        var served = mounts.stream().filter(MountsSeen.Mount::getServed)
+        var served = mounts.stream().filter(mount -> mount.getServed() || (label.owned() && !mount.getNode().equals(nodeId)))
                 .map(mount -> new SecretPlan.Mount(mount.getNode(), !mount.getGivenUp() && mount.getSilentMillis() < SILENT_AFTER_MILLIS));
         return new SecretPlan(without, peers.toList(), served.toList(), slots, others);
+    }
+
+    /// A slot with a label of its own cannot look up a secret that it has missed.
+    private void requireSlots(DeviceLabel label, List<Neighbour> linked) throws IOException {
+        for (var other : label.slots().all()) {
+            if (label.owned() && other.nr() != slot
+                    && linked.stream().noneMatch(one -> neighbours.ofSlot(other).equals(Optional.of(one.who())))) {
+                throw new IOException(
+                        "slot %d does not run, and the secret is unchanged; start its node, or run 'cairn quorum remove %d DIR'"
+                        .formatted(other.nr(), other.nr()));
+            }
+        }
     }
 
     private static String addressOf(Neighbour neighbour) {

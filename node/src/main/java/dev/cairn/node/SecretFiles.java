@@ -1,11 +1,9 @@
 package dev.cairn.node;
 
-import dev.cairn.quorum.journal.FileTree;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
@@ -67,14 +65,6 @@ record SecretFiles(Path dir) {
     }
 
     private void write(String name, List<String> lines) throws IOException {
-        var fresh = Files.createTempFile(dir, name, ".new");    // with mode 600
-        try {
-            Files.write(fresh, lines);
-            FileTree.sync(fresh);
-            Files.move(fresh, dir.resolve(name), StandardCopyOption.ATOMIC_MOVE);
-        } finally {
-            Files.deleteIfExists(fresh);
-        }
-        FileTree.sync(dir);
+        new StateDirectory(dir).store(name, String.join("\n", lines) + "\n");
     }
 }

@@ -2,6 +2,7 @@ package dev.cairn.node;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.LabelFile;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkRequest;
 import dev.cairn.link.LinkService;
@@ -11,6 +12,7 @@ import dev.cairn.proto.SecretRequest;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.locks.LockSupport;
@@ -46,6 +48,14 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
                     .formatted(nodeId, state.dir().resolve("node_id")));
         }
         return new FromLabels(devices, new SecretFiles(state.dir()), nodeId);
+    }
+
+    /// For a machine of a cluster, which has a label of its own.
+    static SecretKeeper of(LabelFile labels, StateDirectory state) throws IOException {
+        var files = new SecretFiles(state.dir());
+        var keeper = new FromOwnLabel(labels, files.latest(VolumeSecret.of(labels.label())), files);
+        files.next(keeper.fsid).ifPresent(next -> keeper.keyring.expect(next.key()));
+        return keeper;
     }
 
     /// For a node that talks to no other one.
@@ -115,6 +125,10 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
         }
     }
 
+    final synchronized Secret stored() {
+        return stored;
+    }
+
     abstract boolean changesElsewhere();
 
     abstract void look(boolean refused) throws IOException;
@@ -177,27 +191,15 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
         }
     }
 
-    private static final class FromSlots extends SecretKeeper {
-        private final Path given;
-
-        FromSlots(Path given, VolumeSecret secret, SecretFiles files) {
+    /// A slot tells it the next secret, which becomes the current one when a link proves it.
+    private abstract static sealed class Told extends SecretKeeper {
+        Told(VolumeSecret secret, SecretFiles files) {
             super(secret.fsid(), new Keyring(secret.key()), files);
-            this.given = given;
         }
 
         @Override
         boolean changesElsewhere() {
             return true;
-        }
-
-        @Override
-        void look(boolean refused) throws IOException {
-            if (refused) {
-                var secret = VolumeSecret.read(given);
-                if (secret.fsid() == fsid && !files.isFormer(secret)) {
-                    keyring.expect(secret.key());
-                }
-            }
         }
 
         @Override
@@ -218,6 +220,48 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
             store();
             files.storeNext(VolumeSecret.of(fsid, next));
             keyring.expect(next);
+        }
+    }
+
+    private static final class FromSlots extends Told {
+        private final Path given;
+
+        FromSlots(Path given, VolumeSecret secret, SecretFiles files) {
+            super(secret, files);
+            this.given = given;
+        }
+
+        @Override
+        void look(boolean refused) throws IOException {
+            if (refused) {
+                var secret = VolumeSecret.read(given);
+                if (secret.fsid() == fsid && !files.isFormer(secret)) {
+                    keyring.expect(secret.key());
+                }
+            }
+        }
+    }
+
+    /// The node that makes a change writes its label first. On all others the label follows the keyring.
+    private static final class FromOwnLabel extends Told {
+        private final LabelFile labels;
+
+        FromOwnLabel(LabelFile labels, VolumeSecret secret, SecretFiles files) {
+            super(secret, files);
+            this.labels = labels;
+        }
+
+        @Override
+        void look(boolean refused) throws IOException {
+            var labelled = VolumeSecret.of(labels.label());
+            if (labelled.key().equals(stored())) {
+                return;
+            }
+            if (files.isFormer(labelled)) {
+                labels.changeSecret(labelled.secret(), stored().toHex(), List.of());
+            } else {
+                keyring.change(labelled.key());
+            }
         }
     }
 }

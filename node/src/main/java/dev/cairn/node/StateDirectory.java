@@ -58,6 +58,34 @@ public record StateDirectory(Path dir) {
         return dir.resolve("data.img");
     }
 
+    /// The volume's label, on a machine of a cluster.
+    public Path label() {
+        return dir.resolve("label");
+    }
+
+    /// The one disk of a machine of a cluster that was given no device.
+    public Path diskImage() {
+        return dir.resolve("disk.img");
+    }
+
+    /// Whether a node has ever been started here.
+    public boolean hasRun() {
+        return Files.exists(dir.resolve("node.lock"));
+    }
+
+    /// Replaces a file durably, whole or not at all. Only the owner can read it.
+    public void store(String name, String text) throws IOException {
+        var fresh = Files.createTempFile(dir, name, ".new");    // with mode 600
+        try {
+            Files.writeString(fresh, text);
+            FileTree.sync(fresh);
+            Files.move(fresh, dir.resolve(name), StandardCopyOption.ATOMIC_MOVE);
+        } finally {
+            Files.deleteIfExists(fresh);
+        }
+        FileTree.sync(dir);
+    }
+
     /// Makes it, for its owner alone, when it does not exist. Refuses one that somebody else could have written or replaced.
     public void create() throws IOException {
         var ownerOnly = PosixFilePermissions.fromString("rwx------");
@@ -65,7 +93,7 @@ public record StateDirectory(Path dir) {
             Files.createDirectories(dir.toAbsolutePath().getParent(), PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwxr-xr-x")));
             Files.createDirectories(dir, PosixFilePermissions.asFileAttribute(ownerOnly));
         }
-        TrustedPath.requireWithEntries(dir, List.of("node.conf", "node.log", "journal", "token", "secret"));
+        TrustedPath.requireWithEntries(dir, List.of("node.conf", "node.log", "journal", "token", "secret", "label", "member.json", "invitations.json"));
         // A directory that mkdir(1) has made for the node would show the journal to every user.
         try (var entries = Files.list(dir)) {
             if (entries.findAny().isEmpty() && ThisUser.owns(dir)) Files.setPosixFilePermissions(dir, ownerOnly);

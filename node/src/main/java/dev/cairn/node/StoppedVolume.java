@@ -9,6 +9,7 @@ import dev.cairn.block.SlotTable;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.filesystem.client.Deadline;
 import dev.cairn.proto.FormatRaised;
+import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.server.RecordedState;
@@ -33,6 +34,14 @@ public final class StoppedVolume {
         try (var devices = VolumeDevices.open(volume.meta(), volume.data(), LocalDevice.Mode.READ_ONLY, LabelProof.NONE_NEEDED)) {
             return devices.label();
         }
+    }
+
+    public static VolumeGeometry geometry(DeviceLabel label) {
+        return VolumeGeometry.newBuilder().setFsid(label.fsid())
+                .setMetadataBlocks(label.metadata().blocks()).setMetadataFirst(label.metadata().firstUsableBlock())
+                .setDataBlocks(label.data().blocks()).setDataFirst(label.data().firstUsableBlock())
+                .setDataZoneBlocks(label.dataAllocZoneBlocks()).setExclusive(label.exclusive()).setCompliance(label.compliance())
+                .setFormat(label.format()).setMetadataCopies(label.metadata().copies() > 1 ? label.metadata().copies() : 0).build();
     }
 
     /// Raises the format to the newest, or finishes a conversion that was interrupted.

@@ -33,7 +33,7 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
     /// Adds what this node knows without asking anybody.
     void addFacts(NodeReport.Builder report) {
         report.setFsid(volume.devices().label().fsidText()).setServer(volume.server().where());
-        boolean sharesDevices = volume.server().slots().isPresent() && volume.slotTable().isShared();
+        boolean sharesDevices = volume.server().slots().isPresent() && volume.slotTable().isShared() && !volume.devices().label().owned();
         report.setLacksFenceCommand(sharesDevices && volume.config.fence().isEmpty());
         // The mount may have heard of a term before this node has.
         long term = Math.max(volume.server().status().term(), volume.mounted().map(mount -> mount.status().term()).orElse(0L));
@@ -118,11 +118,14 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
             linkedSlot().map(ClusterConditions::aboutSlots).ifPresent(found::addAll);
         }
         volume.lostSlot().ifPresent(lost -> found.add(new Condition(Name.SLOT_REMOVED,
-                "slot %d has been removed from the volume, or replaced".formatted(lost.nr()))));
+                "slot %d has been removed from the volume, or replaced".formatted(lost.nr()), volume.devices().label().owned()
+                        ? "the mount keeps working, and the next start ends this warning" : Name.SLOT_REMOVED.action)));
     }
 
     private Optional<Condition> slotDown(QuorumStatus quorum) {
-        var action = quorum.silent().stream()
+        var action = volume.devices().label().owned()
+                ? Name.SLOT_DOWN.action + ". If its machine is gone for good, let another one join: 'cairn invite DIR' prints a token"
+                : quorum.silent().stream()
                 .map(slot -> ". If the machine of slot %d is off, confirm that with %s, so that nobody waits for it"
                         .formatted(slot.nr(), Fencing.confirmation(slot.nr(), volume.devices().label().fsid())))
                 .reduce(Name.SLOT_DOWN.action, String::concat);

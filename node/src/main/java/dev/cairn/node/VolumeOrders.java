@@ -6,14 +6,17 @@ import dev.cairn.proto.ChangeSecret;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.proto.FenceMount;
 import dev.cairn.proto.FormatRaised;
+import dev.cairn.proto.Invited;
 import dev.cairn.proto.Resize;
 import dev.cairn.proto.Resized;
 import dev.cairn.proto.SecretChanged;
 import dev.cairn.proto.SlotsChanged;
+import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotChange;
 import dev.cairn.quorum.state.SlotId;
 import java.io.IOException;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.util.OptionalLong;
 import org.slf4j.Logger;
@@ -25,11 +28,14 @@ record VolumeOrders(LocalVolume volume) {
     private static final Logger LOG = LoggerFactory.getLogger(VolumeOrders.class);
     private static final Duration ANSWERED_WITHIN = Duration.ofSeconds(20);
     private static final Duration SLOTS_CHANGED_WITHIN = Duration.ofSeconds(30);
+    private static final String FENCES_ITSELF =
+            "a cluster with disks of its own needs no confirmation: it shuts out a silent machine by itself";
     private static final int CHECKS_MAX = 5;
 
     /// Grows the volume to these sizes, rounded down to blocks. Without any size, both parts grow to the size of their devices.
     Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes) {
         requireWritable();
+        refuseInCluster("a cluster grows by more disks or larger ones: see 'cairn device --help'");
         var sizes = Resize.newBuilder();
         metadataBytes.ifPresent(bytes -> sizes.setMetadataBlocks(bytes / DeviceLabel.METADATA_BLOCK_BYTES));
         dataBytes.ifPresent(bytes -> sizes.setDataBlocks(bytes / DeviceLabel.DATA_BLOCK_BYTES));
@@ -47,11 +53,13 @@ record VolumeOrders(LocalVolume volume) {
     }
 
     void fenceMount(long rid) {
+        refuseInCluster(FENCES_ITSELF);
         volume.question().fence(FenceMount.newBuilder().setRid(rid).build(), ANSWERED_WITHIN);
         LOG.warn("the operator confirmed that the machine of mount {} is off; its locks and space are released", "%016x".formatted(rid));
     }
 
     void fenceSlot(int nr) {
+        refuseInCluster(FENCES_ITSELF);
         var table = volume.slotTable();
         var slot = table.slot(nr).orElseThrow(() -> new QuorumException("the volume has no slot " + nr));
         if (!table.isShared()) {
@@ -63,6 +71,34 @@ record VolumeOrders(LocalVolume volume) {
     private void fence(QuorumSlot slot) {
         volume.question().fence(FenceMount.newBuilder().setSlot(SlotId.of(slot).toMessage()).build(), ANSWERED_WITHIN);
         LOG.warn("the operator confirmed that the machine of slot {} at {} is off", slot.nr(), slot.hostAndPort());
+    }
+
+    private void refuseInCluster(String why) {
+        if (volume.devices().label().owned()) throw new QuorumException(why);
+    }
+
+    private OwnedDevices ownedDevices() {
+        if (volume.devices() instanceof OwnedDevices owned) return owned;
+        throw new QuorumException(volume.devices().label().owned()
+                ? "this node is no machine of the cluster; run the command on one that is"
+                : "the volume is no cluster yet; 'cairn up --listen ADDR DIR' makes it one");
+    }
+
+    Invited invite(Duration validFor) throws IOException {
+        ownedDevices();
+        return volume.inviter().orElseThrow(() -> new QuorumException("this node has no quorum slot: run the command on one that has"))
+                .invite(validFor);
+    }
+
+    /// Returns the device when the volume uses it.
+    VolumeDevice addDisk(Path disk) throws IOException {
+        if (!disk.isAbsolute()) throw new IllegalArgumentException("want add=, an absolute path");
+        return ownedDevices().add(disk);
+    }
+
+    /// Returns when the volume uses all disks of this node.
+    void awaitDisks() throws IOException {
+        ownedDevices().disks.awaitIn();
     }
 
     FormatRaised upgrade() throws IOException {
@@ -78,8 +114,11 @@ record VolumeOrders(LocalVolume volume) {
 
     /// Replacing or removing a slot that is down also confirms that its machine is off.
     SlotsChanged change(SlotChange change) {
+        if (!(change instanceof SlotChange.Remove)) {
+            refuseInCluster("a machine of a cluster gets its slot when it joins: 'cairn invite DIR' prints a token");
+        }
         var down = volume.server().slots().stream().flatMap(quorum -> quorum.silent().stream())
-                .filter(slot -> slot.nr() == change.nr()).findFirst();
+                .filter(slot -> slot.nr() == change.nr() && !volume.devices().label().owned()).findFirst();
         var changed = volume.server().change(change, SLOTS_CHANGED_WITHIN).toBuilder().setExclusive(volume.devices().label().exclusive());
         LOG.info("the volume has these quorum slots now: {}", String.join("  ", changed.getSlotsList()));
         try {

@@ -2,6 +2,7 @@ package dev.cairn.quorum;
 
 import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.CodedOutputStream;
+import dev.cairn.proto.PersistedObject;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerRequest;
@@ -33,6 +34,11 @@ public final class CairnSerializer extends SerializerWithStringManifest {
 
     public CairnSerializer(ExtendedActorSystem system) {
         this.system = system;
+    }
+
+    /// A snapshot as the journal keeps it, for a program without actors.
+    public static PersistedObject persisted(ServerSnapshot snapshot) {
+        return PersistedObject.newBuilder().setSerializerId(ID).setManifest(SNAPSHOT).setBytes(snapshot.toByteString()).build();
     }
 
     private ActorRefResolver resolver() {

@@ -3,9 +3,11 @@ package dev.cairn.quorum.access;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.proto.CopiesReport;
+import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.FenceMount;
 import dev.cairn.proto.FindMount;
 import dev.cairn.proto.FormatRaised;
+import dev.cairn.proto.GatesWanted;
 import dev.cairn.proto.GetMounts;
 import dev.cairn.proto.GetTotals;
 import dev.cairn.proto.GiveUpNodes;
@@ -152,6 +154,11 @@ public final class ServerQuestion {
     /// Lets the volume use more of its devices. The open devices and their labels have followed when the answer comes.
     public Resized resize(Resize sizes, Duration within) {
         return answer(ServerRequest.newBuilder().setResize(sizes), within).getResized();
+    }
+
+    /// Reports the devices that this node owns. Fails when no server answers in time.
+    public CompletionStage<GatesWanted> report(DevicesHeard heard, Duration within) {
+        return ask(ServerRequest.newBuilder().setDevicesHeard(heard), within).thenApply(reply -> unlessRefused(reply).getGatesWanted());
     }
 
     /// Adds or removes devices, or sets the policy of copies, and returns how things stand then.

@@ -41,11 +41,16 @@ public final class SlotDoor implements AutoCloseable {
         var devices = new DeviceService(metadata, data, Optional.of(self).filter(_ -> label.slots().isShared()),
                 mount -> admits(access, label.fsid(), mount.toBuilder().setAsker(asker).build(), QUESTIONS_MAX), LinkBudget::ofDirectMemory,
                 DeviceLabel.Role.DATA.firstUsableBlock() * DeviceLabel.DATA_BLOCK_BYTES);
+        return open(new InetSocketAddress(own.address(), own.linkPort()), access, devices, node, neighbours);
+    }
+
+    /// The same for any devices. A node that owns devices has this door also when it has no slot.
+    public static SlotDoor open(InetSocketAddress address, ServerAccess access, DeviceService devices, LinkSettings node,
+            Neighbours neighbours) throws IOException {
         var services = new HashMap<>(node.services());
         services.put(DeviceService.NUMBER, devices);
-        services.put(ServerService.NUMBER, new ServerService(access.system(), label.fsid(), neighbours));
-        var settings = new LinkSettings(label.fsid(), node.keyring(), services);
-        return new SlotDoor(LinkServer.start(settings, new InetSocketAddress(own.address(), own.linkPort())));
+        services.put(ServerService.NUMBER, new ServerService(access.system(), node.fsid(), neighbours));
+        return new SlotDoor(LinkServer.start(new LinkSettings(node.fsid(), node.keyring(), services).inviting(node.invited()), address));
     }
 
     private static CompletionStage<Boolean> admits(ServerAccess access, long fsid, FindMount mount, int questions) {

@@ -156,6 +156,18 @@ final class FileJournal extends Journal {
         FileTree.sync(top);
     }
 
+    /// As [#replace], also after a carry-over that was interrupted. The former files stay until the new ones are whole.
+    static void found(Path top, JournalState state) throws IOException {
+        var fresh = top.resolve("founding");
+        FileTree.create(fresh);
+        replace(fresh, state);
+        FileTree.delete(directory(top));
+        Files.move(directory(fresh), directory(top), StandardCopyOption.ATOMIC_MOVE);
+        FileTree.sync(top);
+        FileTree.delete(leaving(top));
+        FileTree.delete(fresh);
+    }
+
     /// What the files hold; nothing is written.
     static JournalState read(Path top) throws IOException {
         var directory = Files.exists(leaving(top)) ? leaving(top) : directory(top);

@@ -8,6 +8,7 @@ import dev.cairn.link.Secret;
 import dev.cairn.proto.JournalClaim;
 import dev.cairn.proto.JournalDeleteSnapshots;
 import dev.cairn.proto.JournalEntry;
+import dev.cairn.proto.JournalImage;
 import dev.cairn.proto.JournalRenew;
 import dev.cairn.proto.JournalReply;
 import dev.cairn.proto.JournalReply.Outcome;
@@ -63,6 +64,17 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
     /// one only when the volume gets more slots.
     public static Journal openWithoutFiles(Settings settings) {
         return FileJournal.inMemory(settings);
+    }
+
+    /// Replaces the files of an only slot by those of a stream that has just this snapshot. The slot carries them over to a new group.
+    public static void found(Path directory, String persistenceId, PersistedObject snapshot) throws IOException {
+        var image = JournalImage.newBuilder();
+        image.addStreamsBuilder().setPersistenceId(persistenceId).setHighestSequenceNr(1)
+                .addSnapshotsBuilder().setSequenceNr(1).setBytes(snapshot.toByteString());
+        var state = new JournalState();
+        state.replaceBy(image.build());
+        FileTree.create(directory);
+        FileJournal.found(directory, state);
     }
 
     /// What the journal holds of one writer's stream.

@@ -184,7 +184,7 @@ final class PeerKeeper {
             recovery = "It is fetching the journal from the others";
         } else if (!silent.isEmpty()) {
             recovery = "It needs an answer from every other slot: start " + String.join(" and ", silent);
-        } else if (labels.format() >= Formats.V4) {
+        } else if (labels.format() >= Formats.V4 && !labels.isOwn()) {
             recovery = "Too few slots have theirs. Start the nodes with the state directories that they had. If those are gone for good, "
                     + "stop all nodes and run 'cairn recover META DATA', which takes the journal from the metadata device";
         } else {

@@ -23,6 +23,11 @@ public interface SlotLabels {
     /// The volume's format as the labels have it now. `cairn upgrade` raises it while the slots run.
     int format();
 
+    /// Whether this node has a label of its own, which no other node writes.
+    default boolean isOwn() {
+        return false;
+    }
+
     /// Whether a server has ever written to the journal.
     boolean journalBorn();
 

@@ -7,6 +7,7 @@ import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerSnapshot;
+import dev.cairn.quorum.CairnSerializer;
 import dev.cairn.quorum.journal.Journal;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.journal.JournalNotes;
@@ -84,7 +85,11 @@ public final class RecordedState {
         var state = choice.best(newestIn(journalDirectories, choice, scan, true), scan);
         if (!state.initialized()) return null;
         if (state.eventNr() >= scan.durableEventNr()) return state;
-        // The lost events have given out names that blocks on the device and objects in tiers still carry.
+        return skipLostNames(state);
+    }
+
+    /// Lost events have given out names that blocks on the devices and objects in tiers still carry.
+    static ServerState skipLostNames(ServerState state) {
         return ServerState.restore(state.snapshot().toBuilder().setSeqEnd(state.seqEnd() + SEQS_SKIPPED)
                 .setTerm(state.term() + TERMS_SKIPPED).setNextInodeGroup(state.nextInodeGroup() + INODE_GROUPS_SKIPPED).build());
     }
@@ -119,10 +124,7 @@ public final class RecordedState {
         var scan = LogScan.of(metadata, data, fsid);
         long reached = Math.max(scan.durableEventNr(), scan.newest().map(LogScan.Generation::eventNr).orElse(0L));
         var next = ServerState.restore(state.snapshot().toBuilder().setEventNr(Math.max(state.eventNr(), reached) + EVENTS_SKIPPED).build());
-        for (long rid : state.mounts().keySet()) {
-            apply(next, ServerEvent.newBuilder().setMountGone(
-                    ServerEvent.MountGone.newBuilder().setRid(rid).setCause(ServerEvent.MountGone.Cause.PROCESS_ENDED)));
-        }
+        endMounts(next);
         metadata.flush();
         write(metadata, data, scan, next);
         JournalNotes.writeMark(metadata, fsid, next.eventNr());
@@ -152,7 +154,19 @@ public final class RecordedState {
         journal.sync(state);
     }
 
-    private static void apply(ServerState state, ServerEvent.Builder event) {
+    static void endMounts(ServerState state) {
+        for (long rid : List.copyOf(state.mounts().keySet())) {
+            apply(state, ServerEvent.newBuilder().setMountGone(
+                    ServerEvent.MountGone.newBuilder().setRid(rid).setCause(ServerEvent.MountGone.Cause.PROCESS_ENDED)));
+        }
+    }
+
+    /// Leaves the files with which a slot founds a new group that begins with `state`. The slot must not run.
+    public static void found(Path journalDirectory, ServerState state) throws IOException {
+        Journal.found(journalDirectory, ServerEntity.persistenceId(state.geometry().getFsid()), CairnSerializer.persisted(state.snapshot()));
+    }
+
+    static void apply(ServerState state, ServerEvent.Builder event) {
         state.apply(event.setNr(state.eventNr() + 1).build());
     }
 }

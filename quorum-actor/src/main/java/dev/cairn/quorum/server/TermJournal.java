@@ -20,6 +20,7 @@ import org.slf4j.LoggerFactory;
 /// | --- | --- | --- |
 /// | format 4, not shared | nothing | every batch, before it is answered |
 /// | format 4, shared | every batch; commits with the next tick | every batch, before it is answered |
+/// | owned devices | every batch | nothing |
 /// | older, not shared | every batch | the mark |
 /// | older, shared | every batch | nothing; each slot has its own mark |
 ///
@@ -75,6 +76,9 @@ final class TermJournal {
     ///
     /// @throws JournalException.Incomplete if the volume has come further than both
     ServerState newest(ServerState recovered, int labelledFormat, boolean born) {
+        if (recovered.chunks().hasOwnedDevices()) {
+            return recovered;
+        }
         int format = Math.max(labelledFormat, shared ? recovered.format() : 0);
         onDevicesOnly = !shared && format >= Formats.V4 && born;
         var choice = new JournalChoice(fsid, devices.metadata().name(), format, shared, born);
@@ -108,7 +112,7 @@ final class TermJournal {
     /// The batch to persist: the events that the state has just applied, and perhaps one more that resizes the journal.
     List<ServerEvent> prepare(ServerState state, List<ServerEvent> events, boolean tick) {
         written = false;
-        if (state.format() < Formats.V4 || (events.isEmpty() && !tick)) {
+        if (state.format() < Formats.V4 || state.chunks().hasOwnedDevices() || (events.isEmpty() && !tick)) {
             return events;
         }
         return attempt(() -> {

@@ -23,7 +23,7 @@ final class Membership {
     private String trouble;
 
     /// @param labelled    the table that this node has started with
-    /// @param hostsServer one node writes labels: the server's, as for everything else in them
+    /// @param hostsServer one node writes the labels of a pair: the server's, as for everything else in them
     /// @param listener    hears of each new table when the labels have it
     Membership(QuorumSlot self, SlotTable labelled, Journal journal, SlotLabels labels, BooleanSupplier hostsServer, Consumer<SlotTable> listener) {
         this.self = self;
@@ -41,7 +41,7 @@ final class Membership {
         try {
             journal.follow();
             var table = journal.slots();
-            if (hostsServer.getAsBoolean() && journal.settled()) labels.write(table);
+            if ((labels.isOwn() || hostsServer.getAsBoolean()) && journal.settled()) labels.write(table);
             if (!table.equals(told) && labels.read().version() >= table.version()) {
                 told = table;
                 listener.accept(table);

@@ -189,8 +189,13 @@ public final class QuorumNode implements ServerAccess {
     public void watchSlots(NodeIdentity identity, Neighbours neighbours) {
         if (settings.single()) return;
         watch = new SlotWatch(identity.taking(settings.slot()), () -> journal.join().slots().all(),
-                () -> new LinkSettings(settings.fsid(), settings.labels.keyring(), Map.of()), neighbours, new ServerQuestion(mounts, settings.fsid()));
+                () -> new LinkSettings(settings.fsid(), settings.labels.keyring(), Map.of()), neighbours, new ServerQuestion(mounts, settings.fsid()), this::heardOf);
         watch.start();
+    }
+
+    /// The journal tells a removed slot nothing. Any node's label will do instead, since each follows the journal.
+    private void heardOf(SlotTable labelled) {
+        if (settings.labels.isOwn()) settings.labels.write(labelled);
     }
 
     private SlotReach reach() {

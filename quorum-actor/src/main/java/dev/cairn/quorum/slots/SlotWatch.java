@@ -1,6 +1,7 @@
 package dev.cairn.quorum.slots;
 
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.SlotTable;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.proto.SlotNode;
@@ -20,6 +21,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
+import java.util.function.Consumer;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -39,6 +41,7 @@ final class SlotWatch implements AutoCloseable {
     private final Supplier<LinkSettings> settings;
     private final Neighbours neighbours;
     private final ServerQuestion server;
+    private final Consumer<SlotTable> labelled;
     private final ScheduledExecutorService thread =
             Executors.newSingleThreadScheduledExecutor(Thread.ofPlatform().daemon().name("cairn-slot-watch").factory());
     /// Only that thread uses it.
@@ -69,8 +72,10 @@ final class SlotWatch implements AutoCloseable {
     }
 
     /// @param slots all slots of the volume as they are at the moment
+    /// @param labelled hears which slots the label of each other slot names
     SlotWatch(SlotNode self, Supplier<List<QuorumSlot>> slots, Supplier<LinkSettings> settings, Neighbours neighbours,
-            ServerQuestion server) {
+            ServerQuestion server, Consumer<SlotTable> labelled) {
+        this.labelled = labelled;
         this.self = self;
         this.slots = slots;
         this.settings = settings;
@@ -98,7 +103,10 @@ final class SlotWatch implements AutoCloseable {
         var answers = new HashMap<Integer, Optional<Set<Integer>>>();
         for (var slot : others) {
             peers.computeIfAbsent(slot, _ -> new Peer(LinkClient.start(settings.get(), List.of(slot.link()))))
-                    .ask().ifPresent(said -> answers.put(slot.nr(), said.reaches()));
+                    .ask().ifPresent(said -> {
+                        answers.put(slot.nr(), said.reaches());
+                        labelled.accept(said.label().slots());
+                    });
         }
         reach = reach.next(self.getSlot(), answers);
         var heard = SlotsHeard.newBuilder().setSelf(self);

@@ -4,10 +4,10 @@ import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.Progress;
 import java.io.IOException;
 import java.net.SocketTimeoutException;
 import java.time.Duration;
-import java.util.List;
 import java.util.Optional;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -37,21 +37,25 @@ final class DownCommand extends StateCommand {
             print("not running");
             return;
         }
-        var within = Duration.ofSeconds(timeoutSeconds);
-        Optional<String> lost;
-        try {
-            lost = stop(state, mounts, within);
-        } catch (SocketTimeoutException e) {
-            throw notInTime(state);
-        }
-        if (!progress().await(within, () -> "waiting for the node to exit", () -> !state.nodeAlive())) throw notInTime(state);
-        if (lost.isPresent()) throw new CommandFailure("the node has stopped, " + lost.get());
+        stop(state, lazy, Duration.ofSeconds(timeoutSeconds), progress());
         print("stopped; everything is committed");
     }
 
-    private Optional<String> stop(StateDirectory state, List<java.nio.file.Path> mounts, Duration within) throws IOException {
+    /// Returns when the node has ended with everything committed.
+    static void stop(StateDirectory state, boolean lazy, Duration within, Progress progress) throws IOException {
+        Optional<String> lost;
+        try {
+            lost = order(state, lazy, within, progress);
+        } catch (SocketTimeoutException e) {
+            throw notInTime(state);
+        }
+        if (!progress.await(within, () -> "waiting for the node to exit", () -> !state.nodeAlive())) throw notInTime(state);
+        if (lost.isPresent()) throw new CommandFailure("the node has stopped, " + lost.get());
+    }
+
+    private static Optional<String> order(StateDirectory state, boolean lazy, Duration within, Progress progress) throws IOException {
         // A node that has only just been started does not take orders yet.
-        progress().await(within, () -> "waiting for the node to finish starting", () -> state.running().isPresent() || !state.nodeAlive());
+        progress.await(within, () -> "waiting for the node to finish starting", () -> state.running().isPresent() || !state.nodeAlive());
         var running = state.running();
         if (running.isEmpty()) {
             if (state.nodeAlive()) throw notInTime(state);
@@ -60,7 +64,7 @@ final class DownCommand extends StateCommand {
         try {
             return new NodeClient(running.get()).stop(lazy, within);
         } catch (CommandFailure refused) {
-            throw MountUsers.explain(refused, mounts);
+            throw MountUsers.explain(refused, NodeConfig.load(state.config()).mounts().stream().map(NodeConfig.Mount::dir).toList());
         }
     }
 

@@ -5,6 +5,7 @@ import dev.cairn.node.MountPoints;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.member.MemberFile;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -33,10 +34,11 @@ record FormerNode(MountPoints mountPoints, MountTable mounted) {
 
     /// Before `up` makes a volume in this state directory.
     void checkNewVolume(Path dir, StateDirectory state) throws IOException {
-        if (Files.exists(state.metaImage())) {
+        if (Files.exists(state.metaImage()) || new MemberFile(state).exists()) {
             return;    // only its configuration is made anew
         }
-        if (Files.exists(state.journal()) || Files.exists(state.dir().resolve("node_id"))) {
+        boolean founding = Files.exists(state.label()) && !state.hasRun();
+        if (!founding && (Files.exists(state.journal()) || Files.exists(state.dir().resolve("node_id")))) {
             throw new CommandFailure("%s belongs to a node and has no node.conf; start that node the way it was started before"
                     .formatted(state.dir()));
         }

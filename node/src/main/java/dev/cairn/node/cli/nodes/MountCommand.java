@@ -79,6 +79,7 @@ final class MountCommand extends Cairn.Subcommand {
         return switch (volume) {
             case NodeConfig.Devices devices -> StoppedVolume.label(devices).fsidText();
             case NodeConfig.Rescue rescue -> StoppedVolume.label(rescue.devices()).fsidText();
+            case NodeConfig.Owned _ -> throw new AssertionError("no mount option names a cluster's disks");
             case NodeConfig.Served served -> VolumeSecret.read(served.secret()).fsidText();
         };
     }

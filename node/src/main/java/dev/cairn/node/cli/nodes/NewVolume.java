@@ -46,8 +46,23 @@ record NewVolume(Environment environment, StateDirectory state) {
         } else {
             format(metaSize, dataSize);
         }
-        state.configure(new NodeConfig(state.dir(), 0, new NodeConfig.Devices(state.metaImage(), state.dataImage()),
-                List.of(new NodeConfig.Mount(mount, false, NodeConfig.ROOT)), NodeConfig.LogLevel.INFO));
+        state.configure(configuration(state, mount));
+    }
+
+    static NodeConfig configuration(StateDirectory state, Path mount) {
+        return new NodeConfig(state.dir(), 0, new NodeConfig.Devices(state.metaImage(), state.dataImage()),
+                List.of(new NodeConfig.Mount(mount, false, NodeConfig.ROOT)), NodeConfig.LogLevel.INFO);
+    }
+
+    /// The one sparse file of a cluster's machine, for metadata and data. That of an interrupted attempt is kept.
+    Path disk(String metaSize, String dataSize) throws IOException {
+        long bytes = dataSize == null ? Math.max(roundDown(state.dir().toFile().getUsableSpace() / 4 * 3), 2 * DATA_BYTES_MIN)
+                : parse("--data-size", dataSize) + (metaSize == null ? 0 : parse("--meta-size", metaSize));
+        if (!Files.exists(state.diskImage())) sparse(state.diskImage(), bytes);
+        try (var file = new RandomAccessFile(state.diskImage().toFile(), "rw")) {
+            file.setLength(Math.max(bytes, file.length()));
+        }
+        return state.diskImage();
     }
 
     private void format(String metaSize, String dataSize) throws IOException {
@@ -72,7 +87,7 @@ record NewVolume(Environment environment, StateDirectory state) {
         environment.err().printf("cairn up: made a volume in %s: %s for metadata, %s for data%n", state.dir(), Bytes.human(metaBytes), Bytes.human(dataBytes));
     }
 
-    private static long parse(String option, String size) {
+    static long parse(String option, String size) {
         try {
             return Bytes.parse(size);
         } catch (IllegalArgumentException e) {

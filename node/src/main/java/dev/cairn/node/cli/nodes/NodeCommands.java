@@ -6,7 +6,8 @@ import java.util.List;
 /// The subcommands of this package, in the order of `cairn --help`.
 public final class NodeCommands {
     public static final List<Class<? extends Cairn.Subcommand>> ALL = List.of(
-            UpCommand.class, DownCommand.class, StatusCommand.class, MkfsCommand.class, NodeCommand.class, MountCommand.class,
+            UpCommand.class, InviteCommand.class, DownCommand.class, StatusCommand.class, MkfsCommand.class, NodeCommand.class,
+                    MountCommand.class,
             UmountCommand.class, CheckCommand.class, ScrubCommand.class, RecountCommand.class, ResizeCommand.class, FenceCommand.class,
             QuorumCommand.class, UpgradeCommand.class, RecoverCommand.class, SecretCommand.class);
 

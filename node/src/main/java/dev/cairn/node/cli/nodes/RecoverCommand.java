@@ -7,6 +7,9 @@ import dev.cairn.node.LogSetup;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.Recovery;
 import dev.cairn.node.StoppedVolume;
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.member.Founding;
+import dev.cairn.node.member.MemberFile;
 import dev.cairn.proto.RecoveredVolume;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -21,7 +24,8 @@ import picocli.CommandLine.Parameters;
         description = {"Brings a stopped volume back from its devices.", "",
             "Use it when most quorum slots have lost their state directories, or have old ones: all slots then start from the journal",
             "on the metadata device, which has every commit. If a device has lost its label, the command rebuilds that instead.",
-            "Stop all nodes first. The only slot of a volume needs no recovery: mount it with an empty state directory."})
+            "Stop all nodes first. The only slot of a volume needs no recovery: mount it with an empty state directory.", "",
+        "A cluster with disks of its own has no journal on them: with --accept-loss, one machine that is left becomes its only slot."})
 final class RecoverCommand extends StateCommand.Printing {
     @Option(names = "--accept-loss",
             description = "Go on with a journal that is old or has lost its end. Later changes are lost, and older files may be damaged.")
@@ -40,6 +44,10 @@ final class RecoverCommand extends StateCommand.Printing {
             throw usage("--force-label does nothing else; run it first, and --accept-loss afterwards");
         }
         LogSetup.level(NodeConfig.LogLevel.ERROR);
+        if (where.isEmpty() && new MemberFile(state()).exists()) {
+            recoverCluster();
+            return;
+        }
         var devices = devices(where);
         var label = StoppedVolume.label(devices);
         var recovered = forceLabel ? Recovery.label(devices) : Recovery.run(devices, journals(label.fsidText()), acceptLoss);
@@ -48,6 +56,25 @@ final class RecoverCommand extends StateCommand.Printing {
         } else {
             print(recovered, label);
         }
+    }
+
+    private void recoverCluster() throws IOException {
+        if (!acceptLoss) {
+            throw new CommandFailure("this machine can go on without the cluster's other slots, but may lack their latest changes. If most "
+                    + "slots are gone for good, stop all nodes and run 'cairn recover --accept-loss --state STATE'");
+        }
+        if (state().nodeAlive()) {
+            throw new CommandFailure("the node still runs; stop it first with 'cairn down --lazy --state STATE'");
+        }
+        new Founding(state()).recover();
+        var fsid = "%016x".formatted(new MemberFile(state()).read().getFsid());
+        if (json) {
+            json(RecoveredVolume.newBuilder().setFsid(fsid).setLossAccepted(true).setJournalReplaced(true));
+            return;
+        }
+        print("volume %s goes on with this machine's journal, its slot as the only one, and a new secret", fsid);
+        advise("start it with 'cairn up --state STATE DIR'; let each other machine that is left join with a token of 'cairn invite DIR'");
+        advise("changes that this slot had not heard of are lost: afterwards run 'cairn check DIR' and 'cairn scrub start DIR'");
     }
 
     private void print(RecoveredVolume recovered, DeviceLabel label) {

@@ -32,7 +32,7 @@ abstract class StateCommand extends Cairn.Subcommand {
         if (!state().exists()) throw new CommandFailure("there is no volume in " + state().dir() + "; name its devices, or --state");
         var volume = Relocation.forWriting(state().config()).volume();
         if (volume instanceof NodeConfig.Devices devices) return devices;
-        throw new CommandFailure("the devices are at " + volume.source() + ": run the command there");
+        throw elsewhere(volume);
     }
 
     /// The devices of the state directory, for a command that only reads them.
@@ -40,7 +40,14 @@ abstract class StateCommand extends Cairn.Subcommand {
         if (!state().exists()) throw new CommandFailure("there is no volume in " + state().dir() + "; name its mount or its devices, or --state");
         var volume = NodeConfig.load(state().config()).volume();
         if (volume instanceof NodeConfig.Devices devices) return devices;
-        throw new CommandFailure("the devices are at " + volume.source() + ": run the command there");
+        throw elsewhere(volume);
+    }
+
+    private static CommandFailure elsewhere(NodeConfig.Volume volume) {
+        return new CommandFailure(volume instanceof NodeConfig.Owned
+                ? "the volume's disks are on the machines of its cluster, so this needs running nodes: after 'cairn up --state STATE DIR', "
+                        + "'cairn check DIR' checks it, and 'cairn scrub start DIR' repairs damage from other copies"
+                : "the devices are at " + volume.source() + ": run the command there");
     }
 
     /// Where this machine may have journals of the volume.

@@ -7,12 +7,15 @@ import dev.cairn.node.MountPoints;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.member.JoinToken;
+import dev.cairn.proto.OrderReply;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -22,8 +25,24 @@ import picocli.CommandLine.Parameters;
         description = {"Makes a volume on this machine if there is none, starts its node, mounts it at DIR and waits until it is usable.", "",
             "Without --state, it starts the node that had DIR last, also one of 'cairn mount'.", "",
             "A new volume lives in two sparse files under STATE. Repeating the command is safe. Several volumes",
-            "run side by side with a --state of their own."})
+            "run side by side with a --state of their own.", "",
+            "With --listen the volume becomes a cluster that keeps copies on its machines' own disks, and the command",
+            "prints the line for the next machine. Later starts need none of these options. See docs/copies.md."})
 final class UpCommand extends StateCommand {
+    @Option(names = "--listen", paramLabel = "ADDR[:PORT]",
+            description = "Where the cluster's other machines reach this one, at PORT and the next two. Default port: 12345.")
+    String listen;
+
+    @Option(names = "--join", paramLabel = "TOKEN", description = "Join the cluster that has printed this token. Needs --listen.")
+    String token;
+
+    @Option(names = "--device", paramLabel = "PATH",
+            description = "With --listen: a blank disk or file for the volume; may be repeated. Default: one sparse file under STATE.")
+    List<Path> devices = List.of();
+
+    @Option(names = "--witness", description = "With --join: take a quorum slot, and keep no copies.")
+    boolean witness;
+
     @Option(names = "--meta-size", paramLabel = "SIZE",
             description = "Room for a new volume's metadata; its file holds two copies. Default: 1/16 of the free space, at most 64G.")
     String metaSize;
@@ -55,6 +74,7 @@ final class UpCommand extends StateCommand {
         var transport = transportName == null ? null : parsed(() -> Transport.of(transportName), why -> "--" + why);
         if (dir.startsWith(state.dir()) || state.dir().startsWith(dir))
             throw usage("DIR and STATE lie within each other (" + dir + " and " + state.dir() + ")");
+        var cluster = cluster(state);
         if (rescue) {
             rescue(state, dir);
             return;
@@ -64,12 +84,32 @@ final class UpCommand extends StateCommand {
         // Two of these commands at once would both make the volume.
         try (var turnstile = FileChannel.open(state.dir().resolve("up.lock"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
                 var _ = turnstile.lock()) {
+            cluster.run(dir);
             if (!state.exists()) new NewVolume(environment(), state).make(metaSize, dataSize, dir);
-            else if (metaSize != null || dataSize != null)
+            else if (listen == null && (metaSize != null || dataSize != null))
                 throw usage("there is a volume in " + state.dir() + " already: --meta-size and --data-size are for new ones");
             bringUp(state, dir, transport);
         }
         report(state, dir);
+        if (listen != null) reportCluster(state, dir);
+    }
+
+    private ClusterSetup cluster(StateDirectory state) {
+        if (listen == null && (token != null || !devices.isEmpty())) throw usage("--join and --device need --listen with this machine's address");
+        if (witness && (token == null || !devices.isEmpty())) throw usage("--witness goes with --join, and without --device");
+        if (listen != null && rescue) throw usage("--rescue and --listen exclude each other");
+        if (dataSize != null && !devices.isEmpty()) throw usage("--data-size is for the sparse file, and --device takes its place");
+        return new ClusterSetup(this, state,
+                Optional.ofNullable(listen).map(text -> parsed(() -> ClusterSetup.address(text), why -> "--listen: " + why)),
+                Optional.ofNullable(token).map(text -> parsed(() -> JoinToken.parse(text), why -> "--join: " + why)),
+                devices.stream().map(environment()::absolute).toList());
+    }
+
+    private void reportCluster(StateDirectory state, Path dir) throws IOException {
+        var node = new NodeClient(state.running().orElseThrow(() -> new CommandFailure("the node has just ended; see " + state.log())));
+        node.order("/disks", NodeProcess.USABLE_WITHIN, OrderReply.newBuilder());
+        if (node.status().report().hasSlot())
+            print("next       cairn up --join %s --listen ADDR %s", InviteCommand.invite(node, InviteCommand.VALID_SECONDS).getToken(), Advice.quote(dir));
     }
 
     @Override

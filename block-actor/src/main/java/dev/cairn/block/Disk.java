@@ -1,0 +1,139 @@
+package dev.cairn.block;
+
+import dev.cairn.block.DeviceLabel.Part;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.linux.Libc;
+import java.lang.foreign.Arena;
+import java.nio.ByteBuffer;
+import java.nio.file.Path;
+import java.util.Optional;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// A file or block device that one node owns or is about to own, open for this process alone. Its label is the volume's without the
+/// secret, and names the disk in its data part. The label never changes; only the [LabelNote#GENERATION] and a [SlotMark] do.
+public final class Disk implements AutoCloseable {
+    /// Copies of chunks begin behind the label.
+    public static final long FIRST_BYTE = LabelArea.BYTES;
+    public static final long BYTES_MIN = 128L << 20;
+    private static final Logger LOG = LoggerFactory.getLogger(Disk.class);
+
+    private final LocalDevice file;
+    private final long fsid;
+
+    private Disk(LocalDevice file, long fsid) {
+        this.file = file;
+        this.fsid = fsid;
+    }
+
+    /// Writes nothing.
+    public static Disk open(Path path, long fsid) throws DeviceException {
+        var stat = Libc.stat(path.toString());
+        var use = stat.errno() == 0 ? KernelUse.of(stat.stat()) : Optional.<String>empty();
+        if (use.isPresent()) {
+            throw new DeviceException(path + ": " + use.get());
+        }
+        return new Disk(LocalDevice.open(path, LocalDevice.Mode.READ_WRITE, DeviceLabel.DATA_BLOCK_BYTES), fsid);
+    }
+
+    public static boolean areSame(Path one, Path other) {
+        var first = Libc.stat(one.toString());
+        var second = Libc.stat(other.toString());
+        return one.equals(other) || (first.errno() == 0 && second.errno() == 0 && first.stat().sameAs(second.stat()));
+    }
+
+    public LocalDevice device() {
+        return file;
+    }
+
+    /// Says which disk of the volume this is. The result is empty for a blank disk.
+    ///
+    /// @throws DeviceException if the disk holds anything else, or is too small
+    public Optional<Part> identify() throws DeviceException {
+        var foreign = Signatures.find(file);
+        if (foreign.isPresent()) {
+            throw refusal("carries " + foreign.get());
+        }
+        if (!LabelArea.present(file)) {
+            requireBlank();
+            return Optional.empty();
+        }
+        var label = LabelArea.read(file);
+        if (label.fsid() != fsid || !label.owned()) {
+            throw refusal(label.fsid() != fsid ? "belongs to volume " + label.fsidText()
+                    : "is a copy from before the volume became a cluster");
+        }
+        if (file.bytes() < label.data().bytes()) {
+            throw new DeviceException("%s: has %d bytes, and its label says %d; it was cut short, bring it back to its full size"
+                    .formatted(file.name(), file.bytes(), label.data().bytes()));
+        }
+        return Optional.of(label.data());
+    }
+
+    private void requireBlank() throws DeviceException {
+        if (file.bytes() < BYTES_MIN) {
+            throw new DeviceException("%s: has %d bytes; a disk needs at least %d MiB"
+                    .formatted(file.name(), file.bytes(), BYTES_MIN >> 20));
+        }
+        try (var arena = Arena.ofConfined()) {
+            var head = arena.allocate(FIRST_BYTE, DeviceLabel.DATA_BLOCK_BYTES);
+            file.read(0, head);
+            if (head.mismatch(arena.allocate(FIRST_BYTE)) >= 0) {
+                throw refusal("holds something that is no Cairn disk");
+            }
+        }
+    }
+
+    private DeviceException refusal(String what) {
+        return new DeviceException("%s: %s; give another device, or destroy its contents with wipefs and zeros in its first MiB"
+                .formatted(file.name(), what));
+    }
+
+    /// Labels a blank disk. One that has a label of the volume keeps it.
+    public Part label(DeviceLabel volume) throws DeviceException {
+        var part = identify().orElse(null);
+        if (part == null) {
+            part = Part.of(Role.DATA, file.blocks());
+            LabelArea.write(file, volume.forDisk(part));
+        }
+        return part;
+    }
+
+    /// Whether the device has the label of a disk of this volume.
+    public boolean isOwned() throws DeviceException {
+        var label = LabelArea.read(file);
+        return label.fsid() == fsid && label.owned();
+    }
+
+    /// Makes one device of the volume's pair a disk. From then on the pair cannot be opened any more. A repeat changes nothing.
+    public Part takeOver(DeviceLabel volume, Role role) throws DeviceException {
+        var part = volume.part(role).asDisk();
+        var found = LabelArea.read(file);
+        if (found.fsid() != fsid || !found.part(found.role()).uuid().equals(part.uuid())) {
+            throw new DeviceException("%s: is not the %s device of volume %s".formatted(file.name(), role.word(), volume.fsidText()));
+        }
+        LabelArea.write(file, volume.forDisk(part));
+        return part;
+    }
+
+    /// Reads past the page cache. A note that cannot be read counts as 0, which has the disk's copies written anew.
+    public long generation() {
+        try {
+            return LabelNote.GENERATION.read(file, fsid).map(ByteBuffer::getLong).orElse(0L);
+        } catch (DeviceException e) {
+            LOG.warn("the generation of a disk cannot be read: {}", e.getMessage());
+            return 0;
+        }
+    }
+
+    /// Durably.
+    public void storeGeneration(long generation) throws DeviceException {
+        LabelNote.GENERATION.write(file, fsid, LabelNote.content().putLong(generation));
+        file.flush();
+    }
+
+    @Override
+    public void close() {
+        file.close();
+    }
+}

@@ -1,0 +1,204 @@
+package dev.cairn.node.cli.nodes;
+
+import dev.cairn.block.Disk;
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.node.Advice;
+import dev.cairn.node.LogSetup;
+import dev.cairn.node.NodeConfig;
+import dev.cairn.node.StateDirectory;
+import dev.cairn.node.StoppedVolume;
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.member.Founding;
+import dev.cairn.node.member.JoinToken;
+import dev.cairn.node.member.Joining;
+import dev.cairn.node.member.MemberFile;
+import dev.cairn.proto.Member;
+import java.io.IOException;
+import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.ServerSocket;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.regex.Pattern;
+
+/// What `cairn up` does before it starts the node of a cluster's machine. A repeat of a finished command changes nothing.
+///
+/// @param listen empty for a plain `cairn up`, which only finishes what was interrupted
+record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> listen, Optional<JoinToken> token, List<Path> disks) {
+    private static final Pattern ADDRESS = Pattern.compile("(\\[(?<v6>[^]]+)]|(?<name>[^\\[\\]:,]+))(:(?<port>\\d{1,5}))?");
+    private static final Duration STOPPED_WITHIN = Duration.ofSeconds(60);
+
+    /// Reads `ADDR[:PORT]`. A host name is looked up now, and the machine keeps the address.
+    static QuorumSlot address(String text) {
+        var parts = ADDRESS.matcher(text);
+        if (!parts.matches()) {
+            throw new IllegalArgumentException("'%s' is not ADDR or ADDR:PORT; an IPv6 address stands in brackets".formatted(text));
+        }
+        var host = parts.group("v6") == null ? parts.group("name") : parts.group("v6");
+        int port = parts.group("port") == null ? QuorumSlot.DEFAULT_PORT : Integer.parseInt(parts.group("port"));
+        var address = QuorumSlot.at(host, port);
+        if (InetAddress.ofLiteral(address.address()).isAnyLocalAddress()) {
+            throw new IllegalArgumentException("want the address at which the other machines reach this one, not " + host);
+        }
+        return address;
+    }
+
+    /// Leaves the configuration of a member, unless the state directory is none and is not to become one.
+    void run(Path dir) throws IOException {
+        var file = new MemberFile(state);
+        var founding = new Founding(state);
+        var before = state.exists() ? Optional.of(NodeConfig.load(state.config())) : Optional.<NodeConfig>empty();
+        var pair = before.map(NodeConfig::volume).filter(NodeConfig.Devices.class::isInstance).map(NodeConfig.Devices.class::cast);
+        if (!file.exists() && pair.isPresent() && founding.isConverting(pair.get())) {
+            founding.finishConversion(pair.get());
+        }
+        if (file.exists()) {
+            configure(before, dir);
+        }
+        if (listen.isEmpty()) {
+            return;
+        }
+        // What goes wrong is the command's one line; links and devices would log it as well.
+        LogSetup.level(NodeConfig.LogLevel.ERROR);
+        if (file.exists()) {
+            change(file.read());
+        } else if (before.isEmpty()) {
+            begin();
+        } else if (pair.isPresent() && token.isEmpty()) {
+            convert(pair.get());
+        } else {
+            throw new CommandFailure(token.isPresent() ? "there is a volume in %s already; join with another --state".formatted(state.dir())
+                    : "the node in %s has no devices; run the command on the machine that has them".formatted(state.dir()));
+        }
+        configure(before, dir);
+    }
+
+    private void configure(Optional<NodeConfig> before, Path dir) throws IOException {
+        if (before.isEmpty() || !(before.get().volume() instanceof NodeConfig.Owned)) {
+            state.configure(before.orElseGet(() -> NewVolume.configuration(state, dir)).asMember());
+        }
+    }
+
+    private void begin() throws IOException {
+        if (Files.exists(state.metaImage())) {
+            throw new CommandFailure("%s has lost its configuration; run 'cairn up --state STATE DIR' first".formatted(state.metaImage()));
+        }
+        requireFree(listen.orElseThrow());
+        var own = disks.isEmpty() && !up.witness ? List.of(new NewVolume(up.environment(), state).disk(up.metaSize, up.dataSize)) : disks;
+        if (token.isPresent()) {
+            join(own);
+            return;
+        }
+        new Founding(state).create(listen.get(), own,
+                up.metaSize == null ? OptionalLong.empty() : OptionalLong.of(NewVolume.parse("--meta-size", up.metaSize)));
+        say("made a volume on " + String.join(", ", own.stream().map(Path::toString).toList()));
+    }
+
+    private void join(List<Path> own) throws IOException {
+        var address = listen.orElseThrow();
+        var inviter = token.orElseThrow().inviter();
+        if (inviter.isLoopback() != address.isLoopback()) {
+            throw new CommandFailure("only one of %s and %s is a loopback address; give both machines a --listen of the network"
+                    .formatted(inviter.hostAndPort(), address.hostAndPort()));
+        }
+        var granted = new Joining(state, token.get(), address, up.witness).run(own);
+        say("joined volume %016x %s%s".formatted(token.get().fsid(), granted.hasSlot() ? "with slot " + granted.getSlot()
+                : "without a slot",
+                granted.getReplacedSlot().isEmpty() ? "" : ", in the place of " + granted.getReplacedSlot()));
+    }
+
+    private void convert(NodeConfig.Devices pair) throws IOException {
+        if (up.metaSize != null || up.dataSize != null) {
+            throw up.usage("there is a volume in " + state.dir() + " already: --meta-size and --data-size are for new ones");
+        }
+        var more = disks.stream().filter(disk -> !Disk.areSame(disk, pair.meta()) && !Disk.areSame(disk, pair.data())).toList();
+        var running = state.running();
+        if (running.isPresent()) {
+            Founding.requireOneSlot(new NodeClient(running.get()).status().report().getSlotsCount());
+        }
+        Founding.check(running.isPresent() ? state.secret().fsid() : StoppedVolume.label(pair).fsid(), more);
+        requireOwn(listen.orElseThrow());
+        stopNode();
+        requireFree(listen.get());
+        Relocation.settle(state.config(), up.progress());
+        var founding = new Founding(state);
+        founding.convert(pair, listen.get());
+        founding.addDisks(more);
+        state.origin().ifPresent(origin -> up.progress().warn("%s describes the volume as it was; let its service run 'cairn node %s'"
+                .formatted(origin, Advice.quote(state.config()))));
+        state.setOrigin(Optional.empty());
+        say("%s and %s are disks of a cluster now".formatted(pair.meta(), pair.data()));
+    }
+
+    private void change(Member member) throws IOException {
+        var file = new MemberFile(state);
+        var more = disks.stream().filter(disk -> member.getDisksList().stream().noneMatch(own -> Disk.areSame(file.path(own), disk)))
+                .toList();
+        var address = listen.orElseThrow();
+        boolean moves = !MemberFile.address(member).hostAndPort().equals(address.hostAndPort());
+        if (token.isPresent() && token.get().fsid() != member.getFsid()) {
+            throw new CommandFailure("%s belongs to volume %016x, and the token to %016x; join with another --state"
+                    .formatted(state.dir(), member.getFsid(), token.get().fsid()));
+        }
+        if (token.isPresent() && (token.get().id() != member.getInvitation() || moves)) {
+            Founding.check(member.getFsid(), more);
+            requireOwn(address);
+            stopNode();
+            requireFree(address);
+            join(more);
+            return;
+        }
+        if (state.nodeAlive() && (moves || !more.isEmpty())) {
+            throw new CommandFailure(moves ? "the node runs at %s; stop it first with 'cairn down --state STATE'"
+                    .formatted(MemberFile.address(member).hostAndPort())
+                    : "the node runs without %s; 'cairn device --help' says how to add it".formatted(more.getFirst()));
+        }
+        if (moves) {
+            requireFree(address);
+            new Founding(state).move(address);
+        }
+        if (!more.isEmpty()) {
+            new Founding(state).addDisks(more);
+        }
+    }
+
+    /// The node refuses while its mount is in use.
+    private void stopNode() throws IOException {
+        if (!state.nodeAlive()) {
+            return;
+        }
+        if (state.origin().isPresent()) {
+            throw new CommandFailure("a service runs the node in %s; stop it, and repeat this command".formatted(state.dir()));
+        }
+        say("restarting the node");
+        DownCommand.stop(state, false, STOPPED_WITHIN, up.progress());
+    }
+
+    private static void requireOwn(QuorumSlot address) {
+        bind(address, 0, "%s is no address of this machine".formatted(address.address()));
+    }
+
+    private static void requireFree(QuorumSlot address) {
+        requireOwn(address);
+        for (int port : List.of(address.port(), address.journalPort(), address.linkPort())) {
+            bind(address, port, "port %d of %s cannot be used; a node needs its port and the next two".formatted(port, address.address()));
+        }
+    }
+
+    private static void bind(QuorumSlot address, int port, String otherwise) {
+        try (var socket = new ServerSocket()) {
+            socket.setReuseAddress(true);
+            socket.bind(new InetSocketAddress(address.address(), port));
+        } catch (IOException e) {
+            throw new CommandFailure("%s (%s); give another --listen".formatted(otherwise, e.getMessage()), e);
+        }
+    }
+
+    private void say(String what) {
+        up.environment().err().printf("cairn up: %s%n", what);
+    }
+}

@@ -1,0 +1,287 @@
+package dev.cairn.node.member;
+
+import dev.cairn.block.DeviceCall;
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.DeviceGate;
+import dev.cairn.block.DeviceHealth;
+import dev.cairn.block.Disk;
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.SlotMark;
+import dev.cairn.proto.DevicesHeard;
+import dev.cairn.proto.GatesWanted;
+import dev.cairn.proto.VolumeDevice;
+import java.nio.file.Path;
+import java.security.SecureRandom;
+import java.time.Duration;
+import java.util.List;
+import java.util.Optional;
+import java.util.UUID;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.Supplier;
+import org.apache.pekko.actor.typed.ActorSystem;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// Keeps one of the node's disks open, on a thread of its own, so that a disk that hangs holds up nothing else.
+///
+///     not open --> open, gate closed --the server names a version--> serving --a flush fails--> failed --after a rest--> not open
+final class DiskKeeper {
+    private static final Logger LOG = LoggerFactory.getLogger(DiskKeeper.class);
+    private static final Duration LOOK_AGAIN = Duration.ofMillis(500);
+    private static final Duration PROBE_EVERY = Duration.ofSeconds(10);
+    /// A flush of a busy disk takes seconds. Mounts that wait report a slow disk sooner.
+    private static final Duration STALLED_AFTER = Duration.ofSeconds(20);
+    /// A disk that has failed rests for so long, and twice as long each further time.
+    private static final Duration REST_MIN = Duration.ofSeconds(5);
+    private static final Duration REST_MAX = Duration.ofMinutes(5);
+
+    /// What all disks of the node have in common.
+    ///
+    /// @param paths of all of them: the kernel may give disks each other's names
+    /// @param mark  of the node's slot, which each disk follows; empty before there is one
+    /// @param news  runs when the server should hear of the disk at once
+    record Surroundings(long fsid, Optional<QuorumSlot> slot, Supplier<List<Path>> paths, Supplier<Optional<SlotMark>> mark,
+            Runnable news) {}
+
+    /// The disk from one time that it is opened until it is closed.
+    static final class Opening {
+        final long id = new SecureRandom().nextLong() | 1;
+        final Disk disk;
+        final Path path;
+        final long endByte;
+        private volatile long generation;
+        private volatile long wantedGeneration;
+        private volatile long gateVersion;
+        private volatile String failure;
+        /// Guarded by the keeper.
+        private long askedVersion;
+        private volatile Optional<SlotMark> mark = Optional.empty();
+
+        private Opening(Disk disk, Path path, long endByte) {
+            this.disk = disk;
+            this.path = path;
+            this.endByte = endByte;
+        }
+
+        boolean serves() {
+            return gateVersion > 0 && failure == null;
+        }
+
+        void fail(DeviceException why) {
+            if (failure == null) {
+                LOG.error("a disk has failed, and is opened again after a while: {}", why.getMessage());
+                failure = why.getMessage();
+            }
+        }
+    }
+
+    final UUID uuid;
+    final DeviceGate gate;
+    /// Done when the disk is open, or has been tried in vain.
+    final CompletableFuture<Void> tried = new CompletableFuture<>();
+    private final Path path;
+    private final Surroundings node;
+    private final Thread thread = Thread.ofPlatform().daemon().name("cairn-disk").unstarted(this::run);
+    private volatile Opening opening;
+    private volatile String notOpen;
+    private volatile DeviceHealth.Ongoing probing;
+    private volatile boolean closing;
+    /// Guarded by this.
+    private boolean gateShut;
+
+    DiskKeeper(UUID uuid, Path path, Surroundings node, ActorSystem<?> system) {
+        this.uuid = uuid;
+        this.path = path;
+        this.node = node;
+        gate = DeviceGate.start(system, new ReopenedDevice(path.toString(), () -> opening));
+        gate.requireMap(DeviceCall.ANY_MAP);
+    }
+
+    void start() {
+        thread.start();
+    }
+
+    private void run() {
+        var rest = REST_MIN;
+        while (!closing) {
+            var open = open();
+            tried.complete(null);
+            if (open != null) {
+                tend(open);
+                pause(rest);
+                rest = rest.multipliedBy(2).compareTo(REST_MAX) < 0 ? rest.multipliedBy(2) : REST_MAX;
+                shut(open);
+            }
+            pause(open == null ? REST_MIN : Duration.ZERO);
+        }
+    }
+
+    private void pause(Duration time) {
+        long endNanos = System.nanoTime() + time.toNanos();
+        while (!closing && endNanos - System.nanoTime() > 0) {
+            LockSupport.parkNanos(endNanos - System.nanoTime());
+        }
+    }
+
+    /// Null when no path leads to the disk.
+    private Opening open() {
+        String why;
+        try {
+            return openAt(path);
+        } catch (DeviceException e) {
+            why = e.getMessage();
+        }
+        for (var other : node.paths.get().stream().filter(one -> !one.equals(path)).toList()) {
+            try {
+                return openAt(other);
+            } catch (DeviceException e) {
+                LOG.debug("the disk of {} is not at {} either: {}", path, other, e.getMessage());
+            }
+        }
+        if (!why.equals(notOpen)) {
+            LOG.error("a disk cannot be opened, and is tried again: {}", why);
+        }
+        notOpen = why;
+        return null;
+    }
+
+    private Opening openAt(Path at) throws DeviceException {
+        var disk = Disk.open(at, node.fsid);
+        try {
+            var part = disk.identify().filter(found -> found.uuid().equals(uuid))
+                    .orElseThrow(() -> new DeviceException("%s: is not disk %s, which this node had there".formatted(at, uuid)));
+            var open = new Opening(disk, at, part.bytes());
+            open.generation = disk.generation();
+            open.mark = readMark(disk);
+            synchronized (this) {
+                gateShut = false;
+                opening = open;
+            }
+            notOpen = null;
+            node.news.run();
+            return open;
+        } catch (DeviceException | RuntimeException e) {
+            disk.close();
+            throw e;
+        }
+    }
+
+    private Optional<SlotMark> readMark(Disk disk) {
+        try {
+            return node.slot.isEmpty() ? Optional.empty() : SlotMark.read(disk.device(), node.fsid, node.slot.get());
+        } catch (DeviceException e) {
+            LOG.warn("the slot's mark cannot be read, and is written anew: {}", e.getMessage());
+            return Optional.empty();
+        }
+    }
+
+    /// Returns when the disk has failed, or the node ends.
+    private void tend(Opening open) {
+        long probedNanos = System.nanoTime();
+        while (!closing && open.failure == null) {
+            probing = new DeviceHealth.Ongoing(open.path + ": a probe", System.nanoTime());
+            try {
+                followMark(open);
+                long wanted = Math.max(open.wantedGeneration, open.generation);
+                boolean due = System.nanoTime() - probedNanos > PROBE_EVERY.toNanos();
+                // Writing mends a bad sector, and fails on a dead disk.
+                if (wanted > open.generation || (due && open.disk.generation() != wanted)) {
+                    open.disk.storeGeneration(wanted);
+                    open.generation = wanted;
+                }
+                probedNanos = due ? System.nanoTime() : probedNanos;
+            } catch (DeviceException e) {
+                open.fail(e);
+            }
+            probing = null;
+            pause(LOOK_AGAIN);
+        }
+    }
+
+    /// The state directory may come back from a backup, and only the disks can show that.
+    private void followMark(Opening open) throws DeviceException {
+        var mark = node.mark.get();
+        if (mark.isPresent() && !mark.equals(open.mark)) {
+            mark.get().write(open.disk.device(), node.fsid, node.slot.orElseThrow());
+            open.mark = mark;
+        }
+    }
+
+    private void shut(Opening open) {
+        CompletableFuture<Void> drained;
+        synchronized (this) {
+            gateShut = true;
+            drained = gate.requireMap(DeviceCall.ANY_MAP).toCompletableFuture();
+        }
+        // The actor may have ended with the node, and then never answers.
+        while (!closing && !drained.isDone()) {
+            pause(LOOK_AGAIN);
+        }
+        notOpen = open.failure;
+        opening = null;
+        open.disk.close();
+    }
+
+    /// Null while the disk is not open.
+    Opening opening() {
+        return opening;
+    }
+
+    Optional<SlotMark> mark() {
+        return Optional.ofNullable(opening).flatMap(open -> open.mark);
+    }
+
+    /// Why the disk cannot be used.
+    Optional<String> trouble() {
+        var open = opening;
+        return Optional.ofNullable(open == null ? notOpen : open.failure).or(() -> stalled(Optional.ofNullable(probing)));
+    }
+
+    private static Optional<String> stalled(Optional<DeviceHealth.Ongoing> call) {
+        return call.filter(one -> one.lasts().compareTo(STALLED_AFTER) > 0).map(one -> one.what() + " has had no answer");
+    }
+
+    /// @param self has the fields about the node
+    Optional<DevicesHeard.Device> report(VolumeDevice self) {
+        return Optional.ofNullable(opening).map(open -> DevicesHeard.Device.newBuilder()
+                .setDevice(self.toBuilder().setUuid(MemberFile.bytes(uuid)).setPath(open.path.toString()).setFirstByte(Disk.FIRST_BYTE)
+                        .setEndByte(open.endByte).setOpening(open.id).setGeneration(open.generation))
+                .setGateVersion(open.gateVersion).setFailure(trouble().or(() -> stalled(gate.health().oldest())).orElse("")).build());
+    }
+
+    /// An answer counts only for the opening that was reported: mounts must know of a new one before its gate lets them in.
+    synchronized void follow(VolumeDevice reported, GatesWanted.Gate wanted) {
+        var open = opening;
+        if (open == null || gateShut || open.id != reported.getOpening()) {
+            return;
+        }
+        if (wanted.getStoreGeneration()) {
+            open.wantedGeneration = Math.max(open.wantedGeneration, reported.getGeneration() + 1);
+        }
+        long version = wanted.getVersion();
+        if (version > open.askedVersion) {
+            open.askedVersion = version;
+            gate.requireMap(version).thenRun(() -> {
+                open.gateVersion = Math.max(open.gateVersion, version);
+                node.news.run();
+            });
+        }
+    }
+
+    /// Returns at once; see [#awaitClosed].
+    void close() {
+        closing = true;
+        LockSupport.unpark(thread);
+    }
+
+    void awaitClosed(Duration within) {
+        try {
+            if (!thread.join(within)) {
+                LOG.warn("{} does not answer, and stays open until it does", path);
+            }
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
+    }
+}

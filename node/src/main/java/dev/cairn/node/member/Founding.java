@@ -1,0 +1,198 @@
+package dev.cairn.node.member;
+
+import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Disk;
+import dev.cairn.block.Formats;
+import dev.cairn.block.LabelFile;
+import dev.cairn.block.LocalDevice;
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.VolumeDevices;
+import dev.cairn.block.VolumeFormat;
+import dev.cairn.node.NodeConfig;
+import dev.cairn.node.StateDirectory;
+import dev.cairn.node.StoppedVolume;
+import dev.cairn.proto.Member;
+import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.access.NodeIdentity;
+import dev.cairn.quorum.journal.JournalException;
+import dev.cairn.quorum.server.FirstState;
+import dev.cairn.quorum.server.RecordedState;
+import dev.cairn.quorum.state.ServerState;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.List;
+import java.util.OptionalLong;
+
+/// Makes a stopped node the only slot of a cluster: of a new volume, of one that has a pair, or of one that has lost its other slots.
+/// Each way writes the journal's first state and the label, and the [MemberFile] last. Each can be interrupted and repeated.
+public record Founding(StateDirectory state) {
+    /// The server grows both spaces as it places chunks, so they begin with parts of the first disk.
+    private static final int METADATA_PART = 32;
+    private static final int DATA_PART = 4;
+    private static final long METADATA_BYTES_MIN = 32L << 20;
+    private static final long METADATA_BYTES_MAX = 64L << 30;
+
+    /// @param metadataBytes with which the volume begins
+    public void create(QuorumSlot address, List<Path> disks, OptionalLong metadataBytes) throws IOException {
+        // An interrupted attempt may have labelled some disks.
+        long fsid = Files.exists(state.label()) ? label().fsid() : VolumeFormat.randomFsid();
+        try (var given = GivenDisks.open(disks, fsid); var identity = NodeIdentity.take(state.dir())) {
+            long bytes = given.first().identify().map(DeviceLabel.Part::bytes)
+                    .orElse(given.first().device().blocks() * Role.DATA.blockBytes());
+            long metadata = metadataBytes.orElse(Math.clamp(bytes / METADATA_PART, METADATA_BYTES_MIN, METADATA_BYTES_MAX));
+            if (metadata < VolumeFormat.META_BYTES_MIN || metadata > bytes / 2) {
+                throw new IOException("--meta-size: want at least %d MiB, and at most half of %s"
+                        .formatted(VolumeFormat.META_BYTES_MIN >> 20, disks.getFirst()));
+            }
+            var label = DeviceLabel.ofCluster(fsid, metadata / Role.METADATA.blockBytes(), bytes / DATA_PART / Role.DATA.blockBytes(),
+                    address);
+            LabelFile.create(state.label(), label);
+            var member = Member.newBuilder().addAllDisks(given.label(label, new MemberFile(state)));
+            var first = device(given.first().label(label), disks.getFirst(), identity);
+            RecordedState.found(state.journal(), FirstState.onOneDisk(StoppedVolume.geometry(label), first));
+            finish(member, label);
+        }
+    }
+
+    /// Whether a conversion has been interrupted after the pair was given up.
+    public boolean isConverting(NodeConfig.Devices pair) throws IOException {
+        if (!Files.exists(state.label()) || state.nodeAlive()) {
+            return false;
+        }
+        try (var metadata = Disk.open(pair.meta(), label().fsid())) {
+            return metadata.isOwned();
+        }
+    }
+
+    /// Refuses what [#convert] and [#addDisks] would refuse at once, so that no node is stopped in vain.
+    public static void check(long fsid, List<Path> disks) throws IOException {
+        GivenDisks.open(disks, fsid).close();
+    }
+
+    /// Turns the two devices into disks of this node. No block moves. The new label of the metadata device is the point of no return.
+    public void convert(NodeConfig.Devices pair, QuorumSlot address) throws IOException {
+        requireOneSlot(StoppedVolume.label(pair));
+        if (StoppedVolume.label(pair).format() < Formats.NEWEST) {
+            StoppedVolume.upgrade(pair, state);
+        }
+        try (var identity = NodeIdentity.take(state.dir());
+                var devices = VolumeDevices.open(pair.meta(), pair.data(), LocalDevice.Mode.READ_WRITE)) {
+            var before = devices.label();
+            var recorded = RecordedState.read(before, devices.metadata(), devices.data(), List.of(state.journal()));
+            if (recorded == null) {
+                throw new IOException("the volume has never been mounted; run 'cairn up --state STATE DIR' once, then repeat this command");
+            }
+            for (var mount : recorded.mounts().values()) {
+                if (before.slots().isShared() && !mount.served && !mount.nodeId.equals(identity.nodeId())) {
+                    throw new IOException("node %s may still have the devices open; start this node, unmount there, and repeat this command"
+                            .formatted(mount.nodeId));
+                }
+            }
+            RecordedState.found(state.journal(), FirstState.ofPair(recorded, device(before.metadata().asDisk(), pair.meta(), identity),
+                    device(before.data(), pair.data(), identity)));
+            LabelFile.create(state.label(),
+                    before.foundedBy(new QuorumSlot(before.slots().all().getFirst().nr(), address.address(), address.port())));
+        } catch (JournalException e) {
+            throw new IOException(e.getMessage(), e);
+        }
+        finishConversion(pair);
+    }
+
+    public static void requireOneSlot(int slots) throws IOException {
+        if (slots > 1) {
+            throw new IOException(
+                    ("the volume has %d slots that share its devices. Keep one: run 'cairn quorum remove NR DIR' for each other "
+                    + "slot, unmount the volume on those machines, and repeat this command").formatted(slots));
+        }
+    }
+
+    private static void requireOneSlot(DeviceLabel label) throws IOException {
+        requireOneSlot(label.slots().all().size());
+    }
+
+    public void finishConversion(NodeConfig.Devices pair) throws IOException {
+        var label = label();
+        var member = Member.newBuilder();
+        try (var metadata = Disk.open(pair.meta(), label.fsid()); var data = Disk.open(pair.data(), label.fsid())) {
+            var file = new MemberFile(state);
+            member.addDisks(file.entry(metadata.takeOver(label, Role.METADATA).uuid(), pair.meta()));
+            member.addDisks(file.entry(data.takeOver(label, Role.DATA).uuid(), pair.data()));
+        }
+        finish(member, label);
+    }
+
+    /// Gives a stopped member more disks.
+    public void addDisks(List<Path> disks) throws IOException {
+        var file = new MemberFile(state);
+        var member = file.read().toBuilder();
+        try (var given = GivenDisks.open(disks, member.getFsid())) {
+            include(member, given.label(label(), file));
+            file.write(member);
+        }
+    }
+
+    /// A disk that the member has under another path keeps one entry.
+    static void include(Member.Builder member, List<Member.Disk> disks) {
+        var kept = member.getDisksList().stream().filter(old -> disks.stream().noneMatch(disk -> disk.getUuid().equals(old.getUuid())))
+                .toList();
+        member.clearDisks().addAllDisks(kept).addAllDisks(disks);
+    }
+
+    /// Gives the only slot another address.
+    public void move(QuorumSlot address) throws IOException {
+        var label = label();
+        if (label.slots().all().size() > 1 || MemberFile.slot(new MemberFile(state).read(), label.slots()).isEmpty()) {
+            throw new IOException("a machine of a cluster gets another address by joining again: add --join with a token from another one");
+        }
+        refound(label, heard(label), address);
+    }
+
+    /// Goes on without the other slots, with what this one has heard. The new secret keeps them out if they come back.
+    public void recover() throws IOException {
+        var label = label();
+        StoppedVolume.requireStopped(label, List.of());
+        refound(label.withSecret(DeviceLabel.newSecret(), List.of()), FirstState.afterLoss(heard(label)),
+                MemberFile.address(new MemberFile(state).read()));
+    }
+
+    private ServerState heard(DeviceLabel label) throws IOException {
+        try {
+            var heard = RecordedState.read(state.journal(), label.fsid());
+            if (heard == null) {
+                throw new IOException(state.dir() + " has no journal of the volume; use the state directory of a machine that had a slot");
+            }
+            return heard;
+        } catch (JournalException e) {
+            throw new IOException(e.getMessage(), e);
+        }
+    }
+
+    private void refound(DeviceLabel before, ServerState first, QuorumSlot address) throws IOException {
+        var member = new MemberFile(state).read().toBuilder();
+        var label = before.foundedBy(new QuorumSlot(member.getSlot(), address.address(), address.port()));
+        RecordedState.found(state.journal(), first);
+        LabelFile.create(state.label(), label);
+        // The journal that is left may be older than some of the disks.
+        member.getDisksBuilderList().forEach(disk -> disk.setAdded(false));
+        finish(member, label);
+    }
+
+    private void finish(Member.Builder member, DeviceLabel label) throws IOException {
+        new MemberFile(state).write(MemberFile.taking(member.setFsid(label.fsid()), label.slots().all().getFirst()));
+    }
+
+    /// Fails while the node runs.
+    private DeviceLabel label() throws IOException {
+        try (var file = LabelFile.open(state.label())) {
+            return file.label();
+        }
+    }
+
+    private static VolumeDevice device(DeviceLabel.Part disk, Path path, NodeIdentity identity) throws IOException {
+        return VolumeDevice.newBuilder().setUuid(MemberFile.bytes(disk.uuid())).setFirstByte(Disk.FIRST_BYTE).setEndByte(disk.bytes())
+                .setNodeId(identity.nodeId()).setHost(OwnDisks.hostName()).setPath(path.toString())
+                .setOutSinceUnixSeconds(System.currentTimeMillis() / 1000).build();
+    }
+}

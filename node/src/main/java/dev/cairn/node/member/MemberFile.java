@@ -1,0 +1,79 @@
+package dev.cairn.node.member;
+
+import com.google.protobuf.ByteString;
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.SlotTable;
+import dev.cairn.node.StateDirectory;
+import dev.cairn.proto.Member;
+import dev.cairn.text.Json;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.nio.ByteBuffer;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Optional;
+import java.util.UUID;
+
+/// The [Member] of a state directory. Founding and joining write it last, so the directory is a member's when the file is there.
+public record MemberFile(StateDirectory state) {
+    private static final String NAME = "member.json";
+
+    public boolean exists() {
+        return Files.exists(state.dir().resolve(NAME));
+    }
+
+    public Member read() throws IOException {
+        var file = state.dir().resolve(NAME);
+        try {
+            var member = Json.read(Files.readString(file), Member.newBuilder()).build();
+            member.getDisksList().forEach(MemberFile::uuid);
+            address(member);
+            return member;
+        } catch (IOException | IllegalArgumentException e) {
+            throw new IOException("%s cannot be read (%s); restore it, or join again with an empty state directory and the same disks"
+                    .formatted(file, e.getMessage()), e);
+        }
+    }
+
+    void write(Member.Builder member) throws IOException {
+        state.store(NAME, Json.pretty(member) + "\n");
+    }
+
+    /// A disk in the state directory moves with it.
+    Member.Disk.Builder entry(UUID uuid, Path path) {
+        return Member.Disk.newBuilder().setUuid(uuid.toString())
+                .setPath((path.startsWith(state.dir()) ? state.dir().relativize(path) : path).toString());
+    }
+
+    public Path path(Member.Disk disk) {
+        return state.dir().resolve(disk.getPath());
+    }
+
+    static UUID uuid(Member.Disk disk) {
+        return UUID.fromString(disk.getUuid());
+    }
+
+    /// As the chunk map has it.
+    static ByteString bytes(UUID uuid) {
+        return ByteString.copyFrom(ByteBuffer.allocate(16).putLong(uuid.getMostSignificantBits()).putLong(uuid.getLeastSignificantBits())
+                .flip());
+    }
+
+    /// Where the member listens, in the form of a slot.
+    public static QuorumSlot address(Member member) {
+        return new QuorumSlot(member.getSlot(), member.getAddress(), member.getPort(), member.getSlotSince());
+    }
+
+    public static InetSocketAddress link(Member member) {
+        return new InetSocketAddress(member.getAddress(), QuorumSlot.linkPort(member.getPort()));
+    }
+
+    /// The member's slot, unless another machine has taken it meanwhile.
+    public static Optional<QuorumSlot> slot(Member member, SlotTable slots) {
+        return Optional.of(address(member)).filter(own -> member.hasSlot() && slots.all().contains(own));
+    }
+
+    static Member.Builder taking(Member.Builder member, QuorumSlot slot) {
+        return member.setAddress(slot.address()).setPort(slot.port()).setSlot(slot.nr()).setSlotSince(slot.since());
+    }
+}

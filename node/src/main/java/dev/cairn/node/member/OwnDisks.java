@@ -1,0 +1,315 @@
+package dev.cairn.node.member;
+
+import com.google.protobuf.ByteString;
+import dev.cairn.block.DeviceGate;
+import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.Disk;
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.SlotMark;
+import dev.cairn.proto.CopiesReport;
+import dev.cairn.proto.DevicesHeard;
+import dev.cairn.proto.GatesWanted;
+import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.Member;
+import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.QuorumException;
+import dev.cairn.quorum.access.NodeIdentity;
+import dev.cairn.quorum.access.ServerQuestion;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.Executors;
+import java.util.concurrent.RejectedExecutionException;
+import java.util.concurrent.ScheduledExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.Consumer;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+import org.apache.pekko.actor.typed.ActorSystem;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// The disks that this node owns. It reports them to the server and raises their gates, has new ones added to the chunk map, and
+/// forgets those that have left it.
+public final class OwnDisks implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(OwnDisks.class);
+    private static final Duration REPORT_EVERY = Duration.ofMillis(250);
+    private static final Duration COMPARE_EVERY = Duration.ofSeconds(1);
+    private static final Duration ANSWER_WITHIN = Duration.ofSeconds(3);
+    /// A disk that takes longer does not hold up the node's start or end.
+    private static final Duration DISK_WITHIN = Duration.ofSeconds(3);
+    private static final Duration SERVING_WITHIN = Duration.ofSeconds(45);
+
+    private final MemberFile file;
+    private final DeviceLabel label;
+    private final ActorSystem<?> system;
+    private final ServerQuestion server;
+    private final VolumeDevice self;
+    private final DiskKeeper.Surroundings surroundings;
+    private final Consumer<DeviceGate> onGate;
+    private final Map<ByteString, DiskKeeper> keepers = new ConcurrentHashMap<>();
+    /// The second one waits for the server, which the first one must never do.
+    private final ScheduledExecutorService reporter = thread("cairn-disk-reports");
+    private final ScheduledExecutorService comparer = thread("cairn-disk-list");
+    /// Written under this lock.
+    private volatile Member member;
+    private volatile Optional<SlotMark> mark = Optional.empty();
+    /// The disks that the server has named in its last answer.
+    private volatile Set<ByteString> listed = Set.of();
+    private volatile String trouble;
+    private volatile boolean reporting;
+
+    private OwnDisks(MemberFile file, DeviceLabel label, NodeIdentity identity, ActorSystem<?> system, Consumer<DeviceGate> onGate)
+            throws IOException {
+        this.file = file;
+        this.label = label;
+        this.system = system;
+        this.onGate = onGate;
+        member = file.read();
+        server = new ServerQuestion(system, label.fsid());
+        self = VolumeDevice.newBuilder().setNodeId(identity.nodeId()).setNodeIncarnation(identity.incarnation()).setHost(hostName())
+                .setLinkAddress(member.getAddress()).setLinkPort(QuorumSlot.linkPort(member.getPort())).build();
+        surroundings = new DiskKeeper.Surroundings(label.fsid(), MemberFile.slot(member, label.slots()),
+                () -> member.getDisksList().stream().map(file::path).toList(), () -> mark, this::reportSoon);
+    }
+
+    /// Nobody can call a disk before the server has heard of it: see [#startReporting].
+    ///
+    /// @param onGate hears of the actor of each disk
+    public static OwnDisks open(MemberFile file, DeviceLabel label, NodeIdentity identity, ActorSystem<?> system,
+            Consumer<DeviceGate> onGate)
+            throws IOException {
+        var disks = new OwnDisks(file, label, identity, system, onGate);
+        var tried = disks.member.getDisksList().stream().map(disk -> disks.keep(disk).tried).toArray(CompletableFuture<?>[]::new);
+        CompletableFuture.allOf(tried).completeOnTimeout(null, DISK_WITHIN.toMillis(), TimeUnit.MILLISECONDS).join();
+        return disks;
+    }
+
+    static String hostName() throws IOException {
+        return Files.readString(Path.of("/proc/sys/kernel/hostname")).strip();
+    }
+
+    private static ScheduledExecutorService thread(String name) {
+        return Executors.newSingleThreadScheduledExecutor(Thread.ofPlatform().daemon().name(name).factory());
+    }
+
+    private DiskKeeper keep(Member.Disk disk) {
+        var keeper = new DiskKeeper(MemberFile.uuid(disk), file.path(disk), surroundings, system);
+        keepers.put(key(disk), keeper);
+        onGate.accept(keeper.gate);
+        keeper.start();
+        return keeper;
+    }
+
+    private static ByteString key(Member.Disk disk) {
+        return MemberFile.bytes(MemberFile.uuid(disk));
+    }
+
+    /// To be called when other nodes can reach the disks.
+    public void startReporting() {
+        var _ = reporter.scheduleWithFixedDelay(this::report, 0, REPORT_EVERY.toMillis(), TimeUnit.MILLISECONDS);
+        var _ = comparer.scheduleWithFixedDelay(this::compareIfDue, 0, COMPARE_EVERY.toMillis(), TimeUnit.MILLISECONDS);
+        reporting = true;
+    }
+
+    private void reportSoon() {
+        try {
+            if (reporting) {
+                reporter.execute(this::report);
+            }
+        } catch (RejectedExecutionException e) {
+            LOG.debug("the node has stopped reporting its disks", e);
+        }
+    }
+
+    /// A report that gets no answer needs no handling: the next one follows.
+    private void report() {
+        var heard = DevicesHeard.newBuilder();
+        keepers.values().forEach(keeper -> keeper.report(self).ifPresent(heard::addDevices));
+        var sent = heard.build();
+        if (sent.getDevicesCount() == 0) {
+            listed = Set.of();
+        } else {
+            server.report(sent, ANSWER_WITHIN).thenAcceptAsync(wanted -> follow(sent, wanted), reporter);
+        }
+    }
+
+    private void follow(DevicesHeard sent, GatesWanted wanted) {
+        var gates = wanted.getGatesList().stream().collect(Collectors.toMap(GatesWanted.Gate::getUuid, Function.identity()));
+        for (var heard : sent.getDevicesList()) {
+            var uuid = heard.getDevice().getUuid();
+            var keeper = keepers.get(uuid);
+            if (keeper != null && gates.containsKey(uuid)) {
+                keeper.follow(heard.getDevice(), gates.get(uuid));
+            }
+        }
+        listed = gates.keySet();
+    }
+
+    private void compareIfDue() {
+        boolean due = member.getReplacedDevicesCount() > 0 || member.getDisksList().stream()
+                .anyMatch(disk -> !disk.getAdded() || !listed.contains(key(disk)));
+        try {
+            if (due) {
+                compare();
+            }
+            trouble = null;
+        } catch (IOException | RuntimeException e) {
+            if (!String.valueOf(e.getMessage()).equals(trouble)) {
+                LOG.info("this node's disks cannot be compared with the volume's yet: {}", e.getMessage());
+            }
+            trouble = String.valueOf(e.getMessage());
+        }
+    }
+
+    /// Brings the member's file and the chunk map into agreement. Each step can be repeated.
+    private synchronized void compare() throws IOException {
+        var order = ManageCopies.newBuilder();
+        for (var disk : member.getDisksList()) {
+            keepers.get(key(disk)).report(self).filter(_ -> !disk.getAdded())
+                    .ifPresent(heard -> order.addAdd(heard.getDevice().toBuilder().clearOpening().clearGeneration()));
+        }
+        var devices = devices(server.manage(order.build(), ANSWER_WITHIN));
+        var next = member.toBuilder().clearDisks().clearReplacedDevices();
+        for (var disk : member.getDisksList()) {
+            if (devices.containsKey(key(disk)) || !disk.getAdded()) {
+                next.addDisks(disk.toBuilder().setAdded(devices.containsKey(key(disk))));
+            }
+        }
+        devices.values().stream().filter(device -> member.getReplacedDevicesList().contains(device.getNr()) && device.getOut()
+                && !device.getRemoving()).forEach(device -> next.addReplacedDevices(device.getNr()));
+        var before = member;
+        if (!next.build().equals(before)) {
+            file.write(next);
+            member = next.build();
+        }
+        before.getDisksList().stream().filter(disk -> disk.getAdded() && !devices.containsKey(key(disk))).forEach(disk -> {
+            LOG.warn("{} has been removed from the volume, and this node forgets it", file.path(disk));
+            keepers.remove(key(disk)).close();
+        });
+        // The server counts on this node's disks only when they are in.
+        if (member.getReplacedDevicesCount() > 0 && keepers.keySet().stream().allMatch(own -> isIn(devices.get(own)))) {
+            server.manage(ManageCopies.newBuilder().addAllRemove(member.getReplacedDevicesList()).build(), ANSWER_WITHIN);
+            LOG.warn("devices {} of the machine that this one replaces count as lost", member.getReplacedDevicesList());
+        }
+    }
+
+    private static boolean isIn(VolumeDevice device) {
+        return device != null && !device.getOut();
+    }
+
+    private static Map<ByteString, VolumeDevice> devices(CopiesReport report) {
+        return report.getDevicesList().stream().map(CopiesReport.Device::getDevice)
+                .collect(Collectors.toMap(VolumeDevice::getUuid, Function.identity()));
+    }
+
+    private Map<ByteString, VolumeDevice> devices() {
+        return devices(server.manage(ManageCopies.getDefaultInstance(), ANSWER_WITHIN));
+    }
+
+    /// Checks, labels and opens one more disk, and returns when the volume uses it. Nothing is written to a disk that is refused.
+    public VolumeDevice add(Path path) throws IOException {
+        ByteString uuid;
+        synchronized (this) {
+            var devices = devices();
+            for (var keeper : keepers.values()) {
+                if (keeper.opening() != null && Disk.areSame(keeper.opening().path, path)) {
+                    throw new IOException(path + ": is a disk of this node already");
+                }
+            }
+            Member.Disk disk;
+            try (var given = GivenDisks.open(List.of(path), label.fsid())) {
+                if (given.known().stream().anyMatch(known -> keepers.containsKey(known) || isIn(devices.get(known)))) {
+                    throw new IOException(path
+                            + ": has the label of a disk that the volume has already, so it is a copy; give another device");
+                }
+                disk = given.label(label, file).getFirst();
+            }
+            var next = member.toBuilder().addDisks(disk);
+            file.write(next);
+            keep(disk).tried.join();
+            member = next.build();
+            uuid = key(disk);
+            compare();
+        }
+        awaitIn(Set.of(uuid));
+        return devices().get(uuid);
+    }
+
+    /// Returns when the volume uses all disks of this node.
+    public void awaitIn() throws IOException {
+        awaitIn(keepers.keySet());
+    }
+
+    private void awaitIn(Set<ByteString> uuids) throws IOException {
+        long deadline = System.nanoTime() + SERVING_WITHIN.toNanos();
+        while (true) {
+            String why;
+            try {
+                var devices = devices();
+                var out = uuids.stream().filter(uuid -> !isIn(devices.get(uuid))).findFirst().map(keepers::get);
+                if (out.isEmpty()) {
+                    return;
+                }
+                if (out.get().trouble().isPresent()) {
+                    throw new IOException(out.get().trouble().get());
+                }
+                why = "%s: the volume does not use it yet%s".formatted(out.get().gate.name(), trouble == null ? "" : " (" + trouble + ")");
+            } catch (QuorumException e) {
+                why = e.getMessage();
+            }
+            if (System.nanoTime() - deadline > 0) {
+                throw new IOException(why + "; the node keeps trying, and 'cairn status --state STATE' shows how far it is");
+            }
+            LockSupport.parkNanos(REPORT_EVERY.toNanos() / 2);
+        }
+    }
+
+    /// Null for a disk of another node.
+    public DeviceGate gate(ByteString uuid) {
+        var keeper = keepers.get(uuid);
+        return keeper == null ? null : keeper.gate;
+    }
+
+    /// Null also when the map means another opening of the disk than the present one.
+    public DeviceGate gate(VolumeDevice device) {
+        var keeper = keepers.get(device.getUuid());
+        var opening = keeper == null ? null : keeper.opening();
+        return opening != null && opening.id == device.getOpening() ? keeper.gate : null;
+    }
+
+    public List<DeviceGate> gates() {
+        return keepers.values().stream().map(keeper -> keeper.gate).toList();
+    }
+
+    /// For each disk that cannot be used, why.
+    public List<String> troubles() {
+        return keepers.values().stream().flatMap(keeper -> keeper.trouble().stream()).sorted().toList();
+    }
+
+    /// The marks of this node's slot on the disks that are open.
+    public List<SlotMark> marks() {
+        return keepers.values().stream().flatMap(keeper -> keeper.mark().stream()).toList();
+    }
+
+    /// The disks follow within a second.
+    public void mark(SlotMark next) {
+        mark = Optional.of(next);
+    }
+
+    @Override
+    public void close() {
+        reporter.shutdownNow();
+        comparer.shutdown();
+        keepers.values().forEach(DiskKeeper::close);
+        keepers.values().forEach(keeper -> keeper.awaitClosed(DISK_WITHIN));
+    }
+}

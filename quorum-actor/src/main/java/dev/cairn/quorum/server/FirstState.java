@@ -1,0 +1,67 @@
+package dev.cairn.quorum.server;
+
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.chunks.Chunk;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Copy;
+import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.ServerEvent;
+import dev.cairn.proto.VolumeDevice;
+import dev.cairn.proto.VolumeGeometry;
+import dev.cairn.quorum.state.ServerState;
+import java.util.List;
+
+/// The state with which a volume with owned devices begins its journal. Its devices are out until their node has reported them.
+public final class FirstState {
+    private FirstState() {}
+
+    /// A new volume, whose two spaces lie one behind the other on its first disk.
+    public static ServerState onOneDisk(VolumeGeometry geometry, VolumeDevice disk) {
+        var state = new ServerState();
+        RecordedState.apply(state, ServerEvent.newBuilder().setVolumeInitialized(
+                ServerEvent.VolumeInitialized.newBuilder().setGeometry(geometry)));
+        var behindMetadata = new Copy(Role.DATA, ChunkMap.METADATA_DEVICE, geometry.getMetadataBlocks() * Role.METADATA.blockBytes());
+        var data = new Chunk(Role.DATA, new Extent(0, geometry.getDataBlocks()), List.of(behindMetadata), List.of());
+        return own(state, ChunkMapDelta.newBuilder().addDevices(out(state, disk, ChunkMap.METADATA_DEVICE)).addChunks(data.toMessage())
+                .addRemovedDevices(ChunkMap.DATA_DEVICE));
+    }
+
+    /// A stopped volume whose pair becomes two owned devices. No block moves, and those of the journal become free.
+    public static ServerState ofPair(ServerState pair, VolumeDevice metadata, VolumeDevice data) {
+        var state = ServerState.restore(pair.snapshot().toBuilder().setGeometry(pair.geometry().toBuilder().setExclusive(false)).build());
+        if (!state.journalBlocks().isEmpty()) {
+            var released = ServerEvent.newBuilder();
+            released.getJournalResizedBuilder().addAllReleased(Extent.messages(state.journalBlocks().toList()));
+            RecordedState.apply(state, released);
+        }
+        RecordedState.endMounts(state);
+        return own(state, ChunkMapDelta.newBuilder().addDevices(out(state, metadata, ChunkMap.METADATA_DEVICE))
+                .addDevices(out(state, data, ChunkMap.DATA_DEVICE)));
+    }
+
+    /// What one slot has heard, when the majority is gone. The names that later events may have given out are skipped.
+    public static ServerState afterLoss(ServerState heard) {
+        var state = RecordedState.skipLostNames(heard);
+        RecordedState.endMounts(state);
+        return state;
+    }
+
+    private static VolumeDevice.Builder out(ServerState state, VolumeDevice disk, int nr) {
+        return disk.toBuilder().setNr(nr).setOut(true).setWhyOut("its node has not opened it yet")
+                .setSinceVersion(state.chunks().version() + 1);
+    }
+
+    /// The chunks of a pair begin in the label and have no end, so both ends are cut off.
+    private static ServerState own(ServerState state, ChunkMapDelta.Builder change) {
+        for (var space : Role.values()) {
+            long first = space == Role.METADATA ? state.geometry().getMetadataFirst() : state.geometry().getDataFirst();
+            long end = state.pools().end(space);
+            for (var outside : List.of(new Extent(0, first), new Extent(end, ChunkMap.endMax(space) - end))) {
+                change.addChunks(new Chunk(space, outside, List.of(), List.of()).toMessage());
+            }
+        }
+        RecordedState.apply(state, ServerEvent.newBuilder().setChunkMapChanged(change.setVersion(state.chunks().version() + 1)));
+        return state;
+    }
+}
