@@ -1,0 +1,119 @@
+package dev.cairn.it;
+
+import static dev.cairn.it.Scratch.refused;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.it.OwnedCluster.Machine;
+import java.io.IOException;
+import java.nio.channels.FileChannel;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.nio.file.StandardOpenOption;
+import java.util.Arrays;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Random;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+/// `cairn up --listen` and `--join` on real nodes, from nothing to machines that die with their disks.
+@Tag("slow")
+class JoinTest {
+    private static final long DISK_BYTES = 512 << 20;
+
+    private final OwnedCluster cluster = new OwnedCluster();
+    private final Map<String, byte[]> written = new HashMap<>();
+
+    JoinTest() throws IOException {}
+
+    @AfterEach
+    void end() throws IOException {
+        cluster.close();
+    }
+
+    private void write(Machine machine, String name) throws IOException {
+        var bytes = new byte[3_000_001];
+        new Random(name.hashCode()).nextBytes(bytes);
+        var file = Files.write(machine.mount.resolve(name), bytes);
+        try (var channel = FileChannel.open(file, StandardOpenOption.WRITE)) {
+            channel.force(true);
+        }
+        written.put(name, bytes);
+    }
+
+    private void hasEverything(Machine machine) throws IOException {
+        for (var file : written.entrySet()) {
+            assertThat(Arrays.mismatch(Files.readAllBytes(machine.mount.resolve(file.getKey())), file.getValue()))
+                    .as("first wrong byte of %s on %s", file.getKey(), machine.name).isEqualTo(-1);
+        }
+    }
+
+    @Test
+    void anyOneMachineMayDieWithItsDisks() throws IOException {
+        var a = cluster.machine("a");
+        var b = cluster.machine("b");
+        var c = cluster.machine("c");
+        var d = cluster.machine("d");
+        var token = a.found("--data-size", "512M");
+        write(a, "alone");
+        b.join(token, "--device", b.disk("one", DISK_BYTES), "--device", b.disk("two", DISK_BYTES / 2)).orFail();
+        b.join(token, "--device", b.home.resolve("one")).orFail();
+
+        var blank = c.disk("blank", DISK_BYTES);
+        long untouched = Scratch.checksum(blank);
+        refused(c.join(token, "--device", blank), "the token has been used or has expired");
+        refused(c.join(a.invite(), "--device", blank, "--device", Files.createLink(c.home.resolve("again"), blank)), "is listed twice");
+        assertThat(Scratch.checksum(blank)).isEqualTo(untouched);
+        c.join(b.invite(), "--device", blank).orFail();
+        write(c, "three");
+        b.awaitSurvivesOneMachine();
+
+        a.destroy();
+        hasEverything(b);
+        write(b, "without the first");
+        assertThat(d.join(c.invite(), "--data-size", "512M").orFail().err()).contains("with slot 0, in the place of " + a.listen);
+        write(d, "new");
+        d.awaitSurvivesOneMachine();
+
+        b.destroy();
+        hasEverything(d);
+        write(c, "without the second");
+        hasEverything(d);
+        d.cairn("check", d.mount).orFail();
+        refused(d.cairn("resize", d.mount), "cairn device --help");
+    }
+
+    @Test
+    void anEarlierVolumeBecomesAClusterAndOutlivesItsStateDirectories() throws IOException {
+        var a = cluster.machine("a");
+        var b = cluster.machine("b");
+        var witness = cluster.machine("witness");
+        a.up("--meta-size", "128M", "--data-size", "256M").orFail();
+        write(a, "before");
+        Path disk = b.disk("disk", 2 * DISK_BYTES);
+        b.join(a.found(), "--device", disk).orFail();
+        witness.join(a.invite(), "--witness").orFail();
+        hasEverything(b);
+        a.awaitSurvivesOneMachine();
+
+        b.loseState();
+        write(a, "while b is away");
+        b.join(witness.invite(), "--device", disk).orFail();
+        a.awaitSurvivesOneMachine();
+        a.cairn("secret", "--new", a.mount).orFail();
+        write(b, "with a new secret");
+        b.awaitSurvivesOneMachine();
+
+        b.cairn("down", "--state", b.state.dir()).orFail();
+        a.destroy();
+        witness.destroy();
+        refused(b.cairn("check", "--state", b.state.dir()), "needs running nodes");
+        refused(b.cairn("recover", "--state", b.state.dir()), "--accept-loss");
+        b.cairn("recover", "--accept-loss", "--state", b.state.dir()).orFail();
+        b.up().orFail();
+        hasEverything(b);
+        write(b, "alone again");
+        b.cairn("check", b.mount).orFail();
+    }
+}
