@@ -29,7 +29,7 @@ groups:
 
       # Every warning that has no alert of its own below, so also those of later versions.
       - alert: CairnWarning
-        expr: cairn_condition{severity="warning",name!~"slot-(down|out|recovering|behind)|slots-cut|(meta)?data-low|merge-behind|changes-lost|write-back-failed|tier-trouble|no-agent"} == 1
+        expr: cairn_condition{severity="warning",name!~"slot-(down|out|recovering|behind)|slots-cut|(meta)?data-low|merge-behind|changes-lost|write-back-failed|tier-trouble|no-agent|device-out|too-few-copies|copies-unreachable|repair-stalled|bad-blocks"} == 1
         for: 5m
         labels: {severity: ticket}
         annotations:
@@ -43,6 +43,45 @@ groups:
         annotations:
           summary: "{{ $labels.name }}, as {{ $labels.instance }} sees it: losing another quorum slot may stop the volume"
           action: "`cairn status` on any node names the slot and says what to do."
+
+      - alert: CairnDeviceOut
+        expr: cairn_condition{name="device-out"} == 1
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: "A device of the volume is out, as {{ $labels.instance }} sees it"
+          action: "`cairn device list DIR` names it. Start its node, or replace the disk. Its copies are rebuilt elsewhere after 15 minutes."
+
+      - alert: CairnTooFewCopies
+        expr: cairn_condition{name="too-few-copies"} == 1
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: "Some data has too few copies, as {{ $labels.instance }} sees it: another failure may lose it"
+          action: "`cairn status` shows the repair with its time left, or what it lacks."
+
+      - alert: CairnCopiesUnreachable
+        expr: cairn_condition{name="copies-unreachable"} == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: "All copies of some data are on devices that are out, as {{ $labels.instance }} sees it"
+          action: "Programs that read it wait. `cairn device list DIR` names the devices; bring one of them back."
+
+      - alert: CairnRepairStalled
+        expr: cairn_condition{name="repair-stalled"} == 1
+        for: 10m
+        labels: {severity: page}
+        annotations:
+          summary: "The repair of copies makes no progress, as {{ $labels.instance }} sees it"
+          action: "`cairn status` says why. Repair needs a mount, and a readable copy on a device that is in."
+
+      - alert: CairnBadBlocksHealed
+        expr: cairn_condition{name="bad-blocks"} == 1
+        labels: {severity: ticket}
+        annotations:
+          summary: "A device had bad blocks, which were healed from other copies, as {{ $labels.instance }} sees it"
+          action: "`cairn device list DIR` counts them for each device. Run a scrub, and replace a disk whose number grows."
 
       # Prometheus need not scrape every node: the nodes report each other's conditions.
       - alert: CairnCriticalInCluster

@@ -37,6 +37,9 @@ public final class Protection {
     private CopiesReport.Builder report() {
         map.devices().forEach(device -> devices.put(device.getNr(), CopiesReport.Device.newBuilder().setDevice(device)
                 .setSecondsToRebuild(device.getOut() ? spread.secondsToRebuild(device) : 0)));
+        if (withUsage) {
+            devices.values().forEach(device -> device.setUsedBytes(0));
+        }
         for (var space : Role.values()) {
             map.chunks(space, new Extent(0, pools.end(space))).forEach(this::count);
         }
@@ -63,8 +66,11 @@ public final class Protection {
             var device = devices.get(copy.device());
             long missingBytes = map.missesAny(copy, blocks)
                     ? usedBytes(space, map.missing(copy).within(blocks.start(), blocks.end(), Integer.MAX_VALUE)) : 0;
-            device.setPlacedBytes(device.getPlacedBytes() + chunk.bytes()).setUsedBytes(device.getUsedBytes() + usedBytes)
+            device.setPlacedBytes(device.getPlacedBytes() + chunk.bytes())
                     .setMissingBytes(device.getMissingBytes() + (chunk.leaving().contains(copy) ? 0 : missingBytes));
+            if (withUsage) {
+                device.setUsedBytes(device.getUsedBytes() + usedBytes);
+            }
             if (map.isIn(copy)) {
                 in.add(copy);
                 behindBytes = Math.max(behindBytes, missingBytes);

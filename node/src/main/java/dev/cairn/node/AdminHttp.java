@@ -6,6 +6,7 @@ import com.sun.net.httpserver.HttpExchange;
 import com.sun.net.httpserver.HttpServer;
 import dev.cairn.node.scrub.Scrubber;
 import dev.cairn.proto.ChangeSecret;
+import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.OrderReply;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotChange;
@@ -40,6 +41,8 @@ import org.slf4j.LoggerFactory;
 ///     POST /mount?dir=DIR, /unmount?dir=DIR[&lazy=true], /sync, /check[?recount=true], /stop[?lazy=true], /resize[?meta=BYTES][&data=BYTES],
 ///     /scrub?do=start|status|stop[&rate=BYTES][&restart=true],
 ///     /fence?rid=RID, /fence?slot=NR, /slots?do=add|replace|remove&slot=SLOT, /upgrade, /invite?seconds=N, /disks[?add=PATH],
+///     /copies?do=list[&usage=true], /copies?do=set[&data=N][&metadata=N][&rate=BYTES][&rebuild_after=SECONDS][&force=true],
+///     /copies?do=remove&device=NR,...[&force=true][&dry_run=true],
 ///     /secret[?without=NODE,...][&dry_run=true]
 ///                     only with `Authorization: Bearer` and the token of the state directory, which only its owner can
 ///                     read; the answer comes when it is done
@@ -186,6 +189,7 @@ final class AdminHttp implements AutoCloseable {
                 orders().awaitDisks();
                 return done(Optional.empty());
             };
+            case "/copies" -> this::copies;
             case "/upgrade" -> _ -> orders().upgrade();
             case "/slots" -> query -> orders().change(SlotChange.parse(query.getOrDefault("do", ""), query.getOrDefault("slot", "")));
             case "/scrub" -> query -> switch (query.getOrDefault("do", "")) {
@@ -195,6 +199,23 @@ final class AdminHttp implements AutoCloseable {
                 default -> throw new IllegalArgumentException("want do=start, status or stop");
             };
             default -> null;
+        };
+    }
+
+    private ClusterCopies copies(Map<String, String> query) throws IOException {
+        var orders = node.copyOrders();
+        return switch (query.getOrDefault("do", "")) {
+            case "list" -> orders.list(flag(query, "usage"));
+            case "remove" -> orders.remove(Stream.of(query.getOrDefault("device", "").split(",")).map(Integer::valueOf).toList(),
+                    flag(query, "force"), flag(query, "dry_run"));
+            case "set" -> orders.setPolicy(policy -> {
+                Optional.ofNullable(query.get("data")).map(Integer::valueOf).ifPresent(policy::setDataCopies);
+                Optional.ofNullable(query.get("metadata")).map(Integer::valueOf).ifPresent(policy::setMetadataCopies);
+                Optional.ofNullable(query.get("rebuild_after")).map(Integer::valueOf).ifPresent(policy::setRebuildAfterSeconds);
+                bytes(query, "rate").ifPresent(policy::setRepairBytesPerSecond);
+                return policy;
+            }, flag(query, "force"));
+            default -> throw new IllegalArgumentException("want do=list, set or remove");
         };
     }
 

@@ -1,9 +1,12 @@
 package dev.cairn.node;
 
+import dev.cairn.block.Formats;
 import dev.cairn.node.cluster.ClusterView;
 import dev.cairn.node.cluster.ClusterView.ServerAnswer;
 import dev.cairn.node.cluster.CommittedTiers;
+import dev.cairn.node.cluster.CopiesView;
 import dev.cairn.node.cluster.LastScrub;
+import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.MountWait;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NodeReport;
@@ -39,8 +42,12 @@ final class ClusterWatch implements AutoCloseable {
     private static final Duration REFRESH_INTERVAL = Duration.ofMinutes(1);
     private static final Duration ANSWER_WITHIN = Duration.ofSeconds(1);
     private static final Duration FAREWELL_WITHIN = Duration.ofMillis(300);
+    /// A cluster asks for its copies every second, and any other volume at each refresh.
+    private static final Duration CLUSTER_COPIES_CURRENT = Duration.ofSeconds(5);
     /// A busy mount always has shorter waits.
     private static final Duration WAIT_MIN = Duration.ofSeconds(1);
+
+    private record Copies(CopiesReport report, long atNanos) {}
 
     private record Heard(MountsSeen seen, long atNanos) {}
 
@@ -56,6 +63,7 @@ final class ClusterWatch implements AutoCloseable {
     /// A disk that hangs must not stop the summaries that say so.
     private final ExecutorService disk = Executors.newSingleThreadExecutor(Thread.ofPlatform().name("cairn-summary-io").daemon().factory());
     private volatile Optional<Heard> server = Optional.empty();
+    private volatile Optional<Copies> copies = Optional.empty();
     private volatile Optional<NodeSummary.Tiers> tiers = Optional.empty();
     // Guarded by this.
     private CompletableFuture<Void> readingTiers = CompletableFuture.completedFuture(null);
@@ -90,6 +98,9 @@ final class ClusterWatch implements AutoCloseable {
     /// Sends this node's summary now, and does not wait.
     void announce() {
         guarded(() -> {
+            if (mayBeCluster()) {
+                askCopies();
+            }
             publish(status.get().report());
             volume.exchange().exchange(volume.server(), false);
         });
@@ -97,10 +108,32 @@ final class ClusterWatch implements AutoCloseable {
 
     /// Asks the server, the volume and, from a node without a slot, a slot. A slot has heard from the others within the last second.
     CompletableFuture<Void> refresh() {
-        var asked = volume.question().mounts(ANSWER_WITHIN).toCompletableFuture()
-                .thenAccept(seen -> server = Optional.of(new Heard(seen, System.nanoTime())));
+        var asked = CompletableFuture.allOf(askCopies(), volume.question().mounts(ANSWER_WITHIN).toCompletableFuture()
+                .thenAccept(seen -> server = Optional.of(new Heard(seen, System.nanoTime()))));
         return volume.server().slots().isPresent() ? CompletableFuture.allOf(asked, readTiers())
                 : CompletableFuture.allOf(asked, readTiers(), volume.exchange().exchange(volume.server(), true));
+    }
+
+    private boolean mayBeCluster() {
+        return copies.map(last -> CopiesView.isCluster(last.report)).orElse(volume.devices().label().format() >= Formats.V4);
+    }
+
+    /// A server of Cairn 0.2 refuses the question.
+    private CompletableFuture<Void> askCopies() {
+        return volume.question().copies(ANSWER_WITHIN).toCompletableFuture()
+                .thenAccept(report -> copies = Optional.of(new Copies(report, System.nanoTime())));
+    }
+
+    /// Empty when the server has not answered lately.
+    Optional<CopiesView> copies() {
+        var current = mayBeCluster() ? CLUSTER_COPIES_CURRENT : REFRESH_INTERVAL.multipliedBy(2);
+        return copies.filter(last -> System.nanoTime() - last.atNanos < current.toNanos()).map(last -> view(last.report));
+    }
+
+    CopiesView view(CopiesReport report) {
+        var paths = volume.config.volume() instanceof NodeConfig.Devices(var meta, var data) ? List.of(meta.toString(), data.toString())
+                : List.<String>of();
+        return new CopiesView(report, health.slots(), paths, Instant.now().getEpochSecond());
     }
 
     /// This node's report with all that the slots, the server and the other nodes say.
@@ -115,7 +148,10 @@ final class ClusterWatch implements AutoCloseable {
         answer.filter(ServerAnswer::current).ifPresent(current -> health.describe(report, current.seen()));
         advice.get().complete(report);
         var view = new ClusterView(summaries.nodeId(), report.build(), volume.slotTable().all(), summaries.all(), answer);
-        return report.setCluster(view.report());
+        var cluster = view.report().toBuilder();
+        copies().filter(_ -> cluster.getServerAnswers()).map(CopiesView::copies)
+                .ifPresent(found -> cluster.setCopies(found.toBuilder().setImprovement(advice.get().complete(found.getImprovement()))));
+        return report.setCluster(cluster);
     }
 
     private synchronized void publish(NodeReport own) {

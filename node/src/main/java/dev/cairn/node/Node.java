@@ -196,6 +196,7 @@ final class Node implements AutoCloseable {
         var health = new VolumeHealth(open, meters);
         health.addFacts(report);
         var conditions = new ArrayList<>(health.conditions());
+        Optional.ofNullable(cluster).flatMap(ClusterWatch::copies).ifPresent(copies -> conditions.addAll(copies.conditions()));
         var dir = wanted;
         if (dir != null && report.getMountsCount() == 0)
             conditions.add(lost ? new Condition(Condition.Name.MOUNT_ENDED, dir + " is not mounted any more") : starting(dir + " is being mounted"));
@@ -222,6 +223,12 @@ final class Node implements AutoCloseable {
     NodeReport report() {
         var watching = cluster;
         return watching == null ? status().report() : watching.look().build();
+    }
+
+    CopyOrders copyOrders() {
+        var watching = cluster;
+        if (watching == null) throw new IllegalStateException("the node is still opening its devices and journal");
+        return new CopyOrders(volume(), watching::view);
     }
 
     /// Completes the commands in what this node says.

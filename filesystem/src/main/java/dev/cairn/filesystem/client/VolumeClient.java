@@ -1,6 +1,7 @@
 package dev.cairn.filesystem.client;
 
 import dev.cairn.block.DeviceException;
+import dev.cairn.chunks.MountChunks;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.data.DataIo;
 import dev.cairn.filesystem.data.DataPlan;
@@ -53,6 +54,11 @@ public final class VolumeClient implements Submitter {
     @Override
     public void submit(MountEvent event) {
         mount.submit(event);
+    }
+
+    @Override
+    public MountChunks chunks() {
+        return mount.chunks();
     }
 
     /// Runs a prepared operation and waits for its end. Returns its error, or null.

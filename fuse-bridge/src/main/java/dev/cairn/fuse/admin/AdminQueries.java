@@ -3,6 +3,9 @@ package dev.cairn.fuse.admin;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.CodedOutputStream;
 import com.google.protobuf.MessageLite;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.chunks.ChunkMap;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Digests;
 import dev.cairn.filesystem.Inode;
@@ -75,7 +78,7 @@ final class AdminQueries {
 
     static void mapExtents(AdminCall call, AdminReply.Builder reply) {
         long first = call.asked.getMapExtents().getFirstBlock();
-        if (call.asked.getMapExtents().getSnapshots()) call.request.mayWait();
+        if (call.asked.getMapExtents().getSnapshots() || call.asked.getMapExtents().getCopies()) call.request.mayWait();
         Page<MapExtentsReply.Row> page = list(call, (tx, rows) -> FileData.mapExtents(tx, call.ino(), first,
                 (logical, place, count, unwritten, offline) -> {
                     var row = MapExtentsReply.Row.newBuilder().setLogical(logical).setCount(count).setUnwritten(unwritten);
@@ -88,6 +91,25 @@ final class AdminQueries {
             if (snapshot == null || row.getOffline()) rows.addRows(row);
             else splitAtSnapshot(snapshot, call.ino(), row, rows);
         }
+        if (call.asked.getMapExtents().getCopies()) {
+            var whole = List.copyOf(rows.getRowsList());
+            rows.clearRows();
+            for (var row : whole) rows.addAllRows(call.request.calls.client.chunks().look(map -> withPlaces(map, row)));
+        }
+    }
+
+    private static List<MapExtentsReply.Row> withPlaces(ChunkMap map, MapExtentsReply.Row row) {
+        if (row.getOffline() || !map.hasOwnedDevices()) return List.of(row);
+        return map.chunks(Role.DATA, new Extent(row.getPhysical(), row.getCount())).stream().map(chunk -> {
+            var blocks = chunk.blocks();
+            var part = row.toBuilder().setLogical(row.getLogical() + blocks.start() - row.getPhysical()).setPhysical(blocks.start())
+                    .setCount(blocks.count());
+            for (var copy : chunk.copies()) {
+                part.getPlacesBuilder().addCopiesBuilder().setDevice(copy.device()).setNode(map.device(copy.device()).getNodeId())
+                        .setByteOffset(copy.byteOffset(blocks.start())).setCurrent(map.isIn(copy) && !map.missesAny(copy, blocks));
+            }
+            return part.build();
+        }).toList();
     }
 
     private static void splitAtSnapshot(ReadTx snapshot, long ino, MapExtentsReply.Row row, MapExtentsReply.Builder into) {

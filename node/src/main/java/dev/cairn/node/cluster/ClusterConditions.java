@@ -19,6 +19,9 @@ public final class ClusterConditions {
     /// Every slot reports these about the same slots, each in the words of another moment.
     private static final Set<Name> ABOUT_SLOTS =
             EnumSet.of(Name.SLOT_DOWN, Name.SLOT_OUT, Name.SLOT_RECOVERING, Name.SLOT_BEHIND, Name.SLOTS_CUT);
+    /// Every node has these from the server, each with the figures of another moment.
+    private static final Set<Name> ABOUT_COPIES =
+            EnumSet.of(Name.DEVICE_OUT, Name.TOO_FEW_COPIES, Name.COPIES_UNREACHABLE, Name.REPAIR_STALLED, Name.BAD_BLOCKS);
     /// The server reports these to every node that asks, and each node puts its own paths into the commands.
     private static final Set<Name> FROM_SERVER = EnumSet.of(Name.SERVER_TROUBLE, Name.TIER_TROUBLE, Name.NO_AGENT);
 
@@ -36,8 +39,8 @@ public final class ClusterConditions {
         own.getConditionsList().forEach(found -> all.putIfAbsent(key(found), row(found).addNodes(self)));
         for (var node : current) {
             for (var found : node.getConditionsList()) {
-                boolean told = named(found, ABOUT_SLOTS).isPresent()
-                        && own.getConditionsList().stream().anyMatch(mine -> mine.getName().equals(found.getName()));
+                boolean told = named(found, ABOUT_COPIES).isPresent() || (named(found, ABOUT_SLOTS).isPresent()
+                        && own.getConditionsList().stream().anyMatch(mine -> mine.getName().equals(found.getName())));
                 if (!told && !node.getNode().equals(self)) {
                     all.computeIfAbsent(key(found), _ -> row(found)).addNodes(node.getNode());
                 }

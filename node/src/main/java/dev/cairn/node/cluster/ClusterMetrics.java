@@ -1,5 +1,6 @@
 package dev.cairn.node.cluster;
 
+import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterMount;
 import dev.cairn.proto.ClusterReport;
 import dev.cairn.proto.ClusterSlot;
@@ -41,7 +42,36 @@ public record ClusterMetrics(Supplier<ClusterReport> cluster) implements MultiCo
         if (report.getServerAnswers()) {
             addSnapshotsAndTiers(gauges, report);
         }
+        if (report.hasCopies()) {
+            add(gauges, report.getCopies());
+        }
         return gauges.snapshots();
+    }
+
+    private static void add(Gauges gauges, ClusterCopies copies) {
+        var survives = "How many may fail together while the volume goes on";
+        gauges.add("cairn_survives", survives, Labels.of("kind", "machines"), copies.getSurvivesMachines());
+        gauges.add("cairn_survives", survives, Labels.of("kind", "devices"), copies.getSurvivesDevices());
+        var kept = "Copies that the policy and the devices allow";
+        gauges.add("cairn_copies", kept, Labels.of("kind", "data"), copies.getDataCopies());
+        gauges.add("cairn_copies", kept, Labels.of("kind", "metadata"), copies.getMetadataCopies());
+        gauges.add("cairn_underprotected_bytes", "In use, with too few copies", Labels.EMPTY, (double) copies.getUnderprotectedBytes());
+        gauges.add("cairn_unreachable_bytes", "In use, and only on devices that are out", Labels.EMPTY,
+                (double) copies.getUnreachableBytes());
+        var repair = copies.getRepair();
+        gauges.add("cairn_repair_left_bytes", "What repair has yet to copy", Labels.EMPTY, (double) repair.getBytesLeft());
+        gauges.add("cairn_repair_bytes_per_second", "What repair has copied lately", Labels.EMPTY, (double) repair.getBytesPerSecond());
+        if (repair.hasSecondsLeft() || !copies.hasRepair()) {
+            gauges.add("cairn_repair_left_seconds", "Estimated time until repair ends", Labels.EMPTY, (double) repair.getSecondsLeft());
+        }
+        for (var device : copies.getDevicesList()) {
+            var labels = Labels.of("nr", Integer.toString(device.getNr()), "node", device.getNode());
+            gauges.add("cairn_volume_device_in", "1 while the device is in", labels, device.getWhyOut().isEmpty());
+            gauges.add("cairn_volume_device_size_bytes", "Room for copies", labels, (double) device.getSizeBytes());
+            gauges.add("cairn_volume_device_placed_bytes", "Room that chunks take", labels, (double) device.getPlacedBytes());
+            gauges.add("cairn_volume_device_missing_bytes", "What the device has yet to get", labels, (double) device.getMissingBytes());
+            gauges.add("cairn_volume_device_bad_blocks", "Blocks that were healed, ever", labels, (double) device.getBadBlocks());
+        }
     }
 
     private static void add(Gauges gauges, ClusterSlot slot) {

@@ -6,6 +6,7 @@ import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Placement;
 import dev.cairn.chunks.Spread;
 import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.ServerReply;
@@ -51,8 +52,8 @@ final class OperatorDesk {
     void manage(DecisionDraft draft, ServerRequest request, ManageCopies order) {
         try {
             boolean changes = order.getAddCount() > 0 || order.getRemoveCount() > 0 || order.hasPolicy();
-            long shortfallBytes = changes ? change(draft, order) : 0;
-            var report = protection.report(order.getWantsUsage()).setShortfallBytes(shortfallBytes);
+            var outcome = changes ? change(draft, order) : CopiesReport.getDefaultInstance();
+            var report = protection.report(order.getWantsUsage()).mergeFrom(outcome);
             if (order.getWantsMap()) {
                 report.setMap(maps.map().toMessage());
             }
@@ -62,12 +63,12 @@ final class OperatorDesk {
         }
     }
 
-    /// @return the bytes that the devices lack afterwards
-    private long change(DecisionDraft draft, ManageCopies order) throws Refusal {
+    /// @return the fields of the report that are about this order
+    private CopiesReport change(DecisionDraft draft, ManageCopies order) throws Refusal {
         var map = maps.map();
         if (!map.hasOwnedDevices()) {
             changePair(draft, order);
-            return 0;
+            return CopiesReport.getDefaultInstance();
         }
         var devices = new TreeMap<Integer, VolumeDevice>();
         map.devices().forEach(device -> devices.put(device.getNr(), device));
@@ -78,7 +79,8 @@ final class OperatorDesk {
             remove(devices, nr, order.getForce());
         }
         var policy = order.hasPolicy() ? checked(order.getPolicy()) : map.policy();
-        long shortfallBytes = order.getRemoveCount() > 0 || order.hasPolicy() ? shortfallBytes(order, devices, policy) : 0;
+        var spread = new Spread(devices.values(), policy, unixSeconds.getAsLong());
+        long shortfallBytes = order.getRemoveCount() > 0 || order.hasPolicy() ? shortfallBytes(order, devices, policy, spread) : 0;
         var change = ChunkMapDelta.newBuilder();
         devices.values().stream().filter(device -> !device.equals(map.device(device.getNr()))).forEach(change::addDevices);
         if (!policy.equals(map.policy())) {
@@ -87,7 +89,7 @@ final class OperatorDesk {
         if (!order.getDryRun() && (change.hasPolicy() || change.getDevicesCount() > 0)) {
             maps.change(draft, change);
         }
-        return shortfallBytes;
+        return CopiesReport.newBuilder().setShortfallBytes(shortfallBytes).setDataCopiesAfter(spread.domainsWanted(Role.DATA)).build();
     }
 
     /// A pair can get a second copy of its metadata, and nothing else.
@@ -95,7 +97,7 @@ final class OperatorDesk {
         var policy = checked(order.getPolicy());
         if (order.getAddCount() > 0 || order.getRemoveCount() > 0 || policy.getDataCopies() > 1
                 || policy.getMetadataCopies() != Spread.METADATA_COPIES_MIN) {
-            throw new Refusal("the volume has only the two devices that it was made with; 'cairn up --listen ADDRESS MOUNTPOINT' makes it "
+            throw new Refusal("the volume has only the two devices that it was made with; 'cairn up --listen ADDR DIR' makes it "
                     + "a cluster, which can have more devices and copies");
         }
         var refusal = mirror.addSecondCopy(draft, order.getDryRun());
@@ -128,7 +130,7 @@ final class OperatorDesk {
     private void remove(Map<Integer, VolumeDevice> devices, int nr, boolean force) throws Refusal {
         var device = devices.get(nr);
         if (device == null && (nr < 0 || nr >= maps.map().nextDeviceNr())) {
-            throw new Refusal("the volume has no device %d; 'cairn device list MOUNTPOINT' shows its devices".formatted(nr));
+            throw new Refusal("the volume has no device %d; 'cairn device list DIR' shows its devices".formatted(nr));
         }
         if (device != null) {
             var removed = (device.getOut() ? lost(device) : device).toBuilder().setRemoving(true);
@@ -149,17 +151,16 @@ final class OperatorDesk {
     }
 
     /// A dead device protects nothing, so it may go even if its copies find no room elsewhere.
-    private long shortfallBytes(ManageCopies order, Map<Integer, VolumeDevice> devices, CopyPolicy policy) throws Refusal {
+    private long shortfallBytes(ManageCopies order, Map<Integer, VolumeDevice> devices, CopyPolicy policy, Spread spread) throws Refusal {
         var map = maps.map();
-        var spread = new Spread(devices.values(), policy, unixSeconds.getAsLong());
         var removed = order.getRemoveList().stream().filter(devices::containsKey).map(devices::get).toList();
         if (!removed.isEmpty() && spread.copies(Role.DATA) == 0) {
-            throw new Refusal("no working device would be left; add one first, with 'cairn device add MOUNTPOINT PATH'");
+            throw new Refusal("no working device would be left; add one first, with 'cairn device add PATH DIR'");
         }
         long lastBytes = order.getForce() || removed.stream().noneMatch(VolumeDevice::getOut) ? 0 : bytesOnlyOnDead(devices);
         if (lastBytes > 0) {
             throw new Refusal(("the last copy of %d MiB is on a device that is out; bring it back, or give that up with --force: "
-                    + "'cairn scrub MOUNTPOINT' then names the files").formatted(Math.ceilDiv(lastBytes, 1 << 20)));
+                    + "'cairn scrub start DIR' then names the files").formatted(Math.ceilDiv(lastBytes, 1 << 20)));
         }
         long shortfallBytes = Placement.shortfallBytes(map, state.pools(), spread);
         var before = Spread.effective(map.policy());

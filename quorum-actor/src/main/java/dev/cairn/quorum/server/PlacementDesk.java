@@ -17,10 +17,17 @@ final class PlacementDesk {
     /// Ten minutes. Meanwhile deleted files may have made room for an optional copy.
     private static final int REST_TICKS = 1200;
 
+    /// Disks come in groups, and a replacement is two orders. A step between them would begin moves that nobody needs.
+    private static final int CALM_TICKS = 2;
+    private static final int DEFERRED_TICKS_MAX = 10;
+
     private final ServerState state;
     private final MapDesk maps;
     private final LongSupplier unixSeconds;
     private List<Object> plannedFor = List.of();
+    private List<Object> lastSeen = List.of();
+    private long calmTicks;
+    private long deferredTicks;
     private long ticksSinceStep;
     private boolean unfinished;
     private boolean lacksRoom;
@@ -55,6 +62,12 @@ final class PlacementDesk {
             return;
         }
         var situation = situation();
+        calmTicks = situation.equals(lastSeen) ? calmTicks + 1 : 0;
+        lastSeen = situation;
+        if (calmTicks < CALM_TICKS && map.devices().size() > 1 && deferredTicks++ < DEFERRED_TICKS_MAX) {
+            return;
+        }
+        deferredTicks = 0;
         long pauseTicks = unfinished || Placement.isMetadataTight(pools) ? 1 + map.chunkCount() / CHUNKS_PER_TICK : REST_TICKS;
         if (situation.equals(plannedFor) && ticksSinceStep < pauseTicks) {
             return;

@@ -3,6 +3,7 @@ package dev.cairn.quorum.server;
 import dev.cairn.chunks.Protection;
 import dev.cairn.chunks.Spread;
 import dev.cairn.proto.CopiesReport;
+import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
 import java.util.ArrayDeque;
@@ -26,6 +27,7 @@ final class ProtectionDesk {
     private long stalledTicks;
     private CopiesReport counted = CopiesReport.getDefaultInstance();
     private List<Object> countedFor = List.of();
+    private long countedVersion = -1;
     private long countedAtCopiedBytes;
     private long ticksSinceCount;
 
@@ -54,10 +56,15 @@ final class ProtectionDesk {
     CopiesReport.Builder report(boolean withUsage) {
         var map = state.chunks();
         var situation = placement.situation();
-        if (withUsage || !situation.equals(countedFor) || ticksSinceCount >= map.chunkCount() / PlacementDesk.CHUNKS_PER_TICK) {
+        // Without a change of the map only the blocks in use change, and those matter only where a copy is behind or out.
+        boolean same = map.version() == countedVersion && map.missing().isEmpty() && !counted.getDevices(0).hasUsedBytes()
+                && map.hasOwnedDevices() && map.devices().stream().noneMatch(VolumeDevice::getOut);
+        boolean due = !same && ticksSinceCount >= map.chunkCount() / PlacementDesk.CHUNKS_PER_TICK;
+        if (withUsage || due || !situation.equals(countedFor)) {
             counted = Protection.report(map, state.pools(), new Spread(map.devices(), map.policy(), unixSeconds.getAsLong()), withUsage)
                     .build();
             countedFor = situation;
+            countedVersion = map.version();
             countedAtCopiedBytes = copies.copiedBytes();
             ticksSinceCount = 0;
         }

@@ -120,6 +120,13 @@ final class PlacedVolume {
         draft.take();
     }
 
+    /// Lets the planner take a step or two, and runs no job.
+    void plan() {
+        for (int i = 0; i < 4; i++) {
+            tick();
+        }
+    }
+
     /// @return whether there was a job
     boolean runJob() {
         maps.settled(RID, map.version());
@@ -132,7 +139,7 @@ final class PlacedVolume {
 
     /// Runs until nothing has changed for some ticks.
     void settle() {
-        for (int round = 0, quiet = 0; quiet < 4 + 2 * map.chunkCount() / PlacementDesk.CHUNKS_PER_TICK; round++) {
+        for (int round = 0, quiet = 0; quiet < 5 + 2 * map.chunkCount() / PlacementDesk.CHUNKS_PER_TICK; round++) {
             assertThat(round).as("rounds until the map is at rest").isLessThan(500);
             long version = map.version();
             tick();

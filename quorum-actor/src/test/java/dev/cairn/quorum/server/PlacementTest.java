@@ -97,8 +97,7 @@ class PlacementTest {
         assertThat(volume.report().getUnderprotectedBytes()).isPositive();
 
         waitForRebuild(volume);
-        volume.tick();
-        volume.tick();
+        volume.plan();
         assertThat(volume.map.missing().keySet().stream().filter(copy -> copy.space() == Role.DATA).map(Copy::device).distinct())
                 .hasSize(4);
         volume.runJob();
@@ -119,11 +118,10 @@ class PlacementTest {
         long copied = volume.copies.copiedBytes();
         volume.setOut(0, true);
         waitForRebuild(volume);
-        volume.tick();
-        volume.tick();
+        volume.plan();
         assertThat(volume.report().getRepairBytesLeft()).isEqualTo(used);
         volume.setOut(0, false);
-        volume.tick();
+        volume.plan();
         volume.settle();
 
         assertThat(volume.copies.copiedBytes() - copied).isLessThan(used / 4);
@@ -152,7 +150,7 @@ class PlacementTest {
         volume.fill(1);
         volume.setOut(2, true);
         volume.add("d", 2 * GIB);
-        volume.tick();
+        volume.plan();
 
         assertThat(volume.report().getRepairBytesLeft()).isGreaterThan(GIB);
         volume.settle();
@@ -237,7 +235,7 @@ class PlacementTest {
             }
             if (random.nextInt(3) == 0) {
                 // The next event meets the work half done.
-                volume.tick();
+                volume.plan();
                 volume.runJob();
                 volume.verify();
                 continue;

@@ -104,6 +104,11 @@ public final class MountClient implements Submitter {
         }
     }
 
+    @Override
+    public MountChunks chunks() {
+        return chunks;
+    }
+
     public MountStatus status() {
         return status;
     }

@@ -5,6 +5,7 @@ import dev.cairn.proto.MapExtents;
 import dev.cairn.proto.MapExtentsReply;
 import dev.cairn.text.Json;
 import java.nio.file.Path;
+import java.util.stream.Collectors;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
@@ -12,7 +13,9 @@ import picocli.CommandLine.Parameters;
         description = {"Prints where a file's blocks are: a line for each extent, in blocks of 4 KiB.", "",
             "logical is the position in the file, physical the position on the data device. Flags: U for unwritten (allocated, reads",
             "as zeros), O for offline (the contents are in the archive), L for the file's last extent. A gap between lines is",
-            "a hole."})
+            "a hole.", "",
+            "In a cluster, physical is an address of the volume, and each copy follows as DEVICE:BYTE_OFFSET. A question mark means that",
+            "its device is out or has yet to get the blocks."})
 final class FiemapCommand extends VolumeCommand.Printing {
     private static final String ROW = "%-6s %16s %16s %12s  %s";
 
@@ -25,7 +28,7 @@ final class FiemapCommand extends VolumeCommand.Printing {
     public void run() {
         var path = environment().absolute(file);
         if (!json) print(ROW, "#", "logical", "physical", "count", "flags");
-        printPages(path, request -> request.setMapExtents(MapExtents.getDefaultInstance()), page -> {
+        printPages(path, request -> request.setMapExtents(MapExtents.newBuilder().setCopies(true)), page -> {
             var reply = page.getMapExtents();
             for (int i = 0; i < reply.getRowsCount(); i++) row(reply.getRows(i), !reply.getMore() && i == reply.getRowsCount() - 1);
         });
@@ -37,7 +40,13 @@ final class FiemapCommand extends VolumeCommand.Printing {
             more.addProperty("index", rows++);
             more.addProperty("flags", flags(row, last).replace("-", ""));
         }));
-        else print(ROW, rows++, row.getLogical(), row.getPhysical(), row.getCount(), flags(row, last));
+        else print(ROW, rows++, row.getLogical(), row.getPhysical(), row.getCount(), flags(row, last) + copies(row));
+    }
+
+    private static String copies(MapExtentsReply.Row row) {
+        return row.getPlaces().getCopiesList().stream()
+                .map(copy -> "  %d:%d%s".formatted(copy.getDevice(), copy.getByteOffset(), copy.getCurrent() ? "" : "?"))
+                .collect(Collectors.joining());
     }
 
     private static String flags(MapExtentsReply.Row row, boolean last) {

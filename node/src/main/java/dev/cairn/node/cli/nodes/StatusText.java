@@ -39,6 +39,9 @@ final class StatusText {
     static List<String> of(NodeReport status, Instant now) {
         var text = new StatusText(status, now);
         text.addNode();
+        if (text.cluster.hasCopies()) {
+            CopiesText.summary(text.cluster.getCopies(), text::add);
+        }
         text.addSlots();
         text.addMounts();
         text.addSpace();

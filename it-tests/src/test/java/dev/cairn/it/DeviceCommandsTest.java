@@ -1,0 +1,68 @@
+package dev.cairn.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.proto.ClusterCopies;
+import dev.cairn.proto.ClusterDevice;
+import dev.cairn.text.Json;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Random;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+/// `cairn device` and `cairn copies` on a real node with disks of its own.
+@Tag("slow")
+class DeviceCommandsTest {
+    private static final Duration LIMIT = Duration.ofSeconds(90);
+
+    private Path dir;
+
+    private static TestVolume.Ran cairn(Object... arguments) {
+        return TestVolume.cairn(Stream.of(arguments).map(String::valueOf).toArray(String[]::new));
+    }
+
+    private ClusterCopies list() throws IOException {
+        return Json.read(cairn("device", "list", "--json", dir).orFail().out(), ClusterCopies.newBuilder()).build();
+    }
+
+    @Test
+    void disks_are_added_replaced_and_removed_under_a_file() throws IOException {
+        try (var scratch = new Scratch()) {
+            dir = scratch.folder("mnt");
+            var state = scratch.dir.resolve("state");
+            var first = scratch.file("first", 1 << 30);
+            cairn("up", "--state", state, "--listen", "127.0.0.1:" + Scratch.freePort(), "--device", first, dir).orFail();
+            var contents = new byte[20 << 20];
+            new Random(1).nextBytes(contents);
+            var file = Files.write(dir.resolve("file"), contents);
+            cairn("sync", dir).orFail();
+            assertThat(cairn("status", "--state", state).out()).contains("survives   no loss", "second machine");
+            Scratch.refused(cairn("device", "remove", "0", dir), "no working device would be left");
+            Scratch.refused(cairn("device", "remove", "9", dir), "no device 9");
+            Scratch.refused(cairn("copies", "--metadata", "1", dir), "metadata 2 to");
+            assertThat(cairn("copies", "--rebuild-after", "60", "--rate", "500M", dir).orFail().out()).contains("1 min", "500M/s");
+
+            var second = scratch.file("second", 1 << 30);
+            assertThat(cairn("device", "add", second, dir).orFail().out()).contains("is device 2");
+            Scratch.await(LIMIT, "the second copy", () -> list().getSurvives().equals("any one device"));
+            assertThat(cairn("fiemap", file).orFail().out().lines().skip(1)).allMatch(line -> line.matches(".*  0:\\d+  2:\\d+"));
+
+            var replaced = cairn("device", "replace", first, scratch.file("third", 1 << 30), dir).orFail();
+            assertThat(replaced.out()).contains("the rest fits; data has 2 copies", "no longer uses device 0", "any one device");
+            assertThat(cairn("device", "remove", "2", dir).orFail().out()).contains("data has 1 copy");
+            assertThat(list().getDevicesList()).extracting(ClusterDevice::getNr).containsExactly(3);
+            System.out.println(replaced.out() + cairn("device", "list", dir).out() + cairn("status", "--state", state).out());
+
+            cairn("down", "--state", state).orFail();
+            Files.delete(first);
+            Files.delete(second);
+            cairn("up", "--state", state, dir).orFail();
+            assertThat(file).hasBinaryContent(contents);
+            cairn("check", dir).orFail();
+        }
+    }
+}

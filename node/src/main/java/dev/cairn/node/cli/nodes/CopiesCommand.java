@@ -1,0 +1,84 @@
+package dev.cairn.node.cli.nodes;
+
+import dev.cairn.node.cli.Cairn;
+import dev.cairn.proto.ClusterCopies;
+import dev.cairn.text.Ages;
+import dev.cairn.text.Bytes;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.function.BiConsumer;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "copies", description = {"Shows or sets how many copies the volume keeps, and how it repairs them.", "",
+        "Copies lie on different machines, or on different devices while there is one machine. A volume that has too few of those",
+        "keeps as many copies as it can. Copies are made and dropped in the background. 0 restores a default. See docs/copies.md."})
+final class CopiesCommand extends Cairn.Subcommand {
+    private static final Duration WITHIN = Duration.ofMinutes(2);
+
+    @Option(names = "--data", paramLabel = "N", description = "Copies of file data. Default: 2.")
+    Integer data;
+
+    @Option(names = "--metadata", paramLabel = "N", description = "Copies of metadata, at least 2. Default: 3 where there is room.")
+    Integer metadata;
+
+    @Option(names = "--rate", paramLabel = "SIZE", description = "Repair copies at most this much per second in all. Default: 200M.")
+    String rate;
+
+    @Option(names = "--rebuild-after", paramLabel = "SECONDS",
+            description = "How long a device may be out before its copies are rebuilt elsewhere. Default: 900.")
+    Integer rebuildAfterSeconds;
+
+    @Option(names = "--force", description = "Ask for more copies even if they do not fit. That leaves no free space.")
+    boolean force;
+
+    @Option(names = "--json", description = "Print JSON.")
+    boolean json;
+
+    @Parameters(paramLabel = "DIR", description = "The mount point.")
+    Path dirArgument;
+
+    /// @param query see `AdminHttp`
+    static ClusterCopies order(NodeClient node, String query) throws IOException {
+        return node.order("/copies?" + query, WITHIN, ClusterCopies.newBuilder()).build();
+    }
+
+    private String setting(String option, String name, Integer value) {
+        if (value != null && value < 0) {
+            throw usage("%s is %d: want a number from 0 on".formatted(option, value));
+        }
+        return value == null ? "" : "&%s=%d".formatted(name, value);
+    }
+
+    @Override
+    public void run() throws IOException {
+        var settings = setting("--data", "data", data) + setting("--metadata", "metadata", metadata)
+                + setting("--rebuild-after", "rebuild_after", rebuildAfterSeconds) + (rate == null ? "" : "&rate=" + size("--rate", rate));
+        var dir = environment().absolute(dirArgument);
+        var copies = order(NodeClient.mountedAt(environment(), dir), settings.isEmpty() ? "do=list" : "do=set&force=" + force + settings);
+        if (json) {
+            json(copies);
+            return;
+        }
+        print("%-10s %s", "data", kept(copies, copies.getDataCopies(), copies.getDataCopiesWanted()));
+        print("%-10s %s", "metadata", kept(copies, copies.getMetadataCopies(), copies.getMetadataCopiesWanted()));
+        if (copies.getOwnDisks()) {
+            print("%-10s after a device has been out for %s, at up to %s/s", "rebuild",
+                    Ages.text(Duration.ofSeconds(copies.getRebuildAfterSeconds())), Bytes.human(copies.getRepairBytesPerSecondMax()));
+        }
+        BiConsumer<String, String> line = (topic, text) -> {
+            if (!topic.equals("copies")) {
+                print("%-10s %s", topic, advice().withDir(dir).complete(text));
+            }
+        };
+        CopiesText.summary(copies, line);
+        CopiesText.forPair(copies, line);
+    }
+
+    private static String kept(ClusterCopies copies, int now, int wanted) {
+        return now + (now == 1 ? " copy" : " copies")
+                + (copies.getOwnDisks() && now < wanted ? "; %d when there are enough machines".formatted(wanted) : "");
+    }
+}

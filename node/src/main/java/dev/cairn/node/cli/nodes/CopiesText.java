@@ -1,0 +1,48 @@
+package dev.cairn.node.cli.nodes;
+
+import dev.cairn.proto.ClusterCopies;
+import dev.cairn.proto.ClusterDevice;
+import dev.cairn.text.Ages;
+import dev.cairn.text.Bytes;
+import java.time.Duration;
+import java.util.function.BiConsumer;
+
+/// The lines about copies that `status`, `copies` and `device` share.
+final class CopiesText {
+    private CopiesText() {}
+
+    /// @param line takes a topic and its text
+    static void summary(ClusterCopies copies, BiConsumer<String, String> line) {
+        line.accept("survives", copies.getSurvives() + (copies.getImprovement().isEmpty() ? "" : "; to improve that, ")
+                + copies.getImprovement());
+        if (copies.getOwnDisks()) {
+            long machines = copies.getDevicesList().stream().map(ClusterDevice::getNode).distinct().count();
+            line.accept("copies", "%d of data, %d of metadata, on %s of %s".formatted(copies.getDataCopies(), copies.getMetadataCopies(),
+                    count(copies.getDevicesCount(), "device"), count(machines, "machine")));
+        }
+        if (copies.hasRepair()) {
+            line.accept("repair", repair(copies.getRepair()));
+        }
+    }
+
+    /// The commands that give a pair more copies.
+    static void forPair(ClusterCopies copies, BiConsumer<String, String> line) {
+        if (!copies.getOwnDisks() && copies.getMetadataCopies() < 2) {
+            line.accept("", "'cairn copies --metadata 2 DIR' keeps the metadata twice on its device");
+        }
+        if (!copies.getOwnDisks()) {
+            line.accept("", "'cairn up --listen ADDR DIR' makes the volume a cluster, which can have more devices and machines");
+        }
+    }
+
+    static String repair(ClusterCopies.Repair repair) {
+        long total = repair.getBytesDone() + repair.getBytesLeft();
+        return "%s of %s copied (%d%%)".formatted(Bytes.human(repair.getBytesDone()), Bytes.human(total),
+                100 * repair.getBytesDone() / Math.max(1, total)) + (!repair.hasSecondsLeft() ? "" : " at %s/s, about %s left"
+                .formatted(Bytes.human(repair.getBytesPerSecond()), Ages.text(Duration.ofSeconds(repair.getSecondsLeft()))));
+    }
+
+    private static String count(long count, String noun) {
+        return count + " " + noun + (count == 1 ? "" : "s");
+    }
+}

@@ -1,0 +1,192 @@
+package dev.cairn.node.cluster;
+
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Spread;
+import dev.cairn.node.Condition;
+import dev.cairn.node.Condition.Name;
+import dev.cairn.proto.ClusterCopies;
+import dev.cairn.proto.ClusterDevice;
+import dev.cairn.proto.CopiesReport;
+import dev.cairn.proto.SlotReport;
+import dev.cairn.proto.VolumeDevice;
+import dev.cairn.text.Ages;
+import dev.cairn.text.Bytes;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.Function;
+import java.util.stream.Collectors;
+
+/// Turns the server's report about devices and copies into what operators read: what the volume survives, what would improve that, and
+/// the conditions.
+///
+/// @param slots     as this node sees them; empty when they are unknown
+/// @param pairPaths of the metadata and the data device, if this node has a pair
+public record CopiesView(CopiesReport report, List<SlotReport> slots, List<String> pairPaths, long nowSeconds) {
+    private static final Duration STALLED_AFTER = Duration.ofMinutes(1);
+    private static final Duration BAD_BLOCKS_FOR = Duration.ofDays(1);
+    /// A device begins out, and comes in within a second or two.
+    private static final Duration ADDED_WITHIN = Duration.ofSeconds(30);
+    private static final int DEVICES_NAMED_MAX = 4;
+    private static final List<String> NUMBERS = List.of("one", "two", "three", "four", "five", "six", "seven");
+
+    public static boolean isCluster(CopiesReport report) {
+        return report.getDevicesCount() > 0 && ChunkMap.isOwned(report.getDevices(0).getDevice());
+    }
+
+    public ClusterCopies copies() {
+        var policy = Spread.effective(report.getPolicy());
+        boolean cluster = isCluster(report);
+        var copies = ClusterCopies.newBuilder().setOwnDisks(cluster).setSurvives(survives()).setImprovement(improvement())
+                .setSurvivesMachines(machines()).setSurvivesDevices(devices())
+                .setDataCopies(report.getDataCopies())
+                .setMetadataCopies(cluster ? report.getMetadataCopies() : report.getFewestMetadataCopies())
+                .setDataCopiesWanted(policy.getDataCopies()).setMetadataCopiesWanted(policy.getMetadataCopies())
+                .setRepairBytesPerSecondMax(policy.getRepairBytesPerSecond()).setRebuildAfterSeconds(policy.getRebuildAfterSeconds())
+                .setUnderprotectedBytes(report.getUnderprotectedBytes()).setUnreachableBytes(report.getUnreachableBytes())
+                .setLacksRoom(report.getLacksRoom()).setShortfallBytes(report.getShortfallBytes());
+        if (report.hasDataCopiesAfter()) {
+            copies.setDataCopiesAfter(report.getDataCopiesAfter());
+        }
+        if (report.getRepairBytesLeft() > 0) {
+            var repair = copies.getRepairBuilder().setBytesLeft(report.getRepairBytesLeft()).setBytesDone(report.getRepairBytesDone())
+                    .setBytesPerSecond(report.getRepairBytesPerSecond()).setStalledSeconds(report.getRepairStalledSeconds());
+            if (report.getRepairBytesPerSecond() > 0) {
+                repair.setSecondsLeft(Math.ceilDiv(report.getRepairBytesLeft(), report.getRepairBytesPerSecond()));
+            }
+        }
+        report.getDevicesList().forEach(device -> copies.addDevices(row(device)));
+        return copies.build();
+    }
+
+    private ClusterDevice row(CopiesReport.Device found) {
+        var device = found.getDevice();
+        boolean owned = ChunkMap.isOwned(device);
+        var state = device.getRemoving() ? "removing" : !device.getOut() ? "in" : found.getSecondsToRebuild() > 0 ? "out" : "lost";
+        var row = ClusterDevice.newBuilder().setNr(device.getNr()).setNode(device.getNodeId()).setState(state)
+                .setPath(owned || pairPaths.isEmpty() ? device.getPath() : pairPaths.get(device.getNr())).setWhyOut(device.getWhyOut())
+                .setSizeBytes(owned ? Spread.bytes(device) : found.getPlacedBytes()).setPlacedBytes(found.getPlacedBytes())
+                .setMissingBytes(found.getMissingBytes()).setBadBlocks(device.getBadBlocks());
+        return (found.hasUsedBytes() ? row.setUsedBytes(found.getUsedBytes()) : row).build();
+    }
+
+    // ---- what the volume survives
+
+    /// The slots that may fail before the others are no majority.
+    private int spareSlots() {
+        return (int) slots.stream().filter(slot -> slot.getUp() && slot.getVotes()).count() - (slots.size() / 2 + 1);
+    }
+
+    /// Shared devices belong to no machine.
+    private int machines() {
+        return Math.max(0, isCluster(report) ? Math.min(report.getFewestMachines() - 1, spareSlots()) : spareSlots());
+    }
+
+    private int devices() {
+        return Math.max(0, report.getFewestDisks() - 1);
+    }
+
+    private static String any(int count, String noun) {
+        return "any %s %s%s".formatted(count <= NUMBERS.size() ? NUMBERS.get(count - 1) : count, noun, count == 1 ? "" : "s");
+    }
+
+    private String survives() {
+        if (report.getUnreachableBytes() > 0) {
+            return "nothing: %s cannot be read now".formatted(Bytes.human(report.getUnreachableBytes()));
+        }
+        if (machines() > 0) {
+            return any(machines(), "machine") + (isCluster(report) ? "" : ", but not the loss of a shared device");
+        }
+        if (devices() > 0) {
+            return any(devices(), "device") + (report.getFewestMachines() < 2 ? ""
+                    : slots.isEmpty() ? "; the slots are unknown" : "; without one of its machines it stops, and loses no file");
+        }
+        return "no loss of a device or a machine";
+    }
+
+    private List<CopiesReport.Device> out() {
+        return report.getDevicesList().stream().filter(found -> found.getDevice().getOut() && !found.getDevice().getRemoving()
+                && (found.getDevice().getOpening() != 0 || secondsOut(found.getDevice()) > ADDED_WITHIN.toSeconds())).toList();
+    }
+
+    private long secondsOut(VolumeDevice device) {
+        return nowSeconds - device.getOutSinceUnixSeconds();
+    }
+
+    private String improvement() {
+        if (!isCluster(report)) {
+            // Every status of a pair shows this, so it has no command that could be taken for the remedy of a problem.
+            return (report.getFewestMetadataCopies() < 2 ? "keep the metadata twice, or " : "") + "make it a cluster: see docs/copies.md";
+        }
+        boolean weak = report.getUnderprotectedBytes() > 0;
+        var away = out().stream().filter(found -> found.getPlacedBytes() > 0).toList();
+        long machines = report.getDevicesList().stream().map(CopiesReport.Device::getDevice).filter(device -> !device.getRemoving())
+                .map(VolumeDevice::getNodeId).distinct().count();
+        if (weak && report.getLacksRoom()) {
+            return "make room for copies: add a device with 'cairn device add PATH DIR'";
+        }
+        if (weak && report.getRepairBytesLeft() > 0 && away.stream().allMatch(found -> found.getSecondsToRebuild() == 0)) {
+            return "wait for the repair";
+        }
+        if (!away.isEmpty()) {
+            return "bring back or replace " + named(away, _ -> "");
+        }
+        if (slots.stream().anyMatch(slot -> !slot.getUp() || !slot.getVotes())) {
+            return "bring back the slots that are missing or do not vote";
+        }
+        if (machines < 2) {
+            return "let a second machine with disks join: 'cairn invite DIR'";
+        }
+        if (report.getDataCopies() < 2) {
+            return "keep two copies: 'cairn copies --data 2 DIR'";
+        }
+        return slots.size() == 1 || slots.size() == 2 ? "let a third machine join, which needs no disks: 'cairn invite DIR'" : "";
+    }
+
+    // ---- conditions
+
+    private static String named(List<CopiesReport.Device> devices, Function<CopiesReport.Device, String> remark) {
+        return devices.stream().limit(DEVICES_NAMED_MAX).map(found -> "device " + found.getDevice().getNr()
+                        + (ChunkMap.isOwned(found.getDevice()) ? " on " + found.getDevice().getNodeId() : "") + remark.apply(found))
+                .collect(Collectors.joining(", ")) + (devices.size() > DEVICES_NAMED_MAX ? " and more" : "");
+    }
+
+    /// Each name stands at most once.
+    public List<Condition> conditions() {
+        var found = new ArrayList<Condition>();
+        if (report.getUnreachableBytes() > 0) {
+            found.add(new Condition(Name.COPIES_UNREACHABLE, "all copies of %s are on devices that are out, so reading that waits"
+                    .formatted(Bytes.human(report.getUnreachableBytes()))));
+        }
+        if (!out().isEmpty()) {
+            found.add(new Condition(Name.DEVICE_OUT, "out: " + named(out(), this::whyOut)));
+        }
+        if (isCluster(report) && report.getUnderprotectedBytes() > 0) {
+            var what = "too few copies of " + Bytes.human(report.getUnderprotectedBytes());
+            found.add(!report.getLacksRoom() ? new Condition(Name.TOO_FEW_COPIES, what)
+                    : new Condition(Name.TOO_FEW_COPIES, what + ", and no room for more",
+                            "add a device with 'cairn device add PATH DIR' on another machine than the copies have, or delete files"));
+        }
+        if (report.getRepairStalledSeconds() >= STALLED_AFTER.toSeconds()) {
+            var troubled = report.getDevicesList().stream().filter(device -> !device.getTrouble().isEmpty()).toList();
+            found.add(new Condition(Name.REPAIR_STALLED, "repair has copied nothing for %s, with %s left".formatted(
+                    Ages.text(Duration.ofSeconds(report.getRepairStalledSeconds())), Bytes.human(report.getRepairBytesLeft()))
+                    + (troubled.isEmpty() ? "" : ": " + named(troubled, device -> " (" + device.getTrouble() + ")"))));
+        }
+        var bad = report.getDevicesList().stream().filter(device -> device.getDevice().getBadBlocks() > 0
+                && nowSeconds - device.getDevice().getLastBadUnixSeconds() < BAD_BLOCKS_FOR.toSeconds()).toList();
+        if (!bad.isEmpty()) {
+            found.add(new Condition(Name.BAD_BLOCKS, "bad blocks were healed from other copies: "
+                    + named(bad, device -> " (%d so far)".formatted(device.getDevice().getBadBlocks()))));
+        }
+        return found;
+    }
+
+    private String whyOut(CopiesReport.Device found) {
+        var rebuild = found.getPlacedBytes() == 0 ? "it has no copies"
+                : found.getSecondsToRebuild() == 0 ? "its copies are rebuilt where that is possible"
+                : "its rebuild begins in " + Ages.text(Duration.ofSeconds(found.getSecondsToRebuild()));
+        return " (for %s, because %s; %s)".formatted(Ages.text(Duration.ofSeconds(secondsOut(found.getDevice()))),
+                found.getDevice().getWhyOut(), rebuild);
+    }
+}

@@ -1,0 +1,79 @@
+package dev.cairn.node.cluster;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.node.Condition;
+import dev.cairn.node.Condition.Name;
+import dev.cairn.proto.CopiesReport;
+import dev.cairn.proto.SlotReport;
+import java.util.List;
+import java.util.stream.IntStream;
+import org.junit.jupiter.api.Test;
+
+class CopiesViewTest {
+    private static final long NOW = 1_000_000;
+
+    /// One device for each node, and the copies that a sound volume has on those.
+    private static CopiesReport.Builder report(String... nodes) {
+        int machines = (int) Math.min(2, List.of(nodes).stream().distinct().count());
+        var report = CopiesReport.newBuilder().setDataCopies(2).setFewestMachines(machines).setFewestDisks(2).setFewestMetadataCopies(2);
+        for (int nr = 0; nr < nodes.length; nr++) {
+            report.addDevicesBuilder().setPlacedBytes(1 << 20).getDeviceBuilder().setNr(nr).setNodeId(nodes[nr]).setOpening(1);
+        }
+        return report;
+    }
+
+    private static CopiesView view(CopiesReport.Builder report, int slotsUp, int slots) {
+        return new CopiesView(report.build(), IntStream.range(0, slots)
+                .mapToObj(nr -> SlotReport.newBuilder().setUp(nr < slotsUp).setVotes(true).build()).toList(), List.of(), NOW);
+    }
+
+    @Test
+    void a_machine_is_survived_only_with_copies_on_two_and_a_slot_to_spare() {
+        assertThat(view(report("a", "b"), 3, 3).copies().getSurvives()).isEqualTo("any one machine");
+        assertThat(view(report("a", "b", "c").setFewestMachines(3), 3, 3).copies().getSurvives()).isEqualTo("any one machine");
+        assertThat(view(report("a", "b", "c").setFewestMachines(3), 5, 5).copies().getSurvives()).isEqualTo("any two machines");
+
+        var two = view(report("a", "b"), 2, 2).copies();
+        assertThat(two.getSurvives()).startsWith("any one device");
+        assertThat(two.getImprovement()).contains("third machine");
+        assertThat(view(report("a", "b"), 2, 3).copies().getImprovement()).contains("slots");
+        assertThat(view(report("a", "a"), 3, 3).copies().getSurvives()).isEqualTo("any one device");
+        assertThat(view(report("a", "a"), 3, 3).copies().getImprovement()).contains("second machine");
+    }
+
+    @Test
+    void a_pair_has_no_condition_and_hears_how_to_get_copies() {
+        var pair = view(report("", "").setFewestDisks(1).setFewestMetadataCopies(1), 1, 1);
+
+        assertThat(pair.conditions()).isEmpty();
+        assertThat(pair.copies().getSurvives()).startsWith("no loss");
+        assertThat(pair.copies().getImprovement()).contains("metadata twice", "cluster");
+    }
+
+    @Test
+    void a_rebuild_shows_its_device_its_time_left_and_its_end_of_progress() {
+        var report = report("a", "b", "c").setFewestMachines(1).setFewestDisks(1).setUnderprotectedBytes(1 << 30)
+                .setRepairBytesLeft(1 << 30).setRepairBytesPerSecond(1 << 20);
+        report.getDevicesBuilder(1).getDeviceBuilder().setOut(true).setWhyOut("its node is silent").setOutSinceUnixSeconds(NOW - 960);
+        var view = view(report, 2, 3);
+
+        assertThat(view.copies().getRepair().getSecondsLeft()).isEqualTo(1024);
+        assertThat(view.copies().getImprovement()).isEqualTo("wait for the repair");
+        assertThat(view.conditions()).extracting(Condition::name).containsExactly(Name.DEVICE_OUT, Name.TOO_FEW_COPIES);
+        assertThat(view.conditions().getFirst().what()).contains("device 1 on b", "16 min", "its node is silent");
+
+        report.setRepairStalledSeconds(60).getDevicesBuilder(2).setTrouble("no copy can be read");
+        assertThat(view(report, 2, 3).conditions().getLast().what()).contains("nothing for 1 min", "no copy can be read");
+    }
+
+    @Test
+    void healed_blocks_warn_for_a_day() {
+        var report = report("a", "b");
+        report.getDevicesBuilder(0).getDeviceBuilder().setBadBlocks(3).setLastBadUnixSeconds(NOW - 86_399);
+        assertThat(view(report, 3, 3).conditions()).extracting(Condition::name).containsExactly(Name.BAD_BLOCKS);
+
+        report.getDevicesBuilder(0).getDeviceBuilder().setLastBadUnixSeconds(NOW - 86_400);
+        assertThat(view(report, 3, 3).conditions()).isEmpty();
+    }
+}
