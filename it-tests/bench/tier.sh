@@ -28,7 +28,8 @@ trap '[ ! -d "$work/state" ] || down; rm -rf --one-file-system "$work"' EXIT
 timed() {    # WHAT COMMAND...
     local began=$EPOCHREALTIME
     "${@:2}"
-    echo "$1 $variant $began $EPOCHREALTIME" >>"$work/times"
+    local ms=$(((${EPOCHREALTIME//[.,]} - ${began//[.,]}) / 1000))
+    echo "$1 $variant $ms" | tee -a "$work/times" >&2
 }
 run_once() {    # RELEASE_AFTER
     echo "release.after = $1" >>"$policy"
@@ -70,8 +71,8 @@ for round in $(seq "$rounds"); do
             timed "copy-$kind" run_once never
         done
         run_once 0s
+        "$cairn" stat "$(find "$work/mount/small" -type f | tail -n 1)" | grep -q 'online_blocks *0$'
         for kind in large small; do
-            "$cairn" stat "$(find "$work/mount/$kind" -type f | tail -n 1)" | grep -q 'online_blocks *0$'
             timed "stage-$kind" stage "$kind"
             stop_agent
         done
@@ -82,8 +83,8 @@ done
 python3 - "$work/times" <<'PYTHON'
 import collections, statistics, sys
 times = collections.defaultdict(lambda: collections.defaultdict(list))
-for what, variant, began, ended in map(str.split, open(sys.argv[1])):
-    times[what][variant].append(float(ended.replace(",", ".")) - float(began.replace(",", ".")))
+for what, variant, ms in map(str.split, open(sys.argv[1])):
+    times[what][variant].append(int(ms) / 1000)
 for what, variants in times.items():
     medians = {variant: statistics.median(seconds) for variant, seconds in variants.items()}
     first = next(iter(medians.values()))

@@ -14,6 +14,8 @@ import java.nio.channels.SeekableByteChannel;
 final class Ciphertext implements SeekableByteChannel {
     /// The header's length, the salt and the prefix of the nonces.
     static final int HEADER_BYTES = 1 + 32 + 7;
+    /// Tink counts segments in an int when it decrypts. It would write a larger object that it cannot read.
+    static final long STORED_BYTES_MAX = (Integer.MAX_VALUE - 1L) * SEGMENT_BYTES;
     private static final int TAG_BYTES = 16;
 
     private final long storedBytes;

@@ -5,6 +5,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 
 import dev.cairn.tier.store.Keyrings.Found;
 import dev.cairn.tier.store.StoreException.Kind;
+import java.io.BufferedOutputStream;
 import java.io.IOException;
 import java.io.OutputStream;
 import java.lang.foreign.MemorySegment;
@@ -22,6 +23,7 @@ import java.util.function.Consumer;
 /// so nothing is stored, confirmed or deleted with a wrong one.
 final class EncryptedStore implements StreamingStore {
     private static final int OBJECTS_REMEMBERED = 1000;
+    private static final int BUFFER_BYTES = 256 << 10;
 
     /// @param found null for a bucket in the clear
     private record Checked(Settings.Version settings, Found found) {}
@@ -94,11 +96,15 @@ final class EncryptedStore implements StreamingStore {
             inner.write(key, bytesMax, source);
             return;
         }
+        if (Ciphertext.storedBytes(bytesMax) > Ciphertext.STORED_BYTES_MAX) {
+            throw new StoreException(Kind.TOO_LARGE, this + " takes no encrypted file above 31 TiB: exclude it with copy.size-max", null);
+        }
         inner.write(key, Ciphertext.storedBytes(bytesMax), sink -> {
             try {
                 // Closing writes the last segment, so a failed source leaves the stream open.
-                var out = keys.keyring().cipher().newEncryptingStream(streamTo(sink), key.getBytes(UTF_8));
-                var buffer = new byte[Keyring.SEGMENT_BYTES];
+                var out = keys.keyring().cipher().newEncryptingStream(new BufferedOutputStream(streamTo(sink), BUFFER_BYTES),
+                        key.getBytes(UTF_8));
+                var buffer = new byte[BUFFER_BYTES];
                 source.writeTo(bytes -> {
                     for (long done = 0; done < bytes.byteSize(); done += buffer.length) {
                         int count = (int) Math.min(buffer.length, bytes.byteSize() - done);
@@ -161,7 +167,7 @@ final class EncryptedStore implements StreamingStore {
         var ciphertext = fetch(key, offset, into.byteSize());
         try (var plain = keys.keyring().cipher().newSeekableDecryptingChannel(ciphertext, key.getBytes(UTF_8))) {
             plain.position(offset);
-            var buffer = ByteBuffer.allocate(Keyring.SEGMENT_BYTES);
+            var buffer = ByteBuffer.allocate((int) Math.min(BUFFER_BYTES, into.byteSize()));
             long done = 0;
             while (done < into.byteSize()) {
                 int count = plain.read(buffer.clear().limit((int) Math.min(buffer.capacity(), into.byteSize() - done)));

@@ -25,7 +25,8 @@ import java.util.regex.Pattern;
 record Keyring(Name name, KeysetHandle keyset, StreamingAead cipher, byte[] encrypted) {
     static final String PREFIX = "cairn-keys/";
     static final int BYTES_MAX = 1 << 20;
-    static final int SEGMENT_BYTES = 64 << 10;
+    /// With larger segments the JVM takes longer until it uses the CPU's AES instructions. Smaller ones would limit an object's size.
+    static final int SEGMENT_BYTES = 16 << 10;
     private static final int KEY_BYTES = 32;
     private static final SecureRandom RANDOM = new SecureRandom();
     private static final Configuration TINK = StreamingAeadConfig2026.get();

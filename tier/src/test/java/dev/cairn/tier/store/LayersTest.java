@@ -17,6 +17,8 @@ import dev.cairn.proto.CatalogueName;
 import dev.cairn.tier.store.StoreException.Kind;
 import java.io.IOException;
 import java.io.SequenceInputStream;
+import java.lang.foreign.MemorySegment;
+import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
@@ -24,6 +26,7 @@ import java.util.Arrays;
 import java.util.List;
 import java.util.SplittableRandom;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.CsvSource;
@@ -155,6 +158,40 @@ class LayersTest {
         var store = Stores.open(bucket);
         assertThat(failure(() -> read(store, KEY, 0, (int) store.size(KEY)))).hasMessageContaining("fails its authentication")
                 .extracting(StoreException::kind).isEqualTo(Kind.DAMAGED);
+    }
+
+    @Test
+    void an_object_that_could_not_be_decrypted_again_is_refused() throws IOException {
+        var store = Stores.open(bucket(true, false));
+        assertThat(failure(() -> store.put(KEY, numbered(32L << 40))).kind()).isEqualTo(Kind.TOO_LARGE);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
+    void offsets_beyond_four_gibibytes_work(boolean compressed) throws IOException {
+        var store = Stores.open(bucket(true, compressed));
+        long last = 257L * ObjectStore.PART_BYTES;
+        store.put(KEY, numbered(last + 8));
+        assertThat(store.size(KEY)).isEqualTo(last + 8);
+        for (long offset : new long[] {129L * ObjectStore.PART_BYTES, last}) {
+            assertThat(ByteBuffer.wrap(read(store, KEY, offset, 8)).getLong()).isEqualTo(offset);
+        }
+    }
+
+    /// Each part begins with its offset.
+    private static ObjectStore.Contents numbered(long size) {
+        return new ObjectStore.Contents() {
+            @Override
+            public long size() {
+                return size;
+            }
+
+            @Override
+            public void read(long offset, MemorySegment into) {
+                into.asByteBuffer().putLong(offset);
+            }
+        };
     }
 
     private static void write(Catalogue catalogue, long ino) throws IOException {
