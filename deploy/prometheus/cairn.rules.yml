@@ -20,7 +20,7 @@ groups:
           action: "`cairn status` names the reason; so does http://{{ $labels.instance }}/ready."
 
       - alert: CairnCritical
-        expr: cairn_condition{severity="critical"} == 1
+        expr: cairn_condition{severity="critical",name!="copy-damaged"} == 1
         for: 30s
         labels: {severity: page}
         annotations:
@@ -166,6 +166,15 @@ groups:
         annotations:
           summary: "Metadata blocks on {{ $labels.instance }} failed their checks"
           action: "The node's log names the blocks. Check the disk. If files were lost, cairn status says so, and how to repair the volume."
+
+      # An agent needs some minutes to replace a copy from another tier.
+      - alert: CairnCopyDamaged
+        expr: cairn_condition{name="copy-damaged"} == 1
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: "Offline files of the volume of {{ $labels.instance }} need copies that are missing or damaged"
+          action: "`cairn tier status` names the files. Put their objects back from the bucket's versions or a backup, then run `cairn tier verify`."
 
       - alert: CairnArchiveTrouble
         expr: cairn_condition{name=~"tier-trouble|no-agent"} == 1

@@ -63,7 +63,7 @@ class EncryptedTierTest {
             run("mount --bind -o ro real-disk disk").orFail();
             agentFails("disk/cold is read-only");
             run("mount -o remount,bind,rw disk").orFail();
-            assertThat(run("cairn tier run --once cold a 2>&1").out()).contains("disk/cold is full");
+            agentFails("disk/cold is full");
             run("""
                     mount -o remount,size=16M real-disk; touch a/tree/secret-large tree/secret-large -r tree/empty
                     cairn tier key new second.key; mv first.key away; cp second.key first.key

@@ -10,9 +10,13 @@ import java.lang.foreign.Arena;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.List;
 import java.util.TreeSet;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -100,6 +104,36 @@ class LastCopyTest {
         for (var name : volume.names()) needed.addAll(volume.agent.copyOf(name).keys());
         assertThat(bucket.contents()).containsExactlyElementsOf(needed);
         volume.isComplete();
+    }
+
+    @Test
+    void credentials_that_may_not_delete_stop_nothing() throws Exception {
+        bucket.mayDelete = false;
+        archive("noise 2M > f; echo a > small");
+        archive("noise 2M 1 > f; echo b > small; echo c > new");
+        assertThat(cairn("tier status").orFail().out()).contains("all is copied").doesNotContain("to come");
+        assertThat(bucket.contents()).hasSize(4);
+        bucket.mayDelete = true;
+        volume.agent.findLeftovers();
+        volume.agent.copy();
+        assertThat(bucket.contents()).hasSize(2);
+        volume.isComplete();
+    }
+
+    @Test
+    void copies_are_locked_for_as_long_as_their_files_are_retained() throws Exception {
+        bucket.lockedUntil = new ConcurrentHashMap<>();
+        archive("noise 9M > copied");
+        volume.change("echo a > retained; echo b > free");
+        for (var date : List.of("2100-01-01", "2101-01-01")) {
+            cairn("retain --until " + date + " copied retained").orFail();
+            volume.agent.copy();
+            var until = Instant.ofEpochSecond(volume.agent.stat("copied").getRetainedUntil());
+            var keys = Stream.concat(volume.agent.copyOf("copied").keys().stream(), Stream.of(volume.agent.copyOf("retained").object()));
+            assertThat(bucket.lockedUntil).isEqualTo(keys.collect(Collectors.toMap(key -> key, _ -> until)));
+            assertThat(cairn("audit copied").orFail().out()).contains("locked until " + until);
+        }
+        assertThat(volume.agent.copyOf("free").object()).isNotEqualTo(volume.agent.copyOf("retained").object());
     }
 
     @Test

@@ -22,7 +22,10 @@ public final class MemoryBucket implements ObjectStore {
     /// These cannot be read until the test takes them out.
     final Set<String> cold = ConcurrentHashMap.newKeySet();
     final Set<String> thawing = ConcurrentHashMap.newKeySet();
+    /// Null: the bucket has no Object Lock.
+    volatile Map<String, Instant> lockedUntil;
     final AtomicLong bytesRead = new AtomicLong();
+    volatile boolean mayDelete = true;
     public volatile Runnable betweenCalls = () -> {};
     private final Map<String, Instant> stored = new ConcurrentHashMap<>();
 
@@ -59,8 +62,9 @@ public final class MemoryBucket implements ObjectStore {
     }
 
     @Override
-    public void delete(List<String> keys) {
+    public void delete(List<String> keys) throws StoreException {
         betweenCalls.run();
+        if (!mayDelete) throw new StoreException(StoreException.Kind.DENIED, "deleting is not allowed", null);
         keys.forEach(objects::remove);
         betweenCalls.run();
     }
@@ -77,6 +81,16 @@ public final class MemoryBucket implements ObjectStore {
         if (!objects.containsKey(key)) throw new StoreException(StoreException.Kind.GONE, key + " is gone", null);
         thawing.add(key);
         return cold.contains(key) ? Thaw.COMING : Thaw.READY;
+    }
+
+    @Override
+    public boolean hasObjectLock() {
+        return lockedUntil != null;
+    }
+
+    @Override
+    public void retain(String key, Instant until, boolean compliance) {
+        lockedUntil.merge(key, until, (a, b) -> a.isAfter(b) ? a : b);
     }
 
     /// The keys of all objects that hold or describe contents.

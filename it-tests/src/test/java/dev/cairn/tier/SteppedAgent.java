@@ -3,6 +3,7 @@ package dev.cairn.tier;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.StatMoreReply;
 import dev.cairn.proto.TakeWaits;
+import dev.cairn.proto.VerifyPass;
 import dev.cairn.tier.agent.Actors;
 import dev.cairn.tier.copy.Copier;
 import dev.cairn.tier.reclaim.BucketSweep;
@@ -15,6 +16,7 @@ import dev.cairn.tier.store.Bucket;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.ObjectStore;
+import dev.cairn.tier.verify.Verifier;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.security.SecureRandom;
@@ -29,7 +31,7 @@ import java.util.Set;
 public final class SteppedAgent implements AutoCloseable {
     private static final Policy.Copying ALL = new Policy.Copying(Duration.ZERO, List.of(), List.of(), 0, Long.MAX_VALUE, Set.of());
 
-    private static final Policy.Releasing NEVER = new Policy.Releasing(null, 0);
+    private static final Policy.Releasing NEVER = new Policy.Releasing(null, 0, 1, false);
 
     public final TierDirectory dir;
     private final MountedVolume volume;
@@ -103,6 +105,16 @@ public final class SteppedAgent implements AutoCloseable {
 
     public void findLeftovers() throws IOException {
         new BucketSweep(context).look(Instant.MAX);
+    }
+
+    /// Reads all copies, and returns the finished verification.
+    public VerifyPass verify() throws IOException {
+        var verifier = new Verifier(context);
+        var pass = verifier.plan(100);
+        while (pass.getFinishedSec() == 0) {
+            pass = verifier.step(pass, new Verifier.Settings(Long.MAX_VALUE, false, Verifier::sleep, (_, _) -> {}));
+        }
+        return pass;
     }
 
     public void forget(String other, boolean force) throws IOException {

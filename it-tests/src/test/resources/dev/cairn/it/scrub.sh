@@ -62,10 +62,13 @@ for block in range(0, 256, 3): os.pwrite(fd, os.pread(fd, 4096, block * 4096), b
     also defragmented
     says 1 '"path_base64": "Y2Fm6Q=="' cairn scrub status --json "$mount"
     rm "$mount/$latin"
+    says 0 'volume +last sound 2' cairn audit "$mount/database"
+    says 1 'volume +last sound never; DAMAGED 2' cairn audit "$mount/unread"
     reads_as "$mount/database" "$work/database"
     [ "$(stat -c '%y %z' "$mount/database")" = "$times" ]
     says 0 '"read":false' cairn sum --json "$mount/tree/sparse"
     echo more >> "$mount/tree/"odd*
+    says 0 'volume +last sound never' cairn audit "$mount/tree/"odd*
     diff <(cairn sum -r "$mount/tree") <(sha256sum "$mount"/tree/*)
     says 1 'database: OK$' cairn sum --check "$mount/database" "$mount/read"
 

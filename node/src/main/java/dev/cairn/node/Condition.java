@@ -31,6 +31,7 @@ public record Condition(Name name, String what, String action) {
         DATA_DAMAGED(Severity.CRITICAL, "'cairn scrub status DIR' lists the files: restore or delete them, check the disk, and run 'cairn scrub start DIR'"),
         METADATA_DAMAGED(Severity.CRITICAL, "all other files work; check the disk, then run 'cairn down --state STATE' (on every machine), "
                 + "'cairn check --repair --state STATE' and 'cairn up --state STATE DIR'"),
+        COPY_DAMAGED(Severity.CRITICAL, "'cairn tier status DIR' names the files: put their objects back, or start an agent of another tier that has them"),
         DEVICE_ERROR(Severity.CRITICAL, "look at the log for the device and block, and at the kernel's log for the disk"),
         DEVICE_STALLED(Severity.CRITICAL, "the device does not answer: look at the kernel's log for the disk; nothing is lost, and work continues when it answers"),
         WAITING(Severity.CRITICAL, "the call continues as soon as the named resource is available; if no other condition explains the wait, look at the log"),

@@ -24,6 +24,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalInt;
+import java.util.stream.Stream;
 
 /// Looks at the slots, the server, the mount and the devices of an open volume for `status`. It changes nothing.
 record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
@@ -176,8 +177,10 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         if (agents.isEmpty() && longestWait.compareTo(LONG_WAIT) > 0) {
             return List.of(new Condition(Name.NO_AGENT, "calls wait for contents from an archive, and no tier agent is running"));
         }
-        return agents.stream().filter(agent -> !agent.getTrouble().isEmpty()).map(agent -> new Condition(Name.TIER_TROUBLE,
-                Redaction.withDetails("tier %s has a problem on %s".formatted(agent.getTier(), agent.getNode()), agent.getTrouble())))
-                .toList();
+        var damaged = agents.stream().filter(agent -> agent.getDamagedFiles() > 0).map(AgentReport::getTier).distinct()
+                .map(tier -> new Condition(Name.COPY_DAMAGED, "files need copies that are missing or damaged in tier " + tier));
+        var troubles = agents.stream().filter(agent -> !agent.getTrouble().isEmpty()).map(agent -> new Condition(Name.TIER_TROUBLE,
+                Redaction.withDetails("tier %s has a problem on %s".formatted(agent.getTier(), agent.getNode()), agent.getTrouble())));
+        return Stream.concat(damaged, troubles).toList();
     }
 }

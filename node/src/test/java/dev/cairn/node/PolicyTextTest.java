@@ -45,7 +45,8 @@ class PolicyTextTest {
 
     @ParameterizedTest
     @CsvSource(delimiter = '|', value = {"copy.only = *.tif|[\"*.tif\"]", "copy.only = raw|brackets", "copy.only = [“raw”]|double quotes",
-        "copy.size-max = 10|10M", "copy.after = 60|seconds", "deleted.keep = 3 moons|months"})
+        "copy.size-max = 10|10M", "copy.after = 60|seconds", "deleted.keep = 3 moons|months", "verify.read = 101%|100%",
+        "verify.rate = 0|50M", "verify.every = 30|days", "release.copies = 0|from 1", "release.confirm = yes|size or read"})
     void a_mistake_is_named_with_its_line_and_its_remedy(String setting, String remedy) {
         assertThatThrownBy(() -> Policy.parse(URL + setting)).hasMessageStartingWith("line 2: ").hasMessageContaining(remedy);
     }

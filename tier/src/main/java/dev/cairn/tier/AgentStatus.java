@@ -5,7 +5,6 @@ import dev.cairn.text.Reason;
 import dev.cairn.tier.store.ObjectStore;
 import java.io.IOException;
 import java.util.LinkedHashSet;
-import java.util.List;
 import java.util.Locale;
 import java.util.Map;
 import java.util.concurrent.ConcurrentSkipListMap;
@@ -20,10 +19,12 @@ public final class AgentStatus {
     private static final Logger LOG = LoggerFactory.getLogger("tier");
 
     /// A task has its trouble until it has worked again.
-    public enum Task { POLICY, COPYING, UPLOADING, RELEASING, FREEING, EXPIRY, STAGING, THAWING, COUNTING, READING }
+    public enum Task { POLICY, COPYING, UPLOADING, RELEASING, FREEING, EXPIRY, STAGING, THAWING, COUNTING, READING, VERIFYING }
 
     public final AtomicLong copiedFiles = new AtomicLong(), copiedBytes = new AtomicLong(), releasedFiles = new AtomicLong(),
             releasedBytes = new AtomicLong(), stagedBytes = new AtomicLong();
+    public final AtomicLong verifiedSeconds = new AtomicLong();
+    private volatile long damagedFiles;
     private final Map<Task, String> troubles = new ConcurrentSkipListMap<>();
 
     public void works(Task task) {
@@ -44,19 +45,27 @@ public final class AgentStatus {
         fails(task, Reason.of(why));
     }
 
-    /// Takes the reason for each offline file whose copy is damaged.
-    public void damaged(List<String> reasons) {
-        if (reasons.isEmpty()) {
+    /// Null if the task has none.
+    public String trouble(Task task) {
+        return troubles.get(task);
+    }
+
+    /// @param why the reason for the first file that needs a damaged copy
+    public void damaged(long files, String why) {
+        damagedFiles = files;
+        if (files == 0) {
             works(Task.READING);
         } else {
-            fails(Task.READING, reasons.getFirst() + (reasons.size() == 1 ? "" : "; and %d more files".formatted(reasons.size() - 1)));
+            fails(Task.READING, why + (files == 1 ? "" : "; and %d more files".formatted(files - 1)));
         }
     }
 
     public AgentReport report(Tier tier, ObjectStore store) {
         var all = new LinkedHashSet<>(troubles.values());
+        store.trouble().ifPresent(all::add);
         return AgentReport.newBuilder().setTier(tier.name()).setPid((int) ProcessHandle.current().pid()).setTrouble(String.join("; ", all))
                 .setCopiedFiles(copiedFiles.get()).setCopiedBytes(copiedBytes.get()).setReleasedFiles(releasedFiles.get())
-                .setReleasedBytes(releasedBytes.get()).setStagedBytes(stagedBytes.get()).build();
+                .setReleasedBytes(releasedBytes.get()).setStagedBytes(stagedBytes.get()).setDamagedFiles(damagedFiles)
+                .setVerifiedSec(verifiedSeconds.get()).build();
     }
 }

@@ -21,6 +21,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.random.RandomGenerator;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -118,6 +119,11 @@ public final class Batches {
             if (filesLater.add(ino)) LOG.warn("inode {} ({}) is copied later: {}", ino, changes.get(ino).getPath().toStringUtf8(), Reason.of(why));
         }
 
+        /// The file is looked at again in some minutes.
+        public void later(long ino) {
+            filesLater.add(ino);
+        }
+
         /// Nobody can say yet whether a file refers to this object.
         public void putOff(String object) {
             objectsLater.add(object);
@@ -125,8 +131,9 @@ public final class Batches {
 
         public void done() throws IOException {
             var later = BatchLine.newBuilder().setNotBefore(clock.millis() / 1000 + AGAIN_AFTER.toSeconds()).build();
-            add(filesLater.stream().map(ino -> later.toBuilder().mergeFrom(line(ino)).build()).toList());
-            add(objectsLater.stream().map(object -> later.toBuilder().setLoose(object).build()).toList());
+            // In one batch: an object must not be deleted before the catalogue has heard of the file that left it.
+            add(Stream.concat(filesLater.stream().map(ino -> later.toBuilder().mergeFrom(line(ino)).build()),
+                    objectsLater.stream().map(object -> later.toBuilder().setLoose(object).build())).toList());
             state.delete(name(nr));
         }
 
@@ -138,6 +145,8 @@ public final class Batches {
 
     /// Collects lines, and makes a batch of every thousand.
     public final class Queue {
+        /// The numbers of the batches.
+        public final List<Long> made = new ArrayList<>();
         private final List<BatchLine> lines = new ArrayList<>();
 
         /// Returns true, so that a walk goes on.
@@ -148,7 +157,7 @@ public final class Batches {
         }
 
         public void flush() throws IOException {
-            Batches.this.add(lines);
+            if (!lines.isEmpty()) made.add(Batches.this.add(lines));
             lines.clear();
         }
     }
@@ -182,12 +191,13 @@ public final class Batches {
         }
     }
 
-    /// Objects that a batch is replacing. The catalogue in the bucket may still need them, even if no file does.
+    /// Objects that a batch is replacing, or whose deleted files it is forgetting. The catalogue in the bucket may still need them, even if no file does.
     public Set<String> beingReplaced() throws IOException {
         var objects = new TreeSet<String>();
         for (long nr : numbers(state)) {
             var lines = lines(state, nr);
-            if (lines.stream().anyMatch(BatchLine::hasChange) && !lines.getLast().getCatalogued()) lines.forEach(line -> objects.add(line.getLoose()));
+            boolean changes = lines.stream().anyMatch(line -> line.hasChange() || line.getDeleted() != 0);
+            if (changes && !lines.getLast().getCatalogued()) lines.forEach(line -> objects.add(line.getLoose()));
         }
         return objects;
     }
@@ -255,7 +265,7 @@ public final class Batches {
     }
 
     /// Null when another agent has the batch, or when it is done or not due.
-    private Batch take(long nr) throws IOException {
+    public Batch take(long nr) throws IOException {
         TierState.Lock lock = null;
         try {
             lock = state.lock(name(nr), false);
@@ -271,10 +281,12 @@ public final class Batches {
     }
 
     /// More work, for whoever has time.
-    public void add(List<BatchLine> lines) throws IOException {
-        if (lines.isEmpty()) return;
+    ///
+    /// @return the number of the new batch; -1 without lines
+    public long add(List<BatchLine> lines) throws IOException {
+        if (lines.isEmpty()) return -1;
         try (var _ = state.lock(PLACE, true)) {
-            create(read(state, clock.millis() / 1000), lines);
+            return create(read(state, clock.millis() / 1000), lines);
         }
     }
 

@@ -41,6 +41,11 @@ public final class BucketUsers {
         this.own = own;
     }
 
+    /// The key by which a volume says that it uses the prefix.
+    public static String key(String volume) {
+        return PREFIX + volume;
+    }
+
     /// The other volumes that may be alive, and when each last stored something.
     public SortedMap<String, Instant> others() throws StoreException {
         var volumes = new TreeMap<>(Catalogue.volumes(store));

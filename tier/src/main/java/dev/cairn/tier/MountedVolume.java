@@ -28,6 +28,7 @@ import dev.cairn.proto.ListWaits;
 import dev.cairn.proto.MapExtents;
 import dev.cairn.proto.Release;
 import dev.cairn.proto.SearchXattrs;
+import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.StatMore;
@@ -38,6 +39,7 @@ import dev.cairn.proto.TakeWaits;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.proto.WaitsTaken;
 import dev.cairn.proto.WalkInodes;
+import dev.cairn.proto.WalkInodesReply;
 import dev.cairn.proto.WalkXattrIndex;
 import dev.cairn.proto.WriteNotes;
 import dev.cairn.proto.XattrPosition;
@@ -52,7 +54,7 @@ import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 
 /// A volume as its mount offers it to any program: by files, [AdminIoctl] and [StagingFile].
-public final class MountedVolume implements Volume, AutoCloseable {
+public final class MountedVolume implements Volume {
     private static final int PATH_MAX = 4096;
 
     public final Path root;
@@ -136,6 +138,11 @@ public final class MountedVolume implements Volume, AutoCloseable {
     }
 
     @Override
+    public boolean isCompliance() throws IOException {
+        return stat().getCompliance();
+    }
+
+    @Override
     public Space space() throws IOException {
         var space = Files.getFileStore(root);
         return new Space(space.getTotalSpace(), space.getUnallocatedSpace(), space.getUsableSpace());
@@ -197,8 +204,7 @@ public final class MountedVolume implements Volume, AutoCloseable {
     /// Walks all regular files, oldest contents first, and returns the first for which `test` returns true, or null.
     TierFile findFile(Visitor<TierFile> test) throws IOException {
         var found = new AtomicReference<TierFile>();
-        var files = WalkInodes.newBuilder().setIndex(InodeIndex.DATA_SEQ).setLastMajor(-1).setLastIno(-1);
-        walk(AdminRequest.newBuilder().setWalkInodes(files), page -> page.getWalkInodes().getRowsList(), row -> {
+        files(0, 0, row -> {
             var file = file(row.getIno());
             if (file != null && test.visit(file)) found.set(file);
             return found.get() == null;
@@ -271,8 +277,29 @@ public final class MountedVolume implements Volume, AutoCloseable {
 
     @Override
     public SnapshotList snapshots() throws IOException {
-        return hasFormat(Formats.V3) ? get(AdminRequest.newBuilder().setGetSnapshots(GetSnapshots.getDefaultInstance())).getSnapshots()
-                : SnapshotList.getDefaultInstance();
+        var all = SnapshotList.newBuilder();
+        if (hasFormat(Formats.V3)) walk(AdminRequest.newBuilder().setGetSnapshots(GetSnapshots.getDefaultInstance()), page -> List.of(page.getSnapshots()), page -> {
+            all.mergeFrom(page);
+            return true;
+        });
+        return all.build();
+    }
+
+    @Override
+    public Volume snapshot(SnapshotInfo snapshot) throws IOException {
+        var dir = root.resolve(".snapshots").resolve(snapshot.getName());
+        int opened = Libc.open(dir.toString(), Libc.O_RDONLY | Libc.O_CLOEXEC);
+        // Inode numbers in snapshots begin at 2^44.
+        if (opened >= 0 && Libc.stat(opened).stat().inode() >>> 44 != 0) return new MountedVolume(dir, opened);
+        if (opened >= 0) Libc.close(opened);
+        if (snapshots().getSnapshotsList().stream().noneMatch(other -> other.getNr() == snapshot.getNr())) return null;
+        throw new IOException("cannot open " + dir + ": if a file or directory of yours is called .snapshots, rename it");
+    }
+
+    @Override
+    public boolean files(long afterSeq, long afterIno, Visitor<WalkInodesReply.Row> visitor) throws IOException {
+        var files = WalkInodes.newBuilder().setIndex(InodeIndex.DATA_SEQ).setFirstMajor(afterSeq).setFirstIno(afterIno + 1).setLastMajor(-1).setLastIno(-1);
+        return walk(AdminRequest.newBuilder().setWalkInodes(files), page -> page.getWalkInodes().getRowsList(), visitor);
     }
 
     @Override
@@ -284,8 +311,8 @@ public final class MountedVolume implements Volume, AutoCloseable {
     }
 
     @Override
-    public void deleted(Visitor<ListDeletedReply.Row> visitor) throws IOException {
-        walk(AdminRequest.newBuilder().setListDeleted(ListDeleted.getDefaultInstance()), page -> page.getListDeleted().getRowsList(), visitor);
+    public boolean deleted(long afterSeq, long afterIno, Visitor<ListDeletedReply.Row> visitor) throws IOException {
+        return walk(AdminRequest.newBuilder().setListDeleted(ListDeleted.newBuilder().setSeq(afterSeq).setIno(afterIno)), page -> page.getListDeleted().getRowsList(), visitor);
     }
 
     @Override

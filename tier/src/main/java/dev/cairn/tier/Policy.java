@@ -5,6 +5,7 @@ import static com.typesafe.config.ConfigUtil.quoteString;
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigException;
 import com.typesafe.config.ConfigFactory;
+import dev.cairn.proto.VerifyPass;
 import dev.cairn.text.ConfigText;
 import dev.cairn.tier.store.Bucket;
 import java.nio.file.FileSystems;
@@ -21,7 +22,8 @@ import java.util.regex.Pattern;
 ///
 /// @param index see [Tier]
 /// @param warnings about doubtful values that an older version accepted, and how they are read now
-public record Policy(int index, Bucket bucket, Copying copy, Releasing release, Duration keepDeleted, List<String> warnings) {
+public record Policy(int index, Bucket bucket, Copying copy, Releasing release, Verifying verify, Duration keepDeleted,
+        List<String> warnings) {
     /// Longer than any archive lives, and short enough to calculate with.
     public static final Duration FOREVER = Duration.ofDays(365_000);
 
@@ -46,7 +48,9 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
 
     /// @param after           null: files are released for room only
     /// @param keepFreePercent of the data device
-    public record Releasing(Duration after, int keepFreePercent) {
+    /// @param copies          so many tiers must have a file's contents
+    /// @param readsBack       a copy is confirmed by reading it, and not only by its size
+    public record Releasing(Duration after, int keepFreePercent, int copies, boolean readsBack) {
         /// How much has to be released, in bytes.
         public long wanted(long totalBytes, long freeBytes) {
             return Math.max(0, totalBytes / 100 * keepFreePercent - freeBytes);
@@ -56,6 +60,20 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
         public long usedBefore(long nowSeconds) {
             return after == null ? -1 : nowSeconds - after.toSeconds();
         }
+    }
+
+    /// @param every null: agents do not verify
+    public record Verifying(Duration every, int readPercent, long bytesPerSecond) {
+        /// Whether an agent begins a new verification after this one.
+        public boolean isDue(VerifyPass newest, long nowSeconds) {
+            return newest.getStartedSec() == 0 || (newest.getFinishedSec() != 0 && Math.abs(nowSeconds - newest.getStartedSec()) >= every.toSeconds());
+        }
+    }
+
+    /// This policy, wanting copies in at least so many tiers.
+    public Policy withCopies(int copies) {
+        var stricter = new Releasing(release.after, release.keepFreePercent, Math.max(copies, release.copies), release.readsBack);
+        return new Policy(index, bucket, copy, stricter, verify, keepDeleted, warnings);
     }
 
     /// Means a file or directory and everything below it: by its path from the volume's root when there is a `/`, or by its name.
@@ -109,8 +127,11 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
             var copy = new Copying(values.delay("copy.after"), values.patterns("copy.only"), values.patterns("copy.except"),
                     values.size("copy.size-min", 0), values.size("copy.size-max", Long.MAX_VALUE), Set.copyOf(config.getLongList("copy.projects")));
             var releaseAfter = values.lifetime("release.after", "never");
-            var release = new Releasing(releaseAfter.equals(FOREVER) ? null : releaseAfter, percent(config, "release.keep-free"));
-            return new Policy(config.getInt("index"), bucket, copy, release, values.lifetime("deleted.keep", "forever"), values.warnings());
+            var release = new Releasing(releaseAfter.equals(FOREVER) ? null : releaseAfter, percent(config, "release.keep-free"),
+                    values.number("release.copies", TierDirectory.INDEX_MAX), values.choice("release.confirm", "size", "read").equals("read"));
+            var every = values.lifetime("verify.every", "never");
+            var verify = new Verifying(every.equals(FOREVER) ? null : every, values.share("verify.read"), values.rate("verify.rate"));
+            return new Policy(config.getInt("index"), bucket, copy, release, verify, values.lifetime("deleted.keep", "forever"), values.warnings());
         } catch (ConfigException e) {
             throw new Invalid(ConfigText.reason(e), e);
         } catch (IllegalArgumentException e) {
@@ -134,7 +155,8 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
             index = 0
             bucket { url = "", endpoint = "", region = "us-east-1", storage-class = "", credentials = "", id = "", key = "", compression = none }
             copy { after = 1 minute, only = [], except = [], size-min = 0, size-max = "", projects = [] }
-            release { after = never, keep-free = 10% }
+            release { after = never, keep-free = 10%, copies = 1, confirm = size }
+            verify { every = never, read = 5%, rate = 50M }
             deleted { keep = 30 days }
             """;
 
@@ -166,6 +188,22 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
         text += "# With zstd, new copies are compressed. Copies of both kinds stay readable.\n";
         return (text + (bucket.compressed() ? "compression = zstd" : "# compression = zstd")).indent(2).stripTrailing();
     }
+
+    /// Follows the [#text] on a volume of format 4. Older agents would refuse these settings.
+    static final String PROOF_TEXT = """
+
+            # A file's blocks are freed only when so many tiers have it. The highest number of all tiers holds.
+            release.copies = 1
+            # Before that, the agent asks the store for the copy's "size", or it will "read" the whole copy back.
+            release.confirm = size
+            # So often (or never) an agent looks for every object, and reads a share of the contents, at most so much per second.
+            # Providers charge for requests and downloads. Cold objects are not thawed.
+            verify {
+              every = 30 days
+              read = 5%
+              rate = 50M
+            }
+            """;
 
     /// The text of a new tier's policy.
     public static String text(int index, Bucket bucket) {

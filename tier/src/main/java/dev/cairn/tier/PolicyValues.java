@@ -104,6 +104,38 @@ final class PolicyValues {
         }
     }
 
+    int number(String name, int max) {
+        var text = compact(name);
+        if (!text.matches("[1-9][0-9]{0,8}") || Integer.parseInt(text) > max) {
+            throw invalid(name, "want a number from 1 to " + max);
+        }
+        return Integer.parseInt(text);
+    }
+
+    String choice(String name, String... words) {
+        if (!List.of(words).contains(compact(name))) {
+            throw invalid(name, "want " + String.join(" or ", words));
+        }
+        return compact(name);
+    }
+
+    /// In percent.
+    int share(String name) {
+        if (!compact(name).matches("0|(100|[0-9]{1,2})\\h*%")) {
+            throw invalid(name, "want a share from 0% to 100%");
+        }
+        return Integer.parseInt(compact(name).replaceAll("[^0-9]", ""));
+    }
+
+    /// In bytes per second.
+    long rate(String name) {
+        long bytes = size(name, 0);
+        if (bytes < 1024) {
+            throw invalid(name, "want at least 1K per second, as in 50M");
+        }
+        return bytes;
+    }
+
     List<PathPattern> patterns(String name) {
         var globs = config.getStringList(name);
         if (globs.stream().anyMatch(glob -> glob.matches("['‘“„].*['’”“]"))) {

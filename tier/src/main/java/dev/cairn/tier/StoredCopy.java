@@ -3,6 +3,7 @@ package dev.cairn.tier;
 import dev.cairn.tier.Ranges.Range;
 import dev.cairn.tier.store.ObjectStore;
 import dev.cairn.tier.store.StoreException;
+import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayDeque;
 import java.util.HexFormat;
@@ -72,6 +73,24 @@ public final class StoredCopy {
     private StoreException damaged(String key, String why) {
         return new StoreException(StoreException.Kind.DAMAGED,
                 "%s in %s has other contents than were stored: %s".formatted(key, store, why), null);
+    }
+
+    /// Reads a whole copy. Null if it matches its sums.
+    public static Tier.Damage readBack(ObjectStore store, TierCopy copy) throws StoreException {
+        int part = 0;
+        try (var arena = Arena.ofConfined()) {
+            var source = new StoredCopy(store, copy);
+            var buffer = arena.allocate(Math.min(copy.size(), PartSums.PART_BYTES));
+            for (; (long) part * PartSums.PART_BYTES < copy.size(); part++) {
+                source.readPart(part, buffer);
+            }
+            return null;
+        } catch (StoreException e) {
+            if (e.mayWorkLater() || e.kind() == StoreException.Kind.COLD) {
+                throw e;
+            }
+            return Tier.Damage.of(e, part);
+        }
     }
 
     /// Asks the store to thaw every object of a copy.

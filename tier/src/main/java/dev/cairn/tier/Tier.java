@@ -4,6 +4,8 @@ import com.google.protobuf.ByteString;
 import dev.cairn.proto.CatalogueInode;
 import dev.cairn.proto.Note;
 import dev.cairn.proto.WriteNotes;
+import dev.cairn.tier.store.StoreException;
+import java.util.Arrays;
 import java.util.List;
 import java.util.Map;
 import java.util.TreeMap;
@@ -17,26 +19,44 @@ import java.util.function.Consumer;
 ///     cairn.hide.srch.lost.TIER = VERSION              the file had no copy when its volume was lost
 ///     cairn.hide.srch.damaged.TIER = PART WHY          the copy is missing or damaged: see [Damage]
 ///     cairn.hide.srch.kept.TIER = VERSION              the inode has no contents, and can be undeleted without a copy
+///     cairn.hide.checked.TIER = OBJECT FOUND TRIED SOUND    from format 4 on: see [Checks]
+///     cairn.hide.locked.TIER = OBJECT UNTIL            from format 4 on: the store has locked the copy until this second
 ///
 /// @param index a number from 1 to 255 that no other tier of the volume has
 public record Tier(String name, int index) {
     public static final String KEPT = "cairn.hide.srch.kept.";
     static final String NOTES = "cairn.hide.";
     static final String DAMAGED = "cairn.hide.srch.damaged.";
+    private static final String CHECKED = "cairn.hide.checked.";
+    private static final String LOCKED = "cairn.hide.locked.";
 
     /// @param part the first part that was found bad, or [#WHOLE] if an object is missing
     public record Damage(int part, String why) {
         public static final int WHOLE = -1;
+
+        public static Damage of(StoreException failedRead, int part) {
+            return new Damage(failedRead.kind() == StoreException.Kind.GONE ? WHOLE : part, failedRead.getMessage());
+        }
     }
 
+    /// When a copy was last looked for and found, when it last had its turn to be read, and when it last matched its sums; 0: never.
+    public record Checks(long foundSeconds, long triedSeconds, long soundSeconds) {}
+
+    /// The result of a check that found nothing wrong. COLD: it was the copy's turn to be read, which needs a thaw.
+    public enum Check { FOUND, COLD, SOUND }
+
     public Tier {
-        if (!name.matches("[a-z0-9][a-z0-9-]{0,31}")) {
+        if (!isName(name)) {
             throw new IllegalArgumentException(
                     "'" + name + "' is not a valid tier name: want up to 32 lowercase letters, digits and dashes");
         }
         if (index < 1 || index > 255) {
             throw new IllegalArgumentException("the tier's index is " + index + ": want 1 to 255");
         }
+    }
+
+    public static boolean isName(String text) {
+        return text.matches("[a-z0-9][a-z0-9-]{0,31}");
     }
 
     public String reference(String object) {
@@ -74,6 +94,28 @@ public record Tier(String name, int index) {
         var words = value.split(" ", 2);
         return words.length == 2 && words[0].matches("-?[0-9]{1,9}") ? new Damage(Integer.parseInt(words[0]), words[1])
                 : new Damage(Damage.WHOLE, "the copy of inode " + file.ino() + " could not be read");
+    }
+
+    public Checks checks(TierFile file) {
+        long[] seconds = aboutCopy(file, CHECKED, 3);
+        return new Checks(seconds[0], seconds[1], seconds[2]);
+    }
+
+    public long lockedUntil(TierFile file) {
+        return aboutCopy(file, LOCKED, 1)[0];
+    }
+
+    /// The numbers of a note that begins with the copy's object. An older agent replaces a copy and leaves such a note: all are 0 then.
+    private long[] aboutCopy(TierFile file, String prefix, int count) {
+        var words = file.notes().getOrDefault(prefix + name, "").split(" ");
+        try {
+            if (words.length == count + 1 && copy(file) != null && words[0].equals(copy(file).object())) {
+                return Arrays.stream(words).skip(1).mapToLong(Long::parseLong).toArray();
+            }
+            return new long[count];
+        } catch (NumberFormatException e) {
+            return new long[count];
+        }
     }
 
     public boolean hasLost(TierFile file, long version) {
@@ -139,6 +181,21 @@ public record Tier(String name, int index) {
         return change(file, notes -> notes.put(damaged(), damage.part + " " + damage.why));
     }
 
+    public WriteNotes checked(TierFile file, Check result, long nowSeconds) {
+        var before = checks(file);
+        return change(file, notes -> {
+            notes.put(CHECKED + name, "%s %d %d %d".formatted(copy(file).object(), nowSeconds,
+                    result == Check.FOUND ? before.triedSeconds : nowSeconds, result == Check.SOUND ? nowSeconds : before.soundSeconds));
+            if (result == Check.SOUND) {
+                notes.remove(damaged());
+            }
+        });
+    }
+
+    public WriteNotes locked(TierFile file) {
+        return change(file, notes -> notes.put(LOCKED + name, copy(file).object() + " " + file.retainedUntil()));
+    }
+
     public WriteNotes restoredWithoutCopy(TierFile file) {
         return change(file, notes -> notes.put(lost(), Long.toString(file.version())));
     }
@@ -163,8 +220,8 @@ public record Tier(String name, int index) {
     }
 
     private boolean isOurs(String note) {
-        return List.of(TierCopy.attribute(name), lost(), damaged(), KEPT + name).contains(note) || note.startsWith(position())
-                || (note.startsWith("cairn.hide.srch.totl.") && note.endsWith("." + index + ".0.0"));
+        return List.of(TierCopy.attribute(name), lost(), damaged(), KEPT + name, CHECKED + name, LOCKED + name).contains(note)
+                || note.startsWith(position()) || (note.startsWith("cairn.hide.srch.totl.") && note.endsWith("." + index + ".0.0"));
     }
 
     /// The change holds only while the file has the version and the copy that were seen. Otherwise a slow agent could overwrite the

@@ -1,5 +1,6 @@
 package dev.cairn.tier;
 
+import dev.cairn.block.Formats;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.linux.TrustedPath;
 import dev.cairn.proto.Note;
@@ -158,7 +159,7 @@ public record TierDirectory(Path path) {
         Files.write(path.resolve(name), new byte[0], StandardOpenOption.CREATE, StandardOpenOption.WRITE);
     }
 
-    /// Opens the volume for an agent or a command, until the process ends.
+    /// Opens the volume for an agent or a command. The caller closes the context's volume, or ends.
     public TierContext open(ObjectStore store) throws IOException {
         return TierContext.of(MountedVolume.of(path), tier(), store, InstantSource.system(), new SecureRandom());
     }
@@ -192,7 +193,7 @@ public record TierDirectory(Path path) {
                 return true;
             });
             // Nothing would bring them back any more.
-            volume.deleted(row -> {
+            volume.deleted(0, 0, row -> {
                 var notes = tier.forgotten(TierFile.of(row)).getNotesList().stream().map(Note::getName).toList();
                 if (!notes.isEmpty()) volume.forgetDeleted(row.getIno(), notes);
                 return true;
@@ -236,7 +237,9 @@ public record TierDirectory(Path path) {
         if (Files.notExists(home(), LinkOption.NOFOLLOW_LINKS)) Files.createDirectory(home(), FOR_ROOT);
         TrustedPath.requireBelow(home(), policyFile(), held -> Files.createDirectories(held.getParent(), FOR_ROOT));
         var used = indexesOfOthers();
+        boolean proves;
         try (var volume = MountedVolume.of(path)) {
+            proves = volume.hasFormat(Formats.V4);
             used.addAll(volume.indexesWithCopies());
         }
         // A tier whose policy or directory was deleted gets its number back. Programs of the volume's owner that use the index begin with small numbers.
@@ -247,7 +250,7 @@ public record TierDirectory(Path path) {
         create(STRICT);
         var fresh = path.resolve("policy.conf.new");
         try {
-            Files.writeString(fresh, Policy.text(index, bucket));
+            Files.writeString(fresh, Policy.text(index, bucket) + (proves ? Policy.PROOF_TEXT : ""));
             Files.setPosixFilePermissions(fresh, PosixFilePermissions.fromString("rw-------"));
         } catch (IOException e) {
             throw new IOException("cannot write " + policyFile() + " (" + Reason.of(e) + "): on a full volume, free one MiB and try again", e);

@@ -7,9 +7,11 @@ import dev.cairn.proto.FailWaits;
 import dev.cairn.proto.ListChanges;
 import dev.cairn.proto.ListChangesReply;
 import dev.cairn.proto.ListDeletedReply;
+import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotList;
 import dev.cairn.proto.TakeWaits;
 import dev.cairn.proto.WaitsTaken;
+import dev.cairn.proto.WalkInodesReply;
 import dev.cairn.proto.WriteNotes;
 import dev.cairn.proto.XattrPosition;
 import java.io.IOException;
@@ -18,7 +20,7 @@ import java.util.List;
 
 /// A volume as agents use it. Files are called by their inode numbers, whatever their names are meanwhile. Every call may block.
 /// Lists and searches first have all mounts commit, so they show everything that was done before.
-public interface Volume {
+public interface Volume extends AutoCloseable {
     long ROOT = 1;
 
     /// Bytes of a file that have contents.
@@ -80,6 +82,9 @@ public interface Volume {
     /// Has all mounts commit, and returns the seq up to which they have.
     long commit() throws IOException;
 
+    /// Whether not even root can shorten a retention.
+    boolean isCompliance() throws IOException;
+
     Space space() throws IOException;
 
     List<Tier> tiers() throws IOException;
@@ -122,14 +127,20 @@ public interface Volume {
 
     boolean isInSnapshot(String attribute) throws IOException;
 
-    /// The schedule and the first page of the snapshots.
+    /// The schedule and the snapshots, the oldest first.
     SnapshotList snapshots() throws IOException;
+
+    /// A snapshot's files and their names, for reading. Null when it has been deleted.
+    Volume snapshot(SnapshotInfo snapshot) throws IOException;
+
+    /// Visits the regular files behind a data_seq and inode, oldest contents first. Returns whether the visitor ended the walk.
+    boolean files(long afterSeq, long afterIno, Visitor<WalkInodesReply.Row> visitor) throws IOException;
 
     /// Visits a tier's index of files that can be released, the longest unused first. The minor number is the second of the last use.
     void listed(Tier tier, XattrPosition after, Visitor<XattrPosition> visitor) throws IOException;
 
-    /// Visits the files that can be undeleted, in the order of their deletion.
-    void deleted(Visitor<ListDeletedReply.Row> visitor) throws IOException;
+    /// Visits the files that can be undeleted, in the order of their deletion. Returns whether the visitor ended the walk.
+    boolean deleted(long afterSeq, long afterIno, Visitor<ListDeletedReply.Row> visitor) throws IOException;
 
     /// Takes notes away from a deleted file. With its last copy the file is gone for good.
     void forgetDeleted(long ino, List<ByteString> notes) throws IOException;
@@ -146,4 +157,7 @@ public interface Volume {
 
     /// Returns when writers find the data device full. `roomComes` says whether they should wait for this agent.
     void awaitFull(boolean roomComes) throws IOException;
+
+    @Override
+    void close();
 }

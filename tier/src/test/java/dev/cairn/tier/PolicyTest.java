@@ -16,7 +16,7 @@ class PolicyTest {
         assertThat(policy.bucket()).isEqualTo(BUCKET);
         assertThat(policy.index()).isEqualTo(7);
         assertThat(policy.copy().after()).isEqualTo(Duration.ofMinutes(1));
-        assertThat(policy.release()).isEqualTo(new Policy.Releasing(null, 10));
+        assertThat(policy.release()).isEqualTo(new Policy.Releasing(null, 10, 1, false));
         assertThat(policy.keepDeleted()).isEqualTo(Duration.ofDays(30));
         var bare = Policy.parse("index = 7, bucket.url = \"s3://archive/v\"");
         assertThat(bare.copy()).isEqualTo(policy.copy());

@@ -30,6 +30,7 @@ import dev.cairn.proto.XattrPosition;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.SnapshotNodes;
+import dev.cairn.transaction.Tx;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 import java.util.List;
@@ -169,7 +170,8 @@ final class AdminQueries {
     static void statVolume(AdminCall call, AdminReply.Builder reply) {
         var settings = call.request.calls.settings;
         call.read(OperationKind.STATFS, tx -> reply.getStatVolumeBuilder().setFsid(settings.fsid()).setRid(settings.rid().getAsLong())
-                .setFormat(tx.format()).setCommittedSeq(tx.horizon()).setSpace(Attributes.space(tx, call.ino())));
+                .setFormat(tx.format()).setCommittedSeq(tx.horizon()).setSpace(Attributes.space(tx, call.ino()))
+                .setCompliance(tx instanceof Tx live && live.compliance()));
     }
 
     /// Root sees all counts, others their own and those of projects.

@@ -67,6 +67,11 @@ final class ArchiveSteps {
         run.agent.copy();
     }
 
+    /// Whatever has happened, the bucket has every copy that a file or a snapshot needs.
+    static void verifyTier(Run run) throws IOException {
+        assertThat(run.agent.verify().getDamagedFiles()).as("files with bad copies").isZero();
+    }
+
     /// The agent leaves a file online when a snapshot has all of its blocks: releasing it would free none.
     static void releaseUnderSnapshot(Run run) throws IOException {
         var target = onlineFile(run);

@@ -53,6 +53,7 @@ final class Steps {
             new Kind("version", 10, ArchiveSteps::version),
             new Kind("release", 10, ArchiveSteps::release),
             new Kind("agent-release", 3, ArchiveSteps::agentRelease),
+            new Kind("verify-tier", 1, ArchiveSteps::verifyTier),
             new Kind("release-under-snapshot", 1, ArchiveSteps::releaseUnderSnapshot),
             new Kind("stage", 3, ArchiveSteps::stage),
             new Kind("punch-offline", 2, ArchiveSteps::punchOffline),

@@ -20,7 +20,7 @@ public final class ClusterConditions {
     private static final Set<Name> ABOUT_SLOTS =
             EnumSet.of(Name.SLOT_DOWN, Name.SLOT_OUT, Name.SLOT_RECOVERING, Name.SLOT_BEHIND, Name.SLOTS_CUT);
     /// The server reports these to every node that asks, and each node puts its own paths into the commands.
-    private static final Set<Name> FROM_SERVER = EnumSet.of(Name.SERVER_TROUBLE, Name.TIER_TROUBLE, Name.NO_AGENT);
+    private static final Set<Name> FROM_SERVER = EnumSet.of(Name.SERVER_TROUBLE, Name.TIER_TROUBLE, Name.COPY_DAMAGED, Name.NO_AGENT);
 
     private ClusterConditions() {}
 

@@ -1,5 +1,6 @@
 package dev.cairn.node.cluster;
 
+import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.ClusterMount;
 import dev.cairn.proto.ClusterReport;
 import dev.cairn.proto.ClusterSlot;
@@ -79,6 +80,10 @@ public record ClusterMetrics(Supplier<ClusterReport> cluster) implements MultiCo
         for (var tier : report.getTiersList()) {
             var labels = Labels.of("tier", tier.getName());
             gauges.add("cairn_tier_running_agents", "Agents that run for the tier", labels, tier.getAgentsCount());
+            tier.getAgentsList().stream().mapToLong(AgentReport::getDamagedFiles).max().ifPresent(files ->
+                    gauges.add("cairn_tier_damaged_files", "Files that need a bad copy in the tier", labels, (double) files));
+            tier.getAgentsList().stream().mapToLong(AgentReport::getVerifiedSec).max().ifPresent(seconds -> gauges.add(
+                    "cairn_tier_verified_timestamp_seconds", "When the tier was last verified; 0: never", labels, (double) seconds));
             if (tier.hasCopiedBytes()) {
                 gauges.add("cairn_tier_copied_bytes", "Size of the files with a copy in the tier", labels, (double) tier.getCopiedBytes());
             }

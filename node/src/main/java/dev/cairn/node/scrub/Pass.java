@@ -5,9 +5,11 @@ import dev.cairn.block.Formats;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Digests;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.ScrubNote;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.filesystem.values.Time;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.ScrubProgress;
 import dev.cairn.transaction.CommittedItems;
@@ -21,6 +23,7 @@ import java.util.HexFormat;
 import java.util.function.Consumer;
 import java.util.function.LongConsumer;
 import java.util.function.Predicate;
+import org.slf4j.LoggerFactory;
 
 /// One pass over a volume: every block of every run, then every online block of every file. A step reads at most 1 MiB, and nothing is
 /// locked or pinned between two steps. The snapshots follow, from the newest on, each with the blocks that the one before lacks.
@@ -43,6 +46,9 @@ final class Pass {
     private Inode file;
     /// Of the file's bytes up to the offset; null when this pass cannot compute it.
     private MessageDigest sha256;
+    /// Whether this pass has read the file from its beginning with checksums throughout, and whether damage is left in it.
+    private boolean proven;
+    private boolean damaged;
     /// After a failed read the blocks up to this offset are read one by one.
     private long suspectEnd;
     /// How many inode numbers were last skipped because their metadata is damaged.
@@ -171,6 +177,8 @@ final class Pass {
         if (next.ino != progress.getIno()) progress.setIno(next.ino).setOffset(0);
         file = next;
         suspectEnd = 0;
+        proven = progress.getOffset() == 0;
+        damaged = false;
         boolean whole = progress.getOffset() == 0 && Digests.isWorthReading(file.size, file.onlineBlocks, file.offlineBlocks);
         sha256 = whole && isLive() ? Digests.sha256() : null;
         if (file.onlineBlocks == 0 || file.createdSeq > progress.getHorizon()) leaveFile();
@@ -224,7 +232,9 @@ final class Pass {
             return;
         } else {
             sha256 = null;
-            repair.examine(file.ino, plan.offset()).forEach(found);
+            var damage = repair.examine(file.ino, plan.offset());
+            damaged |= damage.stream().anyMatch(one -> one.getSnapshot() == 0 && one.getRepairedFrom().isEmpty());
+            damage.forEach(found);
         }
         progress.setOffset(plan.offset() + plan.bytes());
         if (!shared) progress.setDoneBytes(progress.getDoneBytes() + Math.ceilDiv(plan.bytes(), BLOCK) * BLOCK);
@@ -232,13 +242,27 @@ final class Pass {
         if (plan.bytes() == 0 || progress.getOffset() >= file.size) {
             if (sha256 != null) compareDigest(sha256.digest());
             if (isLive()) progress.setFiles(progress.getFiles() + 1);
+            if (isLive() && (proven || damaged)) recordResult();
             leaveFile();
+        }
+    }
+
+    /// Keeps the result in the file, for `cairn audit`. Lost metadata where the note would lie is no damage of this file.
+    private void recordResult() {
+        try {
+            if (mount.get(ReadTx::format) >= Formats.V4) {
+                mount.tryChange(tx -> ScrubNote.record(tx, file.ino, file.dataVersion, !damaged, Time.now()));
+            }
+        } catch (Errno.Failure e) {
+            mount.requireWorking();
+            LoggerFactory.getLogger(Pass.class).warn("inode {}: cannot record the scrub's result ({})", file.ino, e.errno());
         }
     }
 
     /// Gives the blocks that were just read the checksums that they lack, and brings them together.
     private void improve() throws DeviceException {
         int bare = Scrubbing.blocksWithoutChecksum(plan);
+        proven &= bare == 0;
         if (bare > 0 && mount.get(ReadTx::format) >= Formats.V3 && mount.tryChange(tx -> Scrubbing.addChecksums(tx, plan))) {
             progress.setChecksummedBlocks(progress.getChecksummedBlocks() + bare);
         } else {
@@ -259,6 +283,7 @@ final class Pass {
         if (known == null) {
             mount.tryChange(tx -> Digests.record(tx, file.ino, file.dataVersion, computed));
         } else if (!MessageDigest.isEqual(known, computed)) {
+            damaged = true;
             var hex = HexFormat.of();
             var what = "its SHA-256 is " + hex.formatHex(computed) + " instead of " + hex.formatHex(known);
             report(mount, Damage.Kind.SHA256, file, what);

@@ -9,10 +9,13 @@ import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.stage.Fetcher;
 import dev.cairn.tier.stage.StageCore;
 import dev.cairn.tier.store.ObjectStore;
+import dev.cairn.tier.verify.Verifier;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.attribute.FileTime;
 import java.security.SecureRandom;
+import java.util.HashMap;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 
@@ -29,6 +32,9 @@ public final class Agent {
     private final TierDirectory dir;
     private final TierContext context;
     private final Settings settings;
+    /// By tier, its `release.copies` as last read.
+    private final Map<String, Integer> copies = new HashMap<>();
+    private long copiesReadSeconds;
     private Policy policy;
     private FileTime policyRead = FileTime.fromMillis(0);
 
@@ -44,7 +50,7 @@ public final class Agent {
     ///
     /// @param once return when everything that is due has been copied and released. Readers are served until the process ends
     public void run(boolean once) throws IOException, InterruptedException {
-        var jobs = new Jobs(context, this::policy, once);
+        var jobs = new Jobs(context, () -> policy().withCopies(copiesWanted()), once, Verifier::sleep);
         var actors = new Actors();
         var schedule = actors.spawn("schedule", new Schedule(settings.copying, once, System.nanoTime()), jobs);
         var fetcher = new Fetcher(context, new SecureRandom().nextLong() | 1, () -> policy().release(),
@@ -59,6 +65,29 @@ public final class Agent {
             }
             throw new IllegalStateException(e.getCause());
         }
+    }
+
+    /// Any tier's agent could release a file, so the highest `release.copies` of the volume holds for all. A policy that has never been
+    /// readable may ask for two.
+    private synchronized int copiesWanted() {
+        if (Math.abs(context.nowSeconds() - copiesReadSeconds) >= 10) {
+            try {
+                var tiers = TierDirectory.all(dir.path());
+                copies.keySet().retainAll(tiers.stream().map(TierDirectory::name).toList());
+                for (var tier : tiers) {
+                    try {
+                        copies.put(tier.name(), tier.policy().release().copies());
+                    } catch (IOException reportedByThatTier) {
+                        copies.putIfAbsent(tier.name(), 2);
+                    }
+                }
+                copiesReadSeconds = context.nowSeconds();
+            } catch (IOException e) {
+                context.status().fails(Task.POLICY, e);
+                copies.putIfAbsent("", 2);
+            }
+        }
+        return copies.values().stream().reduce(1, Math::max);
     }
 
     /// As the file says it now. A mistake in a new text is reported, and the old text holds.

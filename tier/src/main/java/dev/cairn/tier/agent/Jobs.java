@@ -1,5 +1,6 @@
 package dev.cairn.tier.agent;
 
+import dev.cairn.text.Bytes;
 import dev.cairn.tier.AgentStatus;
 import dev.cairn.tier.AgentStatus.Task;
 import dev.cairn.tier.Batches;
@@ -13,9 +14,11 @@ import dev.cairn.tier.agent.Schedule.Outcome;
 import dev.cairn.tier.agent.Schedule.Run;
 import dev.cairn.tier.copy.Copier;
 import dev.cairn.tier.copy.KeptInodes;
+import dev.cairn.tier.copy.ObjectLocks;
 import dev.cairn.tier.reclaim.BucketSweep;
 import dev.cairn.tier.reclaim.Expiry;
 import dev.cairn.tier.reclaim.Releaser;
+import dev.cairn.tier.verify.Verifier;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -23,13 +26,18 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /// Carries out what the [Schedule] decides.
 public final class Jobs implements Core.Worker<Event, Effect> {
+    private static final Logger LOG = LoggerFactory.getLogger(Jobs.class);
+
     private final TierContext context;
     private final AgentStatus status;
     private final Supplier<Policy> policy;
     private final boolean once;
+    private final Consumer<Duration> pause;
     private final Copier copier;
     private final Releaser releaser;
     private final CompletableFuture<Void> finished = new CompletableFuture<>();
@@ -37,10 +45,12 @@ public final class Jobs implements Core.Worker<Event, Effect> {
     private final AtomicLong longBatches = new AtomicLong();
 
     /// @param once a job that fails ends the agent
-    public Jobs(TierContext context, Supplier<Policy> policy, boolean once) throws IOException {
+    /// @param pause waits, to keep a verification at its rate
+    public Jobs(TierContext context, Supplier<Policy> policy, boolean once, Consumer<Duration> pause) throws IOException {
         this.context = context;
         this.policy = policy;
         this.once = once;
+        this.pause = pause;
         status = context.status();
         copier = new Copier(context);
         releaser = new Releaser(context);
@@ -59,7 +69,13 @@ public final class Jobs implements Core.Worker<Event, Effect> {
                 long done = status.copiedFiles.get() + status.releasedBytes.get() + longBatches.get();
                 events.accept(new Schedule.Full(context.volume().space(), done));
             }
-            case Schedule.Finish() -> finished.complete(null);
+            case Schedule.Finish() -> {
+                var refusal = status.trouble(Task.UPLOADING);
+                if (refusal != null) {
+                    throw new IOException("not all files were copied: " + refusal);
+                }
+                finished.complete(null);
+            }
         }
     }
 
@@ -69,6 +85,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
             case RELEASE -> Task.RELEASING;
             case UPKEEP -> Task.EXPIRY;
             case DAMAGE -> Task.COUNTING;
+            case VERIFY -> Task.VERIFYING;
         };
         try {
             boolean more = switch (run.job()) {
@@ -76,6 +93,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
                 case RELEASE -> releaser.round(policy.get().release(), run.freeBytesMin());
                 case UPKEEP -> upkeep();
                 case DAMAGE -> countDamage();
+                case VERIFY -> verify();
             };
             // A batch that has failed is there until some agent has done it.
             if (task != Task.COPYING || more || context.batches().isEmpty()) {
@@ -122,6 +140,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
         if (!once) {
             KeptInodes.catchUp(context, policy.get().copy());
         }
+        new ObjectLocks(context).catchUp();
         return false;
     }
 
@@ -135,7 +154,40 @@ public final class Jobs implements Core.Worker<Event, Effect> {
             }
             return found.size() < AgentStatus.DAMAGED_MAX;
         });
-        status.damaged(found);
+        var last = Verifier.last(context.volume(), context.tier());
+        status.verifiedSeconds.set(last.getFinishedSec());
+        status.damaged(found.size() + last.getUnnotedFiles(),
+                found.isEmpty() ? "the copy of a deleted file or of a file in a snapshot is missing or damaged" : found.getFirst());
         return false;
+    }
+
+    /// Makes one step of the verification that the policy schedules.
+    private boolean verify() throws IOException {
+        var wanted = policy.get().verify();
+        var verifier = new Verifier(context);
+        try (var lock = wanted.every() == null ? null : verifier.lock(false)) {
+            if (lock == null) {
+                return false;
+            }
+            var pass = verifier.current();
+            if (wanted.isDue(pass, context.nowSeconds())) {
+                pass = verifier.plan(wanted.readPercent());
+                LOG.info("verifying the copies of {} files, and reading {} of them", pass.getFiles(), Bytes.human(pass.getPlannedBytes()));
+                verifier.save(pass);
+            }
+            if (Verifier.isUnderWay(pass)) {
+                var settings = new Verifier.Settings(wanted.bytesPerSecond(), false, pause, (path, why) -> LOG.error("{}: {}", path, why));
+                long damagedBefore = pass.getDamagedFiles();
+                pass = verifier.step(pass, settings);
+                if (pass.getFinishedSec() != 0 ? pass.getDamagedFiles() > 0 : damagedBefore == 0 && pass.getDamagedFiles() > 0) {
+                    copier.queueDamaged();
+                }
+            }
+            if (pass.getRefusedFiles() > 0 && !Verifier.isUnderWay(pass)) {
+                throw new IOException("the store refused to show the copies of %d files: check its permissions, and verify again"
+                        .formatted(pass.getRefusedFiles()));
+            }
+            return Verifier.isUnderWay(pass);
+        }
     }
 }

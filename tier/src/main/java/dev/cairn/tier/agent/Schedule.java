@@ -14,7 +14,7 @@ import java.util.Map;
 /// Each job repeats at its own interval, and at once while it has more to do. An agent that runs once goes through upkeep, copying and
 /// releasing in that order, and then finishes.
 public final class Schedule implements Core<Schedule.Event, Schedule.Effect> {
-    public enum Job { UPKEEP, COPY, RELEASE, DAMAGE }
+    public enum Job { UPKEEP, COPY, RELEASE, DAMAGE, VERIFY }
 
     public enum Outcome { MORE, IDLE, FAILED }
 
@@ -72,7 +72,7 @@ public final class Schedule implements Core<Schedule.Event, Schedule.Effect> {
     private static long interval(Job job) {
         return SECOND * switch (job) {
             case COPY, RELEASE -> 2;
-            case DAMAGE -> 30;
+            case DAMAGE, VERIFY -> 30;
             case UPKEEP -> 600;
         };
     }

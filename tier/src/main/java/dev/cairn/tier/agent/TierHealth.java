@@ -11,6 +11,7 @@ import dev.cairn.tier.MountedVolume;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierDirectory;
+import dev.cairn.tier.verify.Verifier;
 import java.io.IOException;
 import org.agrona.collections.LongHashSet;
 
@@ -85,6 +86,17 @@ public final class TierHealth {
     private void findUnreadable() throws IOException {
         findUnreadable(tier.damaged(), "damaged", "the copies of the damaged files are missing or changed: put their objects back "
                 + "(from the bucket's versions or a backup; the agent's log names them), then read the files again");
+        var verified = Verifier.last(volume, tier);
+        report.setVerifiedSec(verified.getFinishedSec()).setVerifiedFiles(verified.getCheckedFiles())
+                .setVerifiedReadBytes(verified.getReadBytes()).setUnreadableFiles(report.getUnreadableFiles() + verified.getUnnotedFiles());
+        for (var damaged : verified.getUnnotedList()) {
+            report.addUnreadableBuilder().setIno(damaged.getIno()).setWhy(damaged.getDeleted() ? "deleted" : "snapshot")
+                    .setPath(volume.root + "/" + damaged.getPath().toStringUtf8());
+        }
+        if (verified.getUnnotedFiles() > 0) {
+            report.addProblems("deleted files or files of snapshots need copies that are missing or changed: put their objects back, "
+                    + "then run 'cairn tier verify " + tier.name() + " DIR'");
+        }
         findUnreadable(tier.lost(), "lost", "the lost files had no copy when the volume was restored: write them again or delete them");
     }
 

@@ -80,15 +80,17 @@ public final class Copier {
                 volume.forgetDeleted(line.getDeleted(), line.getNotesList());
             }
         }
-        var files = select(batch, wanted);
+        var retained = new ArrayList<Long>();
+        var files = select(batch, wanted, retained);
         for (var upload : share(batch, files.get(Step.COPY))) {
             copy(batch, upload, progress);
         }
         for (var offline : share(batch, files.get(Step.RECALL))) {
-            for (var upload : Upload.plan(recall(batch, offline.files()))) {
+            for (var upload : plan(recall(batch, offline.files()))) {
                 copy(batch, upload, progress);
             }
         }
+        new ObjectLocks(context).lock(batch, retained);
         new Repacking(context).repack(batch, users);
         if (writeCatalogue(batch)) {
             new Collector(context).deleteUnused(batch, users);
@@ -102,16 +104,30 @@ public final class Copier {
     }
 
     /// Gives every file whose damaged copy can be replaced to a batch. The note of the damage is what remembers that work.
-    public void queueDamaged() throws IOException {
+    ///
+    /// @return the numbers of the batches
+    public List<Long> queueDamaged() throws IOException {
         var queue = context.batches().new Queue();
         volume.having(tier.damaged(), ino -> {
             var file = volume.file(ino);
             return file == null || decide(file, false) == Step.NOTHING || queue.add(Batches.changed(ino));
         });
         queue.flush();
+        return queue.made;
     }
 
-    private Map<Step, List<TierFile>> select(Batch batch, Policy.Copying wanted) throws IOException {
+    /// Replaces the damaged copies now, unless an agent is faster. A very large amount is left to agents in part.
+    public void replaceDamaged(Policy.Copying wanted) throws IOException {
+        for (long nr : queueDamaged()) {
+            try (var batch = context.batches().take(nr)) {
+                if (batch != null) {
+                    work(batch, wanted, () -> {});
+                }
+            }
+        }
+    }
+
+    private Map<Step, List<TierFile>> select(Batch batch, Policy.Copying wanted, List<Long> retained) throws IOException {
         Map<Step, List<TierFile>> files = Map.of(Step.COPY, new ArrayList<>(), Step.RECALL, new ArrayList<>());
         var kept = new KeptInodes(context, wanted);
         for (var change : batch.changes.values()) {
@@ -122,6 +138,9 @@ public final class Copier {
                     continue;
                 }
                 kept.changed(file, name);
+                if (file.regular() && file.retainedUntil() > context.nowSeconds()) {
+                    retained.add(file.ino());
+                }
                 var step = file.regular() ? decide(file, wanted.wants(name.path(), file.size(), file.project())) : Step.NOTHING;
                 if (step == Step.LIST) {
                     volume.note(file.ino(), tier.listed(file, context.nowSeconds()));
@@ -144,9 +163,13 @@ public final class Copier {
                 : volume.extents(file.ino(), 0, file.size(), false).stream().filter(Volume.Extent::offline).toList();
     }
 
+    private List<Upload> plan(List<TierFile> files) throws StoreException {
+        return Upload.plan(files, files.stream().anyMatch(file -> file.retainedUntil() != 0) && store.hasObjectLock());
+    }
+
     /// Returns the first uploads, and leaves the others to new batches.
     private List<Upload> share(Batch batch, List<TierFile> files) throws IOException {
-        var shares = Upload.shares(Upload.plan(files));
+        var shares = Upload.shares(plan(files));
         for (var other : shares.subList(1, shares.size())) {
             context.batches().add(other.stream().flatMap(upload -> upload.files().stream()).map(file -> batch.line(file.ino())).toList());
         }

@@ -46,6 +46,10 @@ final class CopyRules {
                 ? Step.COPY : Step.NOTHING;
     }
 
+    static boolean needsLock(Tier tier, TierFile file, long nowSeconds) {
+        return file.retainedUntil() > Math.max(nowSeconds, tier.lockedUntil(file)) && tier.hasCurrentCopy(file);
+    }
+
     static long newestVersion(List<Volume.Extent> offline) {
         return offline.stream().mapToLong(Volume.Extent::version).max().orElse(0);
     }

@@ -6,6 +6,8 @@ import dev.cairn.tier.PartSums;
 import dev.cairn.tier.TierFile;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.TreeMap;
+import java.util.stream.Collectors;
 
 /// Files whose contents become one object: a large one alone, small ones one after the other.
 record Upload(List<TierFile> files) {
@@ -53,7 +55,14 @@ record Upload(List<TierFile> files) {
     }
 
     /// In their order: what was made together is read together.
-    static List<Upload> plan(List<TierFile> files) {
+    ///
+    /// @param byRetention a pack is locked as a whole, so only files with the same retention share one
+    static List<Upload> plan(List<TierFile> files, boolean byRetention) {
+        var groups = files.stream().collect(Collectors.groupingBy(file -> byRetention ? file.retainedUntil() : 0, TreeMap::new, Collectors.toList()));
+        return groups.values().stream().flatMap(group -> plan(group).stream()).toList();
+    }
+
+    private static List<Upload> plan(List<TierFile> files) {
         var uploads = new ArrayList<Upload>();
         var pack = new ArrayList<TierFile>();
         long bytes = 0;

@@ -14,7 +14,7 @@ public record Expiry(TierContext context) {
     public void round(Duration keep) throws IOException {
         long before = context.nowSeconds() - keep.toSeconds();
         var queue = context.batches().new Queue();
-        context.volume().deleted(row -> {
+        context.volume().deleted(0, 0, row -> {
             var file = TierFile.of(row);
             var notes = context.tier().forgotten(file).getNotesList().stream().map(Note::getName).toList();
             var copy = context.tier().copy(file);

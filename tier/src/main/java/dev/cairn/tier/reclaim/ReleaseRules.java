@@ -14,6 +14,8 @@ final class ReleaseRules {
         UNLIST,
         /// The file has been used since it entered the index, and moves back.
         RELIST,
+        /// The policy wants copies in more tiers first.
+        WAIT,
         /// The file's blocks go, if the store confirms the copy.
         RELEASE
     }
@@ -29,11 +31,14 @@ final class ReleaseRules {
         return Math.max(0, Math.max(file.changedSeconds(), file.readSeconds()));
     }
 
-    static Step decide(Tier tier, TierFile file, long listedSeconds) {
+    static Step decide(Tier tier, TierFile file, long listedSeconds, int copiesMin) {
         if (!tier.hasCurrentCopy(file) || (file.onlineBlocks() == 0 && file.hasOffline())) {
             return Step.UNLIST;
         }
-        return usedSeconds(file) > listedSeconds ? Step.RELIST : Step.RELEASE;
+        if (usedSeconds(file) > listedSeconds) {
+            return Step.RELIST;
+        }
+        return file.suppliers(file.version()).size() < copiesMin ? Step.WAIT : Step.RELEASE;
     }
 
     /// Blocks that a snapshot has stay online: see [SnapshotHold].

@@ -1,11 +1,13 @@
 package dev.cairn.tier.reclaim;
 
+import dev.cairn.block.Formats;
 import dev.cairn.proto.XattrPosition;
 import dev.cairn.text.Reason;
 import dev.cairn.tier.AgentStatus.Task;
 import dev.cairn.tier.Batches;
 import dev.cairn.tier.Lookups;
 import dev.cairn.tier.Policy;
+import dev.cairn.tier.StoredCopy;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierContext;
 import dev.cairn.tier.TierFile;
@@ -47,7 +49,7 @@ public final class Releaser {
     ///
     /// @param freeBytesMin what has to be free, even if the policy asks for less
     public boolean round(Policy.Releasing policy, long freeBytesMin) throws IOException {
-        var round = new Round(ReleaseRules.wantedBytes(policy, volume.space(), freeBytesMin), policy.usedBefore(context.nowSeconds()));
+        var round = new Round(policy, ReleaseRules.wantedBytes(policy, volume.space(), freeBytesMin));
         if (round.wantedBytes == 0) {
             context.status().works(Task.FREEING);
             if (round.usedBefore < 0 || Math.abs(round.beganMillis - lookedMillis) < LOOK_EVERY.toMillis()) {
@@ -68,6 +70,7 @@ public final class Releaser {
     }
 
     private final class Round {
+        final Policy.Releasing policy;
         final long wantedBytes;
         final long usedBefore;
         final long beganMillis = context.clock().millis();
@@ -77,9 +80,10 @@ public final class Releaser {
         boolean more;
         String refusal;
 
-        Round(long wantedBytes, long usedBefore) {
+        Round(Policy.Releasing policy, long wantedBytes) {
+            this.policy = policy;
             this.wantedBytes = wantedBytes;
-            this.usedBefore = usedBefore;
+            usedBefore = policy.usedBefore(context.nowSeconds());
         }
 
         void run() throws IOException {
@@ -106,10 +110,11 @@ public final class Releaser {
             long beganNanos = nowNanos();
             try {
                 var file = volume.file(row.getIno());
-                switch (file == null ? null : ReleaseRules.decide(tier, file, row.getMinor())) {
+                switch (file == null ? null : ReleaseRules.decide(tier, file, row.getMinor(), policy.copies())) {
                     case null -> { }
                     case UNLIST -> volume.note(file.ino(), tier.unlisted(file));
                     case RELIST -> volume.note(file.ino(), tier.listed(file, ReleaseRules.usedSeconds(file)));
+                    case WAIT -> hold.waits(row, nowNanos() - beganNanos);
                     case RELEASE -> release(file, row, beganNanos);
                 }
             } catch (IOException e) {
@@ -149,13 +154,23 @@ public final class Releaser {
             }
         }
 
+        /// The store checked the copy's MD5 when it took it. This asks whether the store still has it, or reads it back.
         private boolean confirm(TierFile file) throws IOException {
-            var damage = lookups.find(tier.copy(file));
-            if (damage != null && volume.note(file.ino(), tier.foundDamaged(file, damage))) {
+            var copy = tier.copy(file);
+            var damage = lookups.find(copy);
+            boolean reads = policy.readsBack() && tier.checks(file).soundSeconds() == 0;
+            if (damage == null && reads) {
+                damage = StoredCopy.readBack(context.store(), copy);
+            }
+            if (damage == null) {
+                return !reads || !volume.hasFormat(Formats.V4)
+                        || volume.note(file.ino(), tier.checked(file, Tier.Check.SOUND, context.nowSeconds()));
+            }
+            if (volume.note(file.ino(), tier.foundDamaged(file, damage))) {
                 LOG.error("inode {} keeps its blocks and is copied again: {}", file.ino(), damage.why());
                 context.batches().add(List.of(Batches.changed(file.ino())));
             }
-            return damage == null;
+            return false;
         }
     }
 }

@@ -72,6 +72,8 @@ public final class Repacking {
             var copy = file == null ? null : tier.copy(file);
             // A deleted file may come back. When it goes for good, the pack is looked at again.
             if (copy == null || !copy.object().equals(pack) || tier.damage(file) != null) return;
+            // The pack may be locked, and would stay beside the new one.
+            if (file.retainedUntil() > context.nowSeconds()) return;
             files.put(file, copy);
             needed += copy.size();
         }

@@ -8,12 +8,14 @@ import java.util.Optional;
 
 /// Decides what the [Releaser] does about blocks that a snapshot has. Releasing them frees nothing, and a reader would need as many
 /// again, so they stay online. Their files gather at the front of the release index: this class remembers how far they reach.
+/// Files that wait for a second tier, or that the store will not confirm, gather there too.
 final class SnapshotHold {
     /// Files can enter the index before the remembered place. Looking at its front again takes at most one part in so many of the time.
     private static final int REST_FACTOR = 10;
 
     private XattrPosition lastHeld = XattrPosition.getDefaultInstance();
     private long heldBytes;
+    private long waitingFiles;
     private long snapshotChanges;
     private boolean keptOnline;
     private long beganNanos;
@@ -32,6 +34,7 @@ final class SnapshotHold {
                 || spentNanos == 0) {
             lastHeld = XattrPosition.getDefaultInstance();
             heldBytes = 0;
+            waitingFiles = 0;
             snapshotChanges = snapshots.getChanges();
             keptOnline = keepsOnline;
             beganNanos = nowNanos;
@@ -47,8 +50,18 @@ final class SnapshotHold {
         spentNanos += tookNanos;
     }
 
+    /// A file stays online until another tier has it too.
+    void waits(XattrPosition row, long tookNanos) {
+        waitingFiles++;
+        passed(row, 0, tookNanos);
+    }
+
     /// What to tell the operator after a round that has looked at all that it could release.
     Optional<String> trouble(long missingBytes) {
+        if (missingBytes > 0 && waitingFiles > 0) {
+            return Optional.of(("cannot make room, because release.copies wants %d files in another tier first: start that tier's agent, "
+                    + "and see that its policy selects them").formatted(waitingFiles));
+        }
         if (missingBytes <= 0 || heldBytes == 0) return Optional.empty();
         return Optional.of(("cannot make room, because snapshots hold %s of the copied files: delete snapshots "
                 + "('cairn snapshot list DIR'), or enlarge the device").formatted(Bytes.human(heldBytes)));

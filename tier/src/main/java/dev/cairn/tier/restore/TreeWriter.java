@@ -12,15 +12,12 @@ import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.TierFile;
+import dev.cairn.tier.Volume;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
 import java.io.IOException;
-import java.util.ArrayDeque;
-import java.util.ArrayList;
-import java.util.HashMap;
-import java.util.List;
-import java.util.Map;
 import java.util.function.Consumer;
+import org.h2.mvstore.MVMap;
 
 /// Rebuilds a tree from a tier's catalogue, on another volume. Files begin offline and know their copies: whoever reads them gets the contents from
 /// the same bucket. What is there already from a run before is passed over, so it can be killed and begun again.
@@ -30,18 +27,16 @@ public final class TreeWriter implements AutoCloseable {
     /// @param withoutCopy files whose contents no bucket has: reading them fails
     public record Summary(long made, long bytes, long alreadyThere, long withoutCopy) {}
 
-    private record Directory(long old, long now) {}
-
     private final MountedVolume volume;
     private final Tier tier;
     private final CatalogueTree tree;
     private final Consumer<Summary> progress;
-    private final ArrayDeque<Directory> directories = new ArrayDeque<>();
-    /// Old and new numbers of files with several names.
-    private final Map<Long, Long> linked = new HashMap<>();
-    /// Of those files: their ctime could not be set any more when they have got another name.
-    private final List<SetRetention> retainedLater = new ArrayList<>();
-    private final List<Long> older = new ArrayList<>();
+    // These lie in the tree's file, so that the memory does not depend on the number of files.
+    /// The old and new numbers of the directories that are still to be filled, and of files with several names.
+    private final MVMap<Long, Long> directories, linked;
+    /// By new number, the retention of files with several names: their ctime could not be set any more when they have got another name.
+    private final MVMap<Long, Long> retainedLater;
+    private final MVMap<Long, Boolean> older;
     private long made, bytes, alreadyThere, withoutCopy;
 
     /// @param progress is told after each directory
@@ -49,6 +44,10 @@ public final class TreeWriter implements AutoCloseable {
         volume = MountedVolume.of(dir.path());
         tier = dir.tier();
         this.tree = tree;
+        directories = tree.scratchMap("directories");
+        linked = tree.scratchMap("linked");
+        retainedLater = tree.scratchMap("retained");
+        older = tree.scratchMap("older");
         this.progress = progress;
     }
 
@@ -71,23 +70,23 @@ public final class TreeWriter implements AutoCloseable {
 
     /// The volume's root becomes that of the catalogue.
     public void write() throws IOException {
-        directories.add(new Directory(CatalogueTree.ROOT, MountedVolume.ROOT));
+        directories.put(CatalogueTree.ROOT, Volume.ROOT);
         while (!directories.isEmpty()) {
-            var directory = directories.removeLast();
-            int fd = volume.open(directory.now, TreeCalls.O_PATH | Libc.O_CLOEXEC);
+            long old = directories.firstKey(), now = directories.remove(old);
+            int fd = volume.open(now, TreeCalls.O_PATH | Libc.O_CLOEXEC);
             if (fd < 0) throw new IOException("a directory disappeared during the restore: stop other writers and run it again");
             try {
-                tree.list(directory.old, (name, inode) -> {
+                tree.list(old, (name, inode) -> {
                     if (inode != null) write(fd, name, asCopied(inode));
                 });
-                var inode = tree.inode(directory.old);
-                if (inode != null) attributes(TreeCalls.path(fd, new byte[] {'.'}), inode, directory.now);
+                var inode = tree.inode(old);
+                if (inode != null) attributes(TreeCalls.path(fd, new byte[] {'.'}), inode, now);
             } finally {
                 Libc.close(fd);
             }
             progress.accept(summary());
         }
-        for (var retention : retainedLater) retain(retention);
+        for (Long ino = retainedLater.firstKey(); ino != null; ino = retainedLater.higherKey(ino)) retain(ino, retainedLater.get(ino));
     }
 
     /// A file that changed after its last copy comes back with the contents of that copy.
@@ -99,7 +98,7 @@ public final class TreeWriter implements AutoCloseable {
 
     /// Paths of the files that came back with older contents than they had last.
     public void eachOlder(Consumer<String> sink) throws IOException {
-        for (long ino : older) sink.accept(volume.path(ino));
+        for (Long ino = older.firstKey(); ino != null; ino = older.higherKey(ino)) sink.accept(volume.path(ino));
     }
 
     private void write(int dir, String name, CatalogueInode inode) throws IOException {
@@ -118,7 +117,7 @@ public final class TreeWriter implements AutoCloseable {
         long now = stat.stat().inode();
         if (inode.getNamesCount() > 1) linked.put(inode.getIno(), now);
         if (type == Inode.S_IFDIR) {
-            directories.add(new Directory(inode.getIno(), now));
+            directories.put(inode.getIno(), now);
             if (answer == 0) made++;
             else alreadyThere++;
         } else if (answer == 0 || !isComplete(inode, now)) {
@@ -127,7 +126,7 @@ public final class TreeWriter implements AutoCloseable {
         } else {
             alreadyThere++;
         }
-        if (!inode.getOlderCopy().isEmpty()) older.add(now);
+        if (!inode.getOlderCopy().isEmpty()) older.put(now, true);
         bytes += inode.getSize();
         if (inode.getSize() > 0 && inode.getCopy().isEmpty()) withoutCopy++;
     }
@@ -172,13 +171,12 @@ public final class TreeWriter implements AutoCloseable {
         ask(ino, AdminRequest.newBuilder().setRestore(Restore.newBuilder().setProject(inode.getProject())
                 .setCrtimeSec(inode.getCrtimeSec()).setCrtimeNsec(inode.getCrtimeNsec()).setCtimeSec(inode.getCtimeSec()).setCtimeNsec(inode.getCtimeNsec())), name);
         if (inode.getRetainedUntil() == 0) return;
-        var retention = SetRetention.newBuilder().setUntil(inode.getRetainedUntil()).addInos(ino).build();
-        if (inode.getNamesCount() > 1) retainedLater.add(retention);
-        else retain(retention);
+        if (inode.getNamesCount() > 1) retainedLater.put(ino, inode.getRetainedUntil());
+        else retain(ino, inode.getRetainedUntil());
     }
 
-    private void retain(SetRetention retention) throws IOException {
-        volume.get(AdminRequest.newBuilder().setSetRetention(retention));
+    private void retain(long ino, long until) throws IOException {
+        volume.get(AdminRequest.newBuilder().setSetRetention(SetRetention.newBuilder().setUntil(until).addInos(ino)));
     }
 
     private void ask(long ino, AdminRequest.Builder request, String name) throws IOException {

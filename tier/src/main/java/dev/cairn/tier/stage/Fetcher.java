@@ -228,11 +228,11 @@ public final class Fetcher implements Core.Worker<Event, Effect>, AutoCloseable 
         }
         // The note comes first: of two agents with damaged copies, at least one then sees that the other cannot help.
         try {
-            var damage = new Tier.Damage(why.kind() == Kind.GONE ? Tier.Damage.WHOLE : part.nr(), why.getMessage());
+            var damage = Tier.Damage.of(why, part.nr());
             if (!volume.note(file.ino(), tier.foundDamaged(file, damage))) {
                 return Outcome.MOVED;
             }
-            status.damaged(List.of(why.getMessage()));
+            status.damaged(1, why.getMessage());
             if (tier.damage(file) == null) {
                 LOG.error("the copy of inode {} cannot be read: {}", file.ino(), why.getMessage());
                 context.batches().add(List.of(Batches.changed(file.ino())));

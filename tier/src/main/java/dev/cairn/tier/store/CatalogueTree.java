@@ -111,12 +111,10 @@ public final class CatalogueTree implements AutoCloseable {
 
     /// What is in a directory, by name.
     public void list(long dir, Entry entry) throws IOException {
-        for (var cursor = names.cursor(key(dir, ""), key(dir + 1, ""), false); cursor.hasNext(); ) {
-            var name = cursor.next();
-            // The end is part of what a cursor goes through.
-            if (!name.startsWith(key(dir, ""))) return;
-            entry.found(name.substring(key(0, "").length()), inode(cursor.getValue()));
-        }
+        var prefix = key(dir, "");
+        // No cursor, as in [#keys]: the caller writes to scratch maps meanwhile.
+        for (var name = names.ceilingKey(prefix); name != null && name.startsWith(prefix); name = names.higherKey(name))
+            entry.found(name.substring(prefix.length()), inode(names.get(name)));
     }
 
     @Override

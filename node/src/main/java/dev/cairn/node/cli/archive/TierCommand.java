@@ -15,7 +15,7 @@ import picocli.CommandLine.Parameters;
             "that mount the volume. See docs/tier.md. Needs root."},
         synopsisSubcommandLabel = "ACTION",
         subcommands = {TierAddCommand.class, TierStatusCommand.class, TierRunCommand.class, TierRemoveCommand.class, TierRestoreCommand.class,
-            TierForgetCommand.class, TierKeyCommand.class, TierExtractCommand.class})
+            TierVerifyCommand.class, TierForgetCommand.class, TierKeyCommand.class, TierExtractCommand.class})
 final class TierCommand extends Cairn.Group {
     abstract static class OfOneTier extends VolumeCommand.Mounted {
         @Parameters(index = "0", paramLabel = "NAME", description = "The tier's name.")

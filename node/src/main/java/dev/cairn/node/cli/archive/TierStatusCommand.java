@@ -13,6 +13,7 @@ import dev.cairn.tier.agent.TierHealth;
 import dev.cairn.transaction.Total;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Instant;
 import java.util.ArrayList;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -46,6 +47,9 @@ final class TierStatusCommand extends VolumeCommand.AtDir {
         print("copied     %d files, %s%s", tier.getCopiedFiles(), Bytes.human(tier.getCopiedBytes()),
                 tier.getBatches() == 0 ? "" : "; %d batch%s of changed files to come".formatted(tier.getBatches(), tier.getBatches() == 1 ? "" : "es"));
         print("state      %s", state(tier));
+        if (tier.getVerifiedSec() == 0) advise("verified   never: 'cairn tier verify %s DIR' does it", tier.getName());
+        else print("verified   %s: looked for %s, and read %s", Instant.ofEpochSecond(tier.getVerifiedSec()), files(tier.getVerifiedFiles()),
+                Bytes.human(tier.getVerifiedReadBytes()));
         for (var file : tier.getUnreadableList())
             print("%-10s %s", file.getWhy(), file.hasPathBase64() ? FileNames.text(file.getPathBase64().toByteArray()) : file.getPath());
         if (tier.getUnreadableFiles() > tier.getUnreadableCount())

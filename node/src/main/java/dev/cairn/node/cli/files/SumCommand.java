@@ -5,85 +5,30 @@ import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.fuse.admin.FileDigest;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
-import dev.cairn.linux.ShortPath;
-import dev.cairn.linux.TreeCalls;
-import dev.cairn.node.cli.Cairn;
-import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.FileSum;
 import dev.cairn.proto.StatMore;
 import dev.cairn.proto.StatMoreReply;
 import dev.cairn.text.Json;
 import java.io.IOException;
-import java.io.UncheckedIOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.ArrayDeque;
-import java.util.Comparator;
 import java.util.HexFormat;
-import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
-import picocli.CommandLine.Parameters;
 
 @Command(name = "sum",
         description = {"Prints the SHA-256 of files, in the format of sha256sum.", "",
             "It reads a file only when the volume does not know the sum of its current contents. Scrubs, tier agents and this "
             + "command record sums. Exits with 1 when a file cannot be read or fails the check."})
-final class SumCommand extends VolumeCommand.Printing {
+final class SumCommand extends EachFileCommand {
     private static final String CHANGED = "changed while it was read";
     private static final AdminRequest STAT = AdminRequest.newBuilder().setStatMore(StatMore.newBuilder().setSha256(true)).build();
-
-    @Option(names = {"-r", "--recursive"}, description = "All regular files below a directory, on the same volume, sorted by name.")
-    boolean recursive;
 
     @Option(names = {"-c", "--check"}, description = "Read every file, also offline ones, and compare it with its recorded sum.")
     boolean check;
 
-    @Parameters(arity = "1..*", paramLabel = "FILE", description = "Files on a mounted volume.")
-    List<Path> files;
-
     @Override
-    public void run() {
-        for (var file : files) {
-            var found = Libc.stat(FileNames.text(located(file)));
-            if (found.errno() != 0) fail(file, Libc.reason(found.errno()));
-            else if (found.stat().isFile()) sum(file);
-            else if (!found.stat().isDirectory()) fail(file, "is not a regular file");
-            else if (recursive) walk(file, found.stat().device());
-            else fail(file, "is a directory; use -r");
-        }
-        failIf(outputFailed());
-    }
-
-    /// Not normalized: `..` after a symbolic link means what it means to sha256sum.
-    private Path located(Path file) {
-        return environment().cwd().resolve(file);
-    }
-
-    private void walk(Path top, long device) {
-        var pending = new ArrayDeque<Path>();
-        list(top, pending);
-        while (!pending.isEmpty() && !outputFailed()) {
-            var file = pending.pop();
-            try (var near = new ShortPath(located(file))) {
-                var found = TreeCalls.stat(FileNames.bytes(near.path()));
-                if (found.errno() != 0) fail(file, Libc.reason(found.errno()));
-                else if (found.stat().device() == device && found.stat().isDirectory()) list(file, pending);
-                else if (found.stat().device() == device && found.stat().isFile()) sum(file);
-            }
-        }
-    }
-
-    private void list(Path dir, ArrayDeque<Path> pending) {
-        try (var near = new ShortPath(located(dir)); var entries = Files.list(near.path())) {
-            entries.map(Path::getFileName).sorted(Comparator.reverseOrder()).forEach(name -> pending.push(dir.resolve(name)));
-        } catch (IOException | UncheckedIOException e) {
-            fail(dir, "cannot list it: " + e.getMessage());
-        }
-    }
-
-    private void sum(Path file) {
+    void visit(Path file) {
         // Direct, because the kernel's cached pages prove nothing about the volume.
         int fd = Libc.open(FileNames.text(located(file)), Libc.O_RDONLY | Libc.O_DIRECT | Libc.O_CLOEXEC);
         if (fd < 0) {
@@ -125,10 +70,5 @@ final class SumCommand extends VolumeCommand.Printing {
 
     private static String hex(ByteString bytes) {
         return HexFormat.of().formatHex(bytes.toByteArray());
-    }
-
-    private void fail(Path file, String why) {
-        exitWith(Cairn.FAILED);
-        environment().err().println("cairn sum: " + file + ": " + why);
     }
 }

@@ -1,0 +1,75 @@
+package dev.cairn.tier.copy;
+
+import dev.cairn.block.Formats;
+import dev.cairn.text.Reason;
+import dev.cairn.tier.AgentStatus.Task;
+import dev.cairn.tier.Batches;
+import dev.cairn.tier.Batches.Batch;
+import dev.cairn.tier.TierContext;
+import dev.cairn.tier.TierFile;
+import dev.cairn.tier.store.StoreException;
+import java.io.IOException;
+import java.time.Instant;
+import java.util.Collection;
+import java.util.HashMap;
+import java.util.Map;
+import java.util.Queue;
+
+/// Locks the copies of retained files until the same date, where the store has Object Lock. Setting or extending a retention is a change
+/// of the file, so a batch sees it.
+public record ObjectLocks(TierContext context) {
+    private static final String CAUGHT_UP = "retention-locked";
+
+    /// Gives the retained files to batches, once: they were copied by an older agent, or before the store had Object Lock.
+    public void catchUp() throws IOException {
+        if (context.state().exists(CAUGHT_UP) || !context.store().hasObjectLock()) {
+            return;
+        }
+        var queue = context.batches().new Queue();
+        context.volume().files(0, 0, row -> {
+            var file = context.volume().file(row.getIno());
+            return file == null || !CopyRules.needsLock(context.tier(), file, context.nowSeconds())
+                    || queue.add(Batches.changed(file.ino()));
+        });
+        queue.flush();
+        context.state().create(CAUGHT_UP);
+    }
+
+    void lock(Batch batch, Collection<Long> inos) throws IOException {
+        if (inos.isEmpty() || !context.store().hasObjectLock()) {
+            return;
+        }
+        boolean compliance = context.volume().isCompliance();
+        var lockedUntil = new HashMap<String, Long>();
+        for (long ino : inos) {
+            try {
+                var file = context.volume().file(ino);
+                if (file == null || !CopyRules.needsLock(context.tier(), file, context.nowSeconds())) {
+                    continue;
+                }
+                // A file that still settles may change, and a lock cannot be taken back.
+                if (!file.retained() || !lock(file, compliance, lockedUntil)) {
+                    batch.later(ino);
+                }
+            } catch (IOException e) {
+                if (e instanceof StoreException trouble && trouble.kind() == StoreException.Kind.UNREACHABLE) {
+                    throw e;
+                }
+                context.status().fails(Task.UPLOADING, "the copy of a retained file is not locked: " + Reason.of(e));
+                batch.putOff(ino, e);
+            }
+        }
+    }
+
+    /// Returns false if the file has another copy by now.
+    private boolean lock(TierFile file, boolean compliance, Map<String, Long> lockedUntil) throws IOException {
+        var until = Instant.ofEpochSecond(Math.min(file.retainedUntil(), Instant.MAX.getEpochSecond()));
+        for (var key : context.tier().copy(file).keys()) {
+            if (lockedUntil.getOrDefault(key, 0L) < file.retainedUntil()) {
+                context.store().retain(key, until, compliance);
+                lockedUntil.put(key, file.retainedUntil());
+            }
+        }
+        return !context.volume().hasFormat(Formats.V4) || context.volume().note(file.ino(), context.tier().locked(file));
+    }
+}
