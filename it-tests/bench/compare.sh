@@ -41,12 +41,6 @@ quietly() {
     output=$("$@" 2>&1) || { echo "$output" >&2; return 1; }
 }
 
-# Waits for the jobs in the background, and fails if one of them has failed.
-await() {
-    local job
-    for job in "$@"; do wait "$job"; done
-}
-
 start_one() {
     mkdir "$at/mount"
     quietly "$cairn" up --state "$at/state" --meta-size 2G --data-size 8G "$at/mount"
@@ -54,7 +48,7 @@ start_one() {
 }
 
 start_slots() {
-    local slot jobs=() clients=()
+    local slot job jobs=() clients=()
     truncate -s 2G "$at/meta"
     truncate -s 8G "$at/data"
     quietly "$cairn" mkfs -Q 0,127.0.46.1,23460 -Q 1,127.0.46.2,23460 -Q 2,127.0.46.3,23460 "$at/meta" "$at/data"
@@ -63,12 +57,12 @@ start_slots() {
         quietly "$cairn" mount -o "quorum_slot_nr=$slot,metadev_path=$at/meta,state=$at/state$slot" "$at/data" "$at/mount$slot" &
         jobs+=($!)
     done
-    await "${jobs[@]}"
+    for job in "${jobs[@]}"; do wait "$job"; done
     for slot in 0 1 2; do
         [[ $("$cairn" status --state "$at/state$slot") == *'server on this node'* ]] || clients+=("$slot")
     done
     (umask 077; "$cairn" secret "$at/mount0" >"$at/secret")
-    quietly "$cairn" mount -o "secret=$at/secret,state=$at/state3" "127.0.46.$((clients[1] + 1)):23460:/" "$at/mount3"
+    quietly "$cairn" mount -o "secret=$at/secret,state=$at/served" "127.0.46.$((clients[1] + 1)):23460:/" "$at/mount3"
     column slots "$at/mount${clients[0]}" "$at/mount${clients[1]}"
     column served "$at/mount3"
 }
@@ -92,10 +86,8 @@ start_plain() {
 
 stop() {
     local state
-    # A served node needs the slots for its last commit, so it has the last state directory and goes first.
-    for state in $(find "$at" -maxdepth 1 -name 'state*' | sort -r); do
-        if mountpoint -q "${state/%state*/mount}${state##*state}"; then umount "${state/%state*/mount}${state##*state}" || true; fi
-    done
+    # A served node needs the slots for its last commit.
+    if [ -d "$at/served" ]; then "$cairn" down --state "$at/served" >/dev/null 2>&1 || true; fi
     for state in "$at"/state*; do
         if [ -d "$state" ]; then "$cairn" down --state "$state" >/dev/null 2>&1 & fi
     done
