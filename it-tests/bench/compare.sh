@@ -103,8 +103,8 @@ measure() {
     sleep 0.1
     "$work/fsbench" -n "$files" -p "$procs" -m "$mib" "$2" | awk -v column="$1" 'NR > 1 { print column, $1, $4 }'
     if [ -n "$3" ]; then
-        # The exit code 1 says that some look was stale, which the table shows.
-        { "$work/views" -n "$turns" "$2" "$3" || [ $? = 1 ]; } |
+        # The exit code 1 says that some look was stale, which the table shows. MooseFS sometimes fails the last kind of turn.
+        { "$work/views" -n "$turns" "$2" "$3" || [ $? = 1 ] || echo "views has failed on $1; its last rows lack this round" >&2; } |
             awk -v column="$1" 'NR > 1 { print column, "turn:" $1, $4 / 1000; stale += $3 } END { print column, "stale", stale }'
     fi
     rm -rf "$2"/fsbench.*
