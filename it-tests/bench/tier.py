@@ -10,6 +10,7 @@ relative to the first variant. It needs root, and the bucket's credentials in th
 import argparse
 import collections
 import os
+import re
 import shutil
 import signal
 import statistics
@@ -71,6 +72,17 @@ def copy_seconds(batches):
             return ended - began
 
 
+def require_offline(launcher, mount, kind):
+    """Also drops the pages that the kernel has kept of released files, which a reader would get without the tier."""
+    names = list(files[kind])
+    for name in names:
+        with open(mount / name, "rb") as file:
+            os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
+    said = subprocess.run([launcher, "stat", mount / names[-1]], check=True, capture_output=True, text=True).stdout
+    if not re.search(r"online_blocks +0\b", said):
+        sys.exit(f"{names[-1]} was not released")
+
+
 def stage_seconds(mount, kind):
     began = time.monotonic()
     for name, pieces in files[kind].items():
@@ -112,8 +124,8 @@ def measure(variant, work, prefix):
         policy("release.after = 0s")
         wait_for("the release of all files", lambda: used_bytes() < empty_bytes + MIB // 4)
         policy("release.after = never")
-        time.sleep(1)
         for kind in files:
+            require_offline(launcher, mount, kind)
             yield f"stage {kind}", stage_seconds(mount, kind)
     finally:
         if agent:
