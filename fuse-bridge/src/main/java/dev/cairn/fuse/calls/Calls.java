@@ -16,6 +16,7 @@ import dev.cairn.fuse.cache.RefusedPages;
 import dev.cairn.fuse.cache.StalePages;
 import dev.cairn.fuse.transport.BackgroundLimit;
 import dev.cairn.fuse.transport.CpuLatency;
+import dev.cairn.fuse.transport.DeviceReaders;
 import dev.cairn.fuse.transport.KernelCache;
 import dev.cairn.fuse.transport.ReplyLine;
 import dev.cairn.fuse.transport.RequestHandler;
@@ -38,6 +39,7 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
+import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -99,6 +101,8 @@ public final class Calls implements RequestHandler {
     final Function<Request, Call> admin;
     /// The data device is on another machine: the first write finds out.
     volatile boolean dataIsRemote;
+    /// A permit for each reader that may write to the device itself. One reader of /dev/fuse stays free in case the device stalls.
+    final Semaphore writingReaders;
     /// A thread for each call that waits. They are not virtual threads: one that waits for a disk in a native call keeps its carrier,
     /// so a stalled disk would stop every other call.
     private final ExecutorService waiters = Executors.newCachedThreadPool(Thread.ofPlatform().daemon().name("cairn-fuse-call-", 0).factory());
@@ -114,6 +118,7 @@ public final class Calls implements RequestHandler {
         this.settings = settings;
         client = new VolumeClient(submitter);
         this.admin = admin;
+        writingReaders = new Semaphore(settings.transport() == Transport.IO_URING ? Integer.MAX_VALUE : DeviceReaders.COUNT - 1);
         accessTimes = new AccessTimes(settings.mount(), settings.options(), mounted);
         readOnlyMounts = new ReadOnlyMounts(settings);
         durability = Durability.of(settings.options());

@@ -47,7 +47,16 @@ final class Writing implements WriteCaller {
 
     void write() {
         // A reader must not wait for the network: a killed program cannot end until its FLUSH has been read.
-        if (calls.dataIsRemote) request.mayWait();
+        boolean onReader = request.isOnReader();
+        if (onReader && (calls.dataIsRemote || !calls.writingReaders.tryAcquire())) throw new WouldBlock();
+        try {
+            writeRest();
+        } finally {
+            if (onReader) calls.writingReaders.release();
+        }
+    }
+
+    private void writeRest() {
         while (written < bytes) {
             try {
                 if (!step(this::plan)) return;

@@ -171,7 +171,7 @@ public final class FuseSession {
         if (settings.locks() != null) settings.locks().listener.serves(calls.coherence, calls.losses);
         readers = new DeviceReaders(mount.point().toString(), mount.fd(), calls, rings != null, this::lost);
         // Each reader serves one client at a time. Beside rings, one is enough for what does not go over them.
-        readersLeft = new AtomicInteger(rings == null ? Math.max(2, Runtime.getRuntime().availableProcessors()) : 1);
+        readersLeft = new AtomicInteger(rings == null ? DeviceReaders.COUNT : 1);
     }
 
     public Losses losses() {

@@ -14,6 +14,9 @@ import org.slf4j.LoggerFactory;
 /// Threads that read requests from /dev/fuse, one at a time, and take each as far as it goes without waiting. The way of
 /// everything where there are no rings; of FORGET, INTERRUPT and what comes before the rings are ready where there are.
 public final class DeviceReaders implements ReplyLine {
+    /// How many readers a mount without rings has.
+    public static final int COUNT = Math.max(2, Runtime.getRuntime().availableProcessors());
+
     private static final Logger log = LoggerFactory.getLogger(DeviceReaders.class);
     /// Idle requests beyond this are given back: they were needed when many waited at once.
     private static final int IDLE_MAX = 128;

@@ -12,6 +12,7 @@ import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.CpuLatencyTest;
+import dev.cairn.fuse.transport.DeviceReaders;
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountCalls;
@@ -50,6 +51,7 @@ import java.util.SplittableRandom;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executors;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
@@ -495,6 +497,28 @@ class FuseMountTest {
         volume.bug = false;
         Files.createFile(at.resolve("third"));
         assertThat(Files.readAllBytes(file)).isEqualTo(random(100_000, 7));
+    }
+
+    @Test
+    void writes_that_wait_for_a_stalled_device_hold_up_no_other_call() throws Exception {
+        assumeTrue(session.transport() == Transport.DEV_FUSE, "a ring's thread is the only one of its CPU");
+        int writers = 2 * DeviceReaders.COUNT;
+        var content = random(4096, 1);
+        var writes = new ArrayList<Future<Path>>();
+        volume.deviceAnswers = new CompletableFuture<>();
+        try (var programs = Executors.newCachedThreadPool()) {
+            try {
+                for (int i = 0; i < writers; i++) {
+                    var file = at.resolve("file" + i);
+                    writes.add(programs.submit(() -> Files.write(file, content)));
+                }
+                await().untilAsserted(() -> assertThat(volume.writesBegun).hasValue(writers));
+                assertThat(programs.submit(() -> Files.createDirectory(at.resolve("meanwhile"))).get(10, TimeUnit.SECONDS)).isDirectory();
+            } finally {
+                volume.deviceAnswers.complete(null);
+            }
+        }
+        for (var write : writes) assertThat(write.get()).hasBinaryContent(content);
     }
 
     @Test

@@ -14,6 +14,7 @@ import dev.cairn.transaction.mount.Submitter;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.time.Instant;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledExecutorService;
@@ -31,6 +32,9 @@ final class MemoryMount implements Submitter, AutoCloseable {
     /// Reads pretend to wait for the disk.
     volatile boolean slowReads;
     volatile boolean failWrites, failReads, failCommits, bug;
+    /// Writes wait for this.
+    volatile CompletableFuture<Void> deviceAnswers = CompletableFuture.completedFuture(null);
+    final AtomicInteger writesBegun = new AtomicInteger();
     volatile Instant lastWritten = Instant.MIN;
 
     private final Arena arena = Arena.ofShared();
@@ -137,6 +141,8 @@ final class MemoryMount implements Submitter, AutoCloseable {
         @Override
         public void write(long byteOffset, MemorySegment from) throws DeviceException {
             if (failWrites) throw new DeviceException("memory: no write of " + from.byteSize() + " bytes, on purpose");
+            writesBegun.incrementAndGet();
+            deviceAnswers.join();
             super.write(byteOffset, from);
             lastWritten = Instant.now();
         }
