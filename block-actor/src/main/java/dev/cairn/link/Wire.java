@@ -16,6 +16,7 @@ import io.netty.channel.SimpleChannelInboundHandler;
 import io.netty.channel.WriteBufferWaterMark;
 import io.netty.channel.nio.NioIoHandler;
 import io.netty.handler.codec.DecoderException;
+import io.netty.handler.ssl.SslClosedEngineException;
 import io.netty.handler.ssl.SslHandler;
 import io.netty.handler.ssl.SslHandshakeCompletionEvent;
 import io.netty.handler.timeout.IdleState;
@@ -73,6 +74,9 @@ final class Wire {
         // A client that does not wait any longer says so in plain text, which a server that has answered by now takes for a broken record. It has
         // itself forgotten by then who the server is.
         if (why instanceof SSLProtocolException && why.getCause() instanceof GeneralSecurityException || why instanceof SSLPeerUnverifiedException) return GONE;
+        // BoringSSL names that broken record only in its message.
+        if (why instanceof SSLException && String.valueOf(why.getMessage()).endsWith(":BAD_PACKET_LENGTH")) return GONE;
+        if (why instanceof SslClosedEngineException) return "the connection is closed";
         if (why instanceof SSLException) return "it does not speak TLS as a Cairn node does (" + why.getMessage() + ")";
         if (why instanceof UnknownHostException) return "the name cannot be resolved";
         if (why instanceof ConnectException) return "nobody answers there (" + why.getMessage().replaceFirst(": .*", "") + ")";
