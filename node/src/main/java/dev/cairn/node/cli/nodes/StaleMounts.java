@@ -28,8 +28,9 @@ final class StaleMounts {
     /// others are told what root has to do.
     static void release(Environment environment, Progress progress) throws IOException {
         // Without a configuration in its state directory it was started by `cairn node` of Cairn 0.2, and will be again.
+        // The configuration of a healthy node is not read: it may be of a newer version, or be edited just now.
         for (var state : RunningNodes.of(environment.variables()).list())
-            if (state.exists()) release(environment, state, NodeConfig.load(state.config()).mounts(), progress);
+            if (state.exists() && state.killedNodeHangs()) release(environment, state, NodeConfig.load(state.config()).mounts(), progress);
     }
 
     /// The same for one node, if it hangs.
