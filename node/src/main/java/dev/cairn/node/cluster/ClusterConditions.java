@@ -23,7 +23,7 @@ public final class ClusterConditions {
     private static final Set<Name> ABOUT_COPIES =
             EnumSet.of(Name.DEVICE_OUT, Name.TOO_FEW_COPIES, Name.COPIES_UNREACHABLE, Name.REPAIR_STALLED, Name.BAD_BLOCKS);
     /// The server reports these to every node that asks, and each node puts its own paths into the commands.
-    private static final Set<Name> FROM_SERVER = EnumSet.of(Name.SERVER_TROUBLE, Name.TIER_TROUBLE, Name.NO_AGENT);
+    private static final Set<Name> FROM_SERVER = EnumSet.of(Name.SERVER_TROUBLE, Name.TIER_TROUBLE, Name.COPY_DAMAGED, Name.NO_AGENT);
 
     private ClusterConditions() {}
 
