@@ -40,7 +40,7 @@ public final class NodeRunner {
         service.starting(config.state());
         var state = new StateDirectory(config.state());
         long pid = ProcessHandle.current().pid();
-        var nodes = RunningNodes.of(environment);
+        var nodes = config.volume() instanceof NodeConfig.Owned ? RunningNodes.of(environment).members() : RunningNodes.of(environment);
         try (var _ = lock(state)) {
             state.withdraw();    // of a node that was killed
             state.clearFailure();

@@ -14,6 +14,8 @@ import java.util.Map;
 /// does not outlive the machine's uptime, with one symbolic link to the state directory for each node, named by its pid.
 /// A link proves nothing; [StateDirectory#nodeAlive] does.
 public record RunningNodes(Path dir) {
+    private static final String MEMBERS = "members";
+
     public static RunningNodes of(Map<String, String> environment) {
         var runtime = environment.get("XDG_RUNTIME_DIR");
         if (ThisUser.isRoot()) return new RunningNodes(Path.of("/run/cairn"));
@@ -21,11 +23,14 @@ public record RunningNodes(Path dir) {
         return new RunningNodes(Path.of("/tmp", "cairn-" + ThisUser.uid()));
     }
 
+    /// Machines of a cluster are listed apart. Commands of Cairn 0.2 read the configuration of every node that they find, and fail at theirs.
+    RunningNodes members() {
+        return new RunningNodes(dir.resolve(MEMBERS));
+    }
+
     void register(long pid, Path state) throws IOException {
-        if (!Files.isDirectory(dir, LinkOption.NOFOLLOW_LINKS))
-            Files.createDirectories(dir, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
-        // In /tmp anybody could have made it first.
-        if (!ThisUser.owns(dir)) throw new IOException(dir + " belongs to another user: remove it or set XDG_RUNTIME_DIR");
+        if (dir.endsWith(MEMBERS)) new RunningNodes(dir.getParent()).create();
+        create();
         var link = dir.resolve(Long.toString(pid));
         // Of an earlier process with this pid, or with this state: only one lives, and who was killed has left its link.
         try (var links = Files.newDirectoryStream(dir)) {
@@ -37,6 +42,13 @@ public record RunningNodes(Path dir) {
                 }
         }
         Files.createSymbolicLink(link, state);
+    }
+
+    private void create() throws IOException {
+        if (!Files.isDirectory(dir, LinkOption.NOFOLLOW_LINKS))
+            Files.createDirectories(dir, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+        // In /tmp anybody could have made it first.
+        if (!ThisUser.owns(dir)) throw new IOException(dir + " belongs to another user: remove it or set XDG_RUNTIME_DIR");
     }
 
     void deregister(long pid) throws IOException {
@@ -61,6 +73,7 @@ public record RunningNodes(Path dir) {
                 }
             }
         }
+        if (!dir.endsWith(MEMBERS)) alive.addAll(members().list());
         return alive;
     }
 }
