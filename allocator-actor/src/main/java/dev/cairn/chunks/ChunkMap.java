@@ -215,6 +215,24 @@ public final class ChunkMap {
         return entry != null && block < entry.getValue().blocks().end() ? entry.getValue() : null;
     }
 
+    /// Up to `count` of the free data blocks, from chunks whose devices are all in. It looks at no more than `extentsMax` pieces.
+    public List<Extent> fullyCopied(ExtentSet free, long count, int extentsMax) {
+        var found = new ArrayList<Extent>();
+        long from = 0;
+        long left = count;
+        for (int i = 0; i < extentsMax && left > 0 && from < free.end(); i++) {
+            var next = free.within(from, free.end(), 1).getFirst();
+            var chunk = chunkAt(Role.DATA, next.start());
+            from = chunk.blocks().end();
+            if (chunk.copies().stream().allMatch(this::isIn)) {
+                from = Math.min(from, Math.min(next.end(), next.start() + left));
+                found.add(new Extent(next.start(), from - next.start()));
+                left -= from - next.start();
+            }
+        }
+        return found;
+    }
+
     /// The block behind the last chunk.
     public long end(Role space) {
         return space(space).isEmpty() ? 0 : space(space).lastEntry().getValue().blocks().end();

@@ -55,7 +55,6 @@ class DeviceCommandsTest {
             assertThat(replaced.out()).contains("the rest fits; data has 2 copies", "no longer uses device 0", "any one device");
             assertThat(cairn("device", "remove", "2", dir).orFail().out()).contains("data has 1 copy");
             assertThat(list().getDevicesList()).extracting(ClusterDevice::getNr).containsExactly(3);
-            System.out.println(replaced.out() + cairn("device", "list", dir).out() + cairn("status", "--state", state).out());
 
             cairn("down", "--state", state).orFail();
             Files.delete(first);

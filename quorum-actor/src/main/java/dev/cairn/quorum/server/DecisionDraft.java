@@ -11,6 +11,7 @@ import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SpaceGrant;
+import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.VolumeGrew;
 import dev.cairn.quorum.state.ServerState;
 import java.util.ArrayList;
@@ -120,7 +121,7 @@ final class DecisionDraft {
         var holder = HolderId.mount(rid);
         var grantedMetadata = new ArrayList<Extent>();
         List<Extent> grantedData = List.of();
-        if (data) grantedData = pools.chooseData(holder, pools.dataRefill(holder), GRANT_EXTENTS_MAX, state.geometry().getDataZoneBlocks());
+        if (data) grantedData = chooseData(holder);
         if (metadata) {
             long missing = pools.metadataRefill(holder);
             // A swap may be due before the grant, and another one when the grant has emptied the pool.
@@ -147,6 +148,17 @@ final class DecisionDraft {
         return SpaceGrant.newBuilder().addAllMetadata(Extent.messages(grantedMetadata)).addAllData(Extent.messages(grantedData))
                 .setMetadataLow(metadataLow).setDataLow(dataLow).setWhy(String.join("; ", why))
                 .setReport(state.report());
+    }
+
+    /// While a device is out, new data goes where it still gets all its copies, as long as there is such room.
+    private List<Extent> chooseData(HolderId holder) {
+        var pools = state.pools();
+        long count = pools.dataRefill(holder);
+        if (state.chunks().devices().stream().anyMatch(VolumeDevice::getOut)) {
+            var safe = state.chunks().fullyCopied(pools.dataFree(), count, GRANT_EXTENTS_MAX);
+            if (Extent.blocks(safe) == count) return safe;
+        }
+        return pools.chooseData(holder, count, GRANT_EXTENTS_MAX, state.geometry().getDataZoneBlocks());
     }
 
     private void grant(long rid, List<Extent> metadata, List<Extent> data) {

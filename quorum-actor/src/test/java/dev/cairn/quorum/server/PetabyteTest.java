@@ -14,13 +14,14 @@ import dev.cairn.chunks.Spread;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.WriteReport;
+import java.lang.management.ManagementFactory;
 import java.util.List;
 import java.util.function.IntConsumer;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-/// Ten machines with ten disks of 20 TB each, simulated. It prints the figures of docs/internals/copies.md. The bounds for times are
-/// wide, and only catch work that grows with the size of the map.
+/// Ten machines with ten disks of 20 TB each, simulated. It prints the figures of docs/internals/copies.md. Times are CPU times. Their
+/// bounds are wide, and only catch work that grows with the size of the map.
 @Tag("slow")
 class PetabyteTest {
     private static final long DISK_BYTES = 20_000_000_000_000L;
@@ -28,11 +29,12 @@ class PetabyteTest {
     private final PlacedVolume volume = new PlacedVolume(DISK_BYTES);
 
     private static double meanMillis(String what, int times, IntConsumer work) {
-        long start = System.nanoTime();
+        var clock = ManagementFactory.getThreadMXBean();
+        long start = clock.getCurrentThreadCpuTime();
         for (int i = 0; i < times; i++) {
             work.accept(i);
         }
-        double millis = (System.nanoTime() - start) / 1e6 / times;
+        double millis = (clock.getCurrentThreadCpuTime() - start) / 1e6 / times;
         System.out.printf("%-45s %9.3f ms%n", what, millis);
         return millis;
     }

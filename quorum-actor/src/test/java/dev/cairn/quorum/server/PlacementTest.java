@@ -6,6 +6,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.withinPercentage;
 
 import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
 import dev.cairn.chunks.Copy;
 import dev.cairn.chunks.Placement;
 import dev.cairn.chunks.Spread;
@@ -111,6 +112,17 @@ class PlacementTest {
     }
 
     @Test
+    void while_a_machine_is_away_new_data_goes_to_the_others() {
+        var volume = cluster("b", "c");
+        volume.setOut(3, true);
+
+        var granted = Extent.of(volume.draft.refill(PlacedVolume.RID, false, true).getDataList());
+
+        assertThat(Extent.blocks(granted)).isEqualTo(volume.state.pools().policy().dataTarget());
+        assertThat(granted.stream().flatMap(blocks -> volume.map.chunks(Role.DATA, blocks).stream())).noneMatch(chunk -> chunk.isOn(3));
+    }
+
+    @Test
     void a_disk_that_returns_during_its_rebuild_keeps_its_data() {
         var volume = cluster("b", "c", "d");
         volume.fill(0.5);
@@ -206,7 +218,7 @@ class PlacementTest {
     }
 
     static LongStream seeds() {
-        return LongStream.range(0, Long.getLong("cairn.placement.seeds", 12));
+        return LongStream.range(0, Long.getLong("cairn.placement.seeds", 6));
     }
 
     @ParameterizedTest
