@@ -5,6 +5,8 @@
 #
 #   one       a volume of 'cairn up'
 #   slots     three slots with shared devices, and a fourth node that they serve; no measured mount is on the server's node
+#   copies    three machines with a disk each and two copies; no measured mount is on the server's node
+#   copy      the same with one copy of data
 #   moosefs   MooseFS with two copies (see moosefs.sh)
 #   ceiling   a FUSE file system in memory, written in C++
 #   plain     a directory of the disk itself
@@ -65,6 +67,25 @@ start_slots() {
     quietly "$cairn" mount -o "secret=$at/secret,state=$at/served" "127.0.46.$((clients[1] + 1)):23460:/" "$at/mount3"
     column slots "$at/mount${clients[0]}" "$at/mount${clients[1]}"
     column served "$at/mount3"
+}
+
+start_copies() {
+    local nr clients=() join=()
+    for nr in 0 1 2; do
+        quietly "$cairn" up "${join[@]}" --listen "127.0.47.$((nr + 1)):23470" --state "$at/state$nr" --data-size 4G "$at/mount$nr"
+        join=(--join "$("$cairn" invite "$at/mount0")")
+    done
+    until [[ $("$cairn" status --state "$at/state0") == *'any one machine'* ]]; do sleep 1; done
+    [ -z "${1-}" ] || quietly "$cairn" copies --data "$1" "$at/mount0"
+    while [[ $("$cairn" status --state "$at/state0") == *$'\nrepair '* ]]; do sleep 1; done
+    for nr in 0 1 2; do
+        [[ $("$cairn" status --state "$at/state$nr") == *'server on this node'* ]] || clients+=("$nr")
+    done
+    column "${2:-copies}" "$at/mount${clients[0]}" "$at/mount${clients[1]}"
+}
+
+start_copy() {
+    start_copies 1 copy
 }
 
 start_moosefs() {
