@@ -1,7 +1,13 @@
 package dev.cairn.it.cluster;
 
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.block.simulated.SimulatedDevice;
+import dev.cairn.chunks.Chunk;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Copy;
+import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.transaction.mount.MountStatus;
@@ -37,8 +43,10 @@ final class Cluster {
     /// That the server has room for: often so few that mounts give back what they would use again.
     final int locks;
     final Model model = new Model(() -> this.now);
-    final SimulatedDevice metadata = SimulatedDevice.create("metadata", 65536, GEOMETRY.getMetadataBlocks());
-    final SimulatedDevice data = SimulatedDevice.create("data", 4096, GEOMETRY.getDataBlocks());
+    /// Whether each block has a second copy in the upper half of its device, and writes to the first copy fail now and then.
+    final boolean mirrored;
+    final SimulatedDevice metadata;
+    final SimulatedDevice data;
     final List<ServerEvent> journal = new ArrayList<>();
     final List<Machine> machines = new ArrayList<>();
     /// By rid, for messages.
@@ -66,11 +74,27 @@ final class Cluster {
         heavy = seed % 10 == 0;
         hasFaults = seed % 3 != 0;
         locks = seed % 4 == 1 ? 4 : 1000;
+        mirrored = seed % 5 == 2;
+        metadata = SimulatedDevice.create("metadata", 65536, (mirrored ? 2 : 1) * GEOMETRY.getMetadataBlocks());
+        data = SimulatedDevice.create("data", 4096, (mirrored ? 2 : 1) * GEOMETRY.getDataBlocks());
+        if (mirrored) mirror();
         startServer();
         for (int n = 0; n < machineCount; n++) machines.add(new Machine(this, n));
         machines.forEach(Machine::start);
         follower = new Follower(this);
         snapshots = new SnapshotMaker(this);
+    }
+
+    private void mirror() {
+        var map = ChunkMapDelta.newBuilder().setVersion(1);
+        for (var space : Role.values()) {
+            int nr = ChunkMap.pairDevice(space);
+            var blocks = new Extent(0, space == Role.METADATA ? GEOMETRY.getMetadataBlocks() : GEOMETRY.getDataBlocks());
+            var copies = List.of(new Copy(space, nr, 0), new Copy(space, nr, blocks.count() * space.blockBytes()));
+            map.addChunks(new Chunk(space, blocks, copies, List.of()).toMessage());
+        }
+        journal.add(ServerEvent.newBuilder().setNr(1).setVolumeInitialized(ServerEvent.VolumeInitialized.newBuilder().setGeometry(GEOMETRY)).build());
+        journal.add(ServerEvent.newBuilder().setNr(2).setChunkMapChanged(map).build());
     }
 
     void say(String what) {

@@ -25,7 +25,8 @@ class ClusterTest {
     void every_answer_is_explained_by_one_order_of_all_calls() {
         var asked = Long.getLong("cairn.seed");
         if (asked != null) play(asked, true);
-        else LongStream.rangeClosed(1, HISTORIES / 10).parallel().forEach(seed -> play(seed, false));
+        else assertThat(LongStream.rangeClosed(1, HISTORIES / 10).parallel().filter(seed -> play(seed, false)).count())
+                .as("histories with a repair").isPositive();
     }
 
     @Test
@@ -46,6 +47,12 @@ class ClusterTest {
         assertThat(listed.getRowsList().stream().map(ListDeletedReply.Row::getIno)).as("deleted files that can be brought back").containsExactlyInAnyOrderElementsOf(deleted);
     }
 
+    /// Afterwards the check reads the first copy alone, which is the one that has missed writes.
+    private static void awaitRepair(Cluster cluster) {
+        for (int n = 0; n < 60 && !cluster.server.state.chunks().missing().isEmpty(); n++) cluster.run(Duration.ofSeconds(1));
+        assertThat(cluster.server.state.chunks().missing()).as("what the first copy misses").isEmpty();
+    }
+
     private static void staysThroughSilence(Cluster cluster) {
         cluster.follower.dead = true;
         cluster.run(Duration.ofSeconds(10));
@@ -57,7 +64,8 @@ class ClusterTest {
         assertThat(machine.idle()).isTrue();
     }
 
-    private static void play(long seed, boolean tells) {
+    /// Returns whether a copy was repaired.
+    private static boolean play(long seed, boolean tells) {
         var cluster = new Cluster(seed, 2 + (int) (seed % 2));
         try {
             for (int n = 0; n < 10; n++) {
@@ -79,6 +87,7 @@ class ClusterTest {
             for (int n = 0; n < 60 && !cluster.machines.getFirst().idle(); n++) cluster.run(Duration.ofSeconds(1));
             cluster.run(Duration.ofSeconds(10));
             cluster.server.state.verify();
+            if (cluster.mirrored) awaitRepair(cluster);
             check(cluster);
             cluster.machines.forEach(Machine::checkShare);
             if (!cluster.hasFaults) assertThat(cluster.snapshots.checked).as("snapshots").isPositive();
@@ -88,5 +97,6 @@ class ClusterTest {
             throw new AssertionError("seed %d: %s\n%s".formatted(seed, e.getMessage(), String.join("\n", last.subList(Math.max(0, last.size() - (tells ? 60_000 : 80)), last.size()))), e);
         }
         if (tells) cluster.log().forEach(System.out::println);
+        return cluster.journal.stream().anyMatch(event -> event.getChunkMapChanged().getClearedCount() > 0);
     }
 }

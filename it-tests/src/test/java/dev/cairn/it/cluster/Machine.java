@@ -18,6 +18,7 @@ import dev.cairn.chunks.ChunkIo;
 import dev.cairn.chunks.CopyWorker;
 import dev.cairn.chunks.DeviceDirectory;
 import dev.cairn.chunks.MountChunks;
+import dev.cairn.chunks.Waiting;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Directories;
 import dev.cairn.filesystem.Inode;
@@ -128,10 +129,12 @@ final class Machine extends Cluster.Process implements MountListener {
         var of = process;
         meters = new SimpleMeterRegistry();
         var devices = DeviceDirectory.ofPair(DeviceAccess.direct(new Fenced(cluster.metadata, rid)), DeviceAccess.direct(new Fenced(cluster.data, rid)));
-        var chunkIo = new ChunkIo(new MountChunks(), devices, new DeviceUser(rid, 1), () -> {});
+        var chunkIo = new ChunkIo(new MountChunks(), devices, new DeviceUser(rid, 1), () -> {}, new NoWaiting());
+        var unfenced = DeviceDirectory.ofPair(DeviceAccess.direct(new Fenced(cluster.metadata, 0)), null);
+        var reader = new ChunkIo(chunkIo.chunks(), unfenced, new DeviceUser(0, 1), () -> {}, new NoWaiting());
         mount = new Mount(new MountSettings(Cluster.FSID, rid, "node" + nr, incarnation(), chunkIo, chunkIo.device(Role.METADATA),
                 new TrackedDevice(chunkIo.device(Role.DATA), task -> onIo(of, task)), until -> leaseEndNanos = until, () -> {},
-                new BlockCache(new Fenced(cluster.metadata, 0), Cluster.FSID, 1 << 20, new SimpleMeterRegistry(), Tags.empty()), SummaryRule.INSTANCE,
+                new BlockCache(reader.device(Role.METADATA), Cluster.FSID, 1 << 20, new SimpleMeterRegistry(), Tags.empty()), SummaryRule.INSTANCE,
                 task -> onIo(of, task), task -> onIo(of, task), 1 << 20, Duration.ofSeconds(5), 3, new CoordinatorMeters(meters), this));
     }
 
@@ -149,9 +152,35 @@ final class Machine extends Cluster.Process implements MountListener {
 
     void onIo(Cluster.Process of, Runnable task) {
         cluster.soon(of, 300 * MICRO, () -> {
-            if (cluster.devicesStallUntil > cluster.now) cluster.at(cluster.devicesStallUntil + cluster.random.nextLong(MILLI), of, task);
-            else task.run();
+            if (cluster.devicesStallUntil > cluster.now) cluster.at(cluster.devicesStallUntil + cluster.random.nextLong(MILLI), of, () -> withMap(of, task));
+            else withMap(of, task);
         });
+    }
+
+    /// A transfer would block until the mount has the map, and this thread has to go on.
+    private void withMap(Cluster.Process of, Runnable task) {
+        if (lacksMap()) cluster.at(cluster.now + 20 * MILLI, of, () -> withMap(of, task));
+        else task.run();
+    }
+
+    private boolean lacksMap() {
+        var chunks = mount.settings.chunkIo().chunks();
+        return cluster.mirrored && chunks.isBehind() && !chunks.hasEnded();
+    }
+
+    private final class NoWaiting implements Waiting {
+        @Override
+        public long nowNanos() {
+            return cluster.now;
+        }
+
+        @Override
+        public void park(long nanos) {
+            throw new AssertionError("a transfer of %x waits".formatted(rid));
+        }
+
+        @Override
+        public void unpark(Thread thread) {}
     }
 
     private void tick(Cluster.Process of) {
@@ -375,6 +404,8 @@ final class Machine extends Cluster.Process implements MountListener {
         @Override
         public void write(long byteOffset, MemorySegment from) throws DeviceException {
             admit();
+            if (cluster.mirrored && !cluster.calm && byteOffset < blocks() / 2 * blockBytes() && cluster.random.nextInt(5) == 0)
+                throw new DeviceException("a write to the first copy fails");
             super.write(byteOffset, from);
         }
     }
@@ -564,7 +595,7 @@ final class Machine extends Cluster.Process implements MountListener {
             return "";
         }, _ -> {
             try {
-                then.at(seen[0], horizon[0]);
+                if (!lacksMap()) then.at(seen[0], horizon[0]);
             } catch (CommittedItems.Unreadable e) {
                 cluster.say("the look is made another time: " + e.getMessage());
             }

@@ -2,7 +2,9 @@ package dev.cairn.it.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Formats;
+import dev.cairn.chunks.ChunkIo;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.proto.ChangeSnapshots;
 import dev.cairn.proto.ServerRequest;
@@ -107,9 +109,10 @@ final class SnapshotMaker extends Cluster.Process {
         if (state.snapshots().named(info.getName()).filter(info::equals).isEmpty() || info.getFiles() == 0) {
             return;
         }
-        var items = new CommittedItems(state.snapshots().manifest(info.getNr()), cluster.metadata, Cluster.FSID, 1 << 20);
+        var io = ChunkIo.of(state.chunks(), cluster.metadata, cluster.data);
+        var items = new CommittedItems(state.snapshots().manifest(info.getNr()), io.device(Role.METADATA), Cluster.FSID, 1 << 20);
         var found = new TreeMap<String, String>();
-        var snapshot = new SnapshotTx(items, info.getSeq(), cluster.data, SpaceReport.getDefaultInstance(), 0, Formats.NEWEST);
+        var snapshot = new SnapshotTx(items, info.getSeq(), io.device(Role.DATA), SpaceReport.getDefaultInstance(), 0, Formats.NEWEST);
         Machine.walk(snapshot, "", Inode.ROOT_INO, found);
         assertThat(found).as("snapshot %s", info.getName()).isEqualTo(expected);
     }

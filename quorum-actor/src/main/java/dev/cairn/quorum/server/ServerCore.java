@@ -67,7 +67,7 @@ public final class ServerCore {
 
     /// @param capacity  how large the devices are, in blocks, at the moment it is asked: only when somebody wants them larger
     /// @param timeOfDay in milliseconds since 1970
-    ServerCore(ServerState state, ServerSettings settings, Supplier<VolumeGeometry> capacity, LongSupplier timeOfDay) {
+    public ServerCore(ServerState state, ServerSettings settings, Supplier<VolumeGeometry> capacity, LongSupplier timeOfDay) {
         this.state = state;
         draft = new DecisionDraft(state);
         var validator = new RequestValidator(state);

@@ -1,0 +1,268 @@
+package dev.cairn.it.copies;
+
+import static dev.cairn.it.copies.Block.CELL_BYTES;
+
+import com.google.protobuf.ByteString;
+import dev.cairn.block.DeviceCall;
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.DeviceOperation;
+import dev.cairn.block.SimulatedGate;
+import dev.cairn.block.UnreachableException;
+import dev.cairn.proto.DevicesHeard;
+import dev.cairn.proto.GatesWanted;
+import dev.cairn.proto.VolumeDevice;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.BitSet;
+import java.util.List;
+import java.util.TreeMap;
+
+/// A device with a volatile cache, behind the real core of a gate.
+final class Disk {
+    static final int FIRST_BYTE = 64 << 10;
+
+    private record Image(int[] cells, long generation) {}
+
+    final Node node;
+    final ByteString uuid;
+    /// What a read finds, and what a loss of power leaves.
+    final int[] cached;
+    final int[] durable;
+    /// Reads of these cells fail until they are written.
+    final BitSet unreadable = new BitSet();
+    /// By cell, what an old image has taken away. Null when the server has heard of that.
+    TreeMap<Integer, Integer> erased;
+    long erasedBeforeOpening;
+    long stallsUntil;
+    int writesToFail;
+    /// The next so many writes or discards hang in the device, or are held up on their way.
+    int callsToHang;
+    int callsToHold;
+    int linksToBreak;
+    boolean failsFlush;
+    boolean destroyed;
+
+    private final History history;
+    private final BitSet dirty = new BitSet();
+    private final List<Link.Transfer> inside = new ArrayList<>();
+    /// Null while the node is down.
+    private SimulatedGate gate;
+    private long opening;
+    private long generation = 1;
+    private long wantedVersion;
+    private long confirmedVersion;
+    private boolean failed;
+    private Image image;
+
+    Disk(History history, Node node, int index, int bytes) {
+        this.history = history;
+        this.node = node;
+        uuid = ByteString.copyFromUtf8("disk %11d".formatted(index));
+        cached = new int[bytes / CELL_BYTES];
+        durable = new int[bytes / CELL_BYTES];
+    }
+
+    @Override
+    public String toString() {
+        var device = history.oracle.device(this);
+        return device == null ? "a new device" : "device " + device.getNr();
+    }
+
+    VolumeDevice.Builder describe() {
+        return VolumeDevice.newBuilder().setUuid(uuid).setFirstByte(FIRST_BYTE).setEndByte((long) cached.length * CELL_BYTES)
+                .setNodeId(node.id).setNodeIncarnation(node.incarnation).setOpening(opening).setGeneration(generation);
+    }
+
+    // ---- the node's side
+
+    void open() {
+        gate = destroyed ? null : new SimulatedGate();
+        opening += history.omits(Omission.FLUSH_IN_THE_SAME_OPENING) && opening > 0 ? 0 : 1;
+        wantedVersion = 0;
+        confirmedVersion = 0;
+        if (gate != null && !history.isPair()) {
+            gate.requireMap(DeviceCall.ANY_MAP, () -> {});
+        }
+    }
+
+    void close(boolean losesPower) {
+        gate = null;
+        List.copyOf(inside).forEach(transfer -> answer(transfer, new UnreachableException("the node has ended", null)));
+        if (losesPower || failed) {
+            boolean keepsSome = history.random.nextBoolean();
+            dirty.stream().forEach(cell -> {
+                cached[cell] = keepsSome && history.random.nextBoolean() ? cached[cell] : durable[cell];
+                durable[cell] = cached[cell];
+            });
+            dirty.clear();
+        }
+        failed = false;
+    }
+
+    void takeImage() {
+        image = new Image(durable.clone(), generation);
+    }
+
+    /// Whether the journal has noted a later generation than that of the image.
+    boolean hasOldImage() {
+        var device = history.oracle.device(this);
+        return image != null && device != null && image.generation < device.getGeneration();
+    }
+
+    /// The device has to be closed.
+    void restoreImage() {
+        erased = new TreeMap<>();
+        erasedBeforeOpening = opening + 1;
+        for (int cell = 0; cell < durable.length; cell++) {
+            if (durable[cell] != image.cells[cell]) {
+                erased.put(cell, durable[cell]);
+                durable[cell] = image.cells[cell];
+                cached[cell] = image.cells[cell];
+            }
+        }
+        generation = history.omits(Omission.OLD_IMAGE_IS_OUTDATED) ? generation : image.generation;
+        image = null;
+    }
+
+    DevicesHeard.Device.Builder heard() {
+        return DevicesHeard.Device.newBuilder().setDevice(describe()).setGateVersion(confirmedVersion)
+                .setFailure(failed ? "a flush has failed" : "");
+    }
+
+    void follow(GatesWanted.Gate wanted) {
+        generation += wanted.getStoreGeneration() ? 1 : 0;
+        long version = wanted.getVersion();
+        if (gate == null || version <= wantedVersion) {
+            return;
+        }
+        boolean isFirst = wantedVersion == 0;
+        wantedVersion = version;
+        Runnable confirm = () -> {
+            confirmedVersion = Math.max(confirmedVersion, version);
+            node.reportSoon();
+        };
+        var device = history.oracle.device(this);
+        boolean isOut = device == null || device.getOut();
+        if (history.omits(Omission.IN_WHEN_NO_CALL_RUNS) && isOut) {
+            gate.requireMap(version, () -> {});
+            confirm.run();
+        } else if (history.omits(Omission.FENCE_AT_THE_GATES) && !isFirst && !isOut) {
+            confirm.run();
+        } else {
+            gate.requireMap(version, confirm);
+        }
+    }
+
+    /// For a device of the pair. A gate that is down has no call left.
+    void fence(long rid, Runnable then) {
+        if (gate == null) {
+            then.run();
+        } else {
+            gate.fence(rid, then);
+        }
+    }
+
+    // ---- calls
+
+    void arrive(Link.Transfer transfer) {
+        boolean passes = history.omits(Omission.IN_WHEN_THE_GATE_REFUSES) && transfer.isHeld
+                && !history.oracle.isGone(transfer.call.user().rid());
+        var call = passes ? new DeviceCall(transfer.call.user(), transfer.call.operation(), Duration.ZERO) : transfer.call;
+        if (gate == null || !transfer.link.admits(call.session())) {
+            answer(transfer, new UnreachableException("the node does not answer", null));
+            return;
+        }
+        inside.add(transfer);
+        var at = gate;
+        Runnable submit = () -> at.submit(call, ended -> start(transfer, at, ended), why -> answer(transfer, why));
+        if (call.session() == 0) {
+            submit.run();
+        } else {
+            // As the node that serves a device: the calls of a link that has broken end before those of the next one begin.
+            at.drain(other -> other.user().equals(call.user()) && other.session() < call.session(), submit);
+        }
+    }
+
+    private void start(Link.Transfer transfer, SimulatedGate at, Runnable ended) {
+        long when = Math.max(history.time.nowNanos(), stallsUntil) + history.latency();
+        if (callsToHang > 0 && transfer.call.operation().changes()) {
+            callsToHang--;
+            when += history.upTo(10 * Scheduler.SECOND);
+        }
+        history.time.at(when, history.time.always, () -> {
+            if (gate == at) {
+                answer(transfer, land(transfer));
+                ended.run();
+            }
+        });
+    }
+
+    private void answer(Link.Transfer transfer, DeviceException failure) {
+        inside.remove(transfer);
+        transfer.answer(failure);
+    }
+
+    private DeviceException land(Link.Transfer transfer) {
+        var call = transfer.call;
+        history.say(() -> "%s: %x under version %d: %s".formatted(this, call.user().rid(), call.mapVersion(), transfer));
+        if (call.mapVersion() < confirmedVersion && history.omits(Omission.NONE)) {
+            throw new Violation(Violation.Kind.LATE_CALL, "%s has confirmed version %d".formatted(this, confirmedVersion));
+        }
+        int first = transfer.firstCell;
+        int[] stamps = transfer.stamps;
+        if (call.operation() instanceof DeviceOperation.Read) {
+            System.arraycopy(cached, first, stamps, 0, stamps.length);
+            int bad = unreadable.nextSetBit(first);
+            return bad >= 0 && bad < first + stamps.length ? new DeviceException("a sector cannot be read") : null;
+        }
+        if (call.operation() instanceof DeviceOperation.Flush) {
+            return flush();
+        }
+        if (call.operation() instanceof DeviceOperation.Write && writesToFail > 0) {
+            writesToFail--;
+            return new DeviceException("a write has failed");
+        }
+        if (call.operation() instanceof DeviceOperation.Write && !transfer.ofJob) {
+            history.oracle.checkPlace(this, call.mapVersion(), first, stamps[0]);
+        }
+        boolean hitsCommitted = false;
+        for (int i = 0; i < stamps.length; i++) {
+            if (cached[first + i] != stamps[i]) {
+                hitsCommitted |= history.oracle.wasCommitted(cached[first + i]);
+                cached[first + i] = stamps[i];
+                dirty.set(first + i);
+            }
+        }
+        unreadable.clear(first, first + stamps.length);
+        if (hitsCommitted) {
+            history.oracle.checkCopies();
+        }
+        return null;
+    }
+
+    /// As a local device: after one flush has failed, all fail until the node starts again.
+    private DeviceException flush() {
+        if (failsFlush && !failed) {
+            failsFlush = false;
+            failed = true;
+            node.restartLater();
+        }
+        if (failed) {
+            return new DeviceException("a flush has failed");
+        }
+        for (int cell = dirty.nextSetBit(0); cell >= 0; cell = dirty.nextSetBit(cell + 1)) {
+            durable[cell] = cached[cell];
+        }
+        dirty.clear();
+        return null;
+    }
+
+    void calm() {
+        writesToFail = 0;
+        callsToHang = 0;
+        callsToHold = 0;
+        linksToBreak = 0;
+        failsFlush = false;
+        unreadable.clear();
+    }
+}

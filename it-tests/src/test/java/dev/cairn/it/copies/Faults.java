@@ -1,0 +1,275 @@
+package dev.cairn.it.copies;
+
+import static dev.cairn.it.copies.History.NODES;
+import static dev.cairn.it.copies.History.SERVER;
+import static dev.cairn.it.copies.Scheduler.MILLI;
+import static dev.cairn.it.copies.Scheduler.SECOND;
+
+import dev.cairn.chunks.Copy;
+import dev.cairn.it.copies.History.Flavour;
+import dev.cairn.proto.ManageCopies;
+import java.util.List;
+
+/// What goes wrong in a [History], and what its operator does.
+final class Faults {
+    private static final int DISKS_MAX = 5;
+    private static final int SET_COPIES = 5;
+
+    /// Faults that come together at the worst moment, as chance alone would seldom have it.
+    enum Race {
+        /// Calls are held up, and their device goes out and comes in.
+        ABANDONED_CALL,
+        /// A mount begins anew while a call of it is held up.
+        DYING_WRITER,
+        /// Copies are added and dropped while writes hang.
+        MOVE_UNDER_WRITES,
+        /// A scrub reports the only copy that an open append has reached.
+        DAMAGED_APPEND
+    }
+
+    private final History history;
+    private int writersToEnd;
+    private int appendsToDamage;
+
+    Faults(History history) {
+        this.history = history;
+    }
+
+    private int choice(int count) {
+        return history.random.nextInt(count);
+    }
+
+    private <T> T any(List<T> things) {
+        return things.get(choice(things.size()));
+    }
+
+    /// Mostly longer than the server waits for a silent node, and sometimes longer than a lease.
+    private long end() {
+        return history.time.nowNanos() + history.upTo(choice(4) == 0 ? 11 * SECOND : 4 * SECOND);
+    }
+
+    void happen() {
+        if (history.flavour == Flavour.OUTAGE) {
+            outage();
+            return;
+        }
+        if (history.flavour == Flavour.HARSH) {
+            any(history.disks).takeImage();
+        }
+        for (int left = 4 + choice(8); left > 0; left--) {
+            history.time.sleep(history.upTo(2 * SECOND));
+            if (history.isPair()) {
+                atPair();
+            } else if (history.omission.race != null || choice(8) == 0) {
+                race(history.omission.race != null ? history.omission.race : any(List.of(Race.values())), any(history.disks));
+            } else if (history.flavour == Flavour.HARSH && choice(2) == 0) {
+                harsh(any(history.disks));
+            } else {
+                gentle(any(history.disks));
+            }
+        }
+        history.time.sleep(history.upTo(2 * SECOND));
+        if (history.flavour == Flavour.HARSH && choice(4) == 0) {
+            loseDevice(any(history.disks));
+        }
+    }
+
+    private void race(Race race, Disk disk) {
+        switch (race) {
+            case ABANDONED_CALL -> {
+                disk.callsToHold = 2;
+                disk.callsToHang = 2;
+                cutFromServer(disk.node.nr, history.time.nowNanos() + 3 * SECOND);
+            }
+            case DYING_WRITER -> {
+                disk.callsToHold = 1;
+                writersToEnd = 1;
+            }
+            case MOVE_UNDER_WRITES -> {
+                history.disks.forEach(one -> one.callsToHang = choice(2));
+                operate(disk, choice(2) == 0 ? SET_COPIES : choice(SET_COPIES));
+            }
+            case DAMAGED_APPEND -> {
+                if (history.flavour == Flavour.HARSH) {
+                    disk.writesToFail = 3;
+                    appendsToDamage = 1;
+                }
+            }
+        }
+    }
+
+    void callIsHeld(Mount mount) {
+        if (writersToEnd-- > 0) {
+            history.time.after(history.latency(), mount, mount::mountAgain);
+        }
+    }
+
+    void appended(Mount mount, Block block) {
+        var route = appendsToDamage > 0 ? mount.chunks.route(block.space(), block.extent()) : null;
+        if (route != null && !route.complete() && route.targets().size() == 1) {
+            appendsToDamage--;
+            mount.chunks.foundDamaged(route.targets().getFirst().copy(), block.extent());
+        }
+    }
+
+    void calm() {
+        appendsToDamage = 0;
+        history.disks.forEach(Disk::calm);
+    }
+
+    private void outage() {
+        history.time.sleep(2 * SECOND);
+        history.await("the first placement does not end", history::isRepaired);
+        history.copiedBytes = 0;
+        long until = history.time.nowNanos() + 3 * SECOND + history.upTo(3 * SECOND);
+        isolate(history.nodes.getLast().nr, until);
+        history.time.sleep(until - history.time.nowNanos());
+    }
+
+    /// The source, the target or the server of some jobs fails.
+    void duringJob(Copy target) {
+        if (history.flavour == Flavour.OUTAGE || history.isPair() || choice(8) != 0) {
+            return;
+        }
+        var device = history.oracle.map.device(target.device());
+        var disk = device != null && choice(2) == 0 ? history.disk(device.getUuid()) : any(history.disks);
+        history.time.after(history.upTo(300 * MILLI), history.time.always, () -> {
+            if (choice(3) == 0) {
+                history.endServer();
+            } else if (history.flavour == Flavour.GENTLE) {
+                isolate(disk.node.nr, end());
+            } else if (!restoreImage(disk)) {
+                disk.node.die(true, history.upTo(3 * SECOND));
+            }
+        });
+    }
+
+    private void cut(int from, int to, long until) {
+        if (from != to) {
+            history.say(() -> "nothing gets from %d to %d until %.3f".formatted(from, to, until / 1e9));
+            history.cutUntil[from][to] = Math.max(history.cutUntil[from][to], until);
+        }
+    }
+
+    private void isolate(int node, long until) {
+        for (int other = 0; other <= SERVER; other++) {
+            cut(node, other, until);
+            cut(other, node, until);
+        }
+    }
+
+    /// The node's mount goes on writing, and is given up if others need it.
+    private void cutFromServer(int node, long until) {
+        cut(node, SERVER, until);
+        cut(SERVER, node, until);
+    }
+
+    private void gentle(Disk disk) {
+        int node = choice(NODES);
+        switch (choice(15)) {
+            case 0 -> history.endServer();
+            case 1 -> history.server.diesInBatch = true;
+            case 2, 3 -> isolate(disk.node.nr, end());
+            case 4 -> cut(choice(NODES + 1), choice(NODES + 1), end());
+            case 5, 6 -> cutFromServer(node, choice(2) == 0 ? end() : history.time.nowNanos() + 9 * SECOND);
+            case 7 -> history.lossyUntil[node] = end();
+            case 8 -> disk.stallsUntil = end();
+            case 9 -> disk.callsToHang = 1;
+            case 10 -> disk.callsToHold = 1 + choice(2);
+            case 11 -> disk.linksToBreak = 1 + choice(2);
+            default -> operate(disk, choice(SET_COPIES + 1));
+        }
+    }
+
+    private void harsh(Disk disk) {
+        switch (choice(11)) {
+            case 0, 1 -> disk.node.die(true, history.upTo(choice(2) == 0 ? 300 * MILLI : 5 * SECOND));
+            case 2 -> any(history.nodes).die(false, history.upTo(3 * SECOND));
+            case 3, 4, 5 -> disk.writesToFail = 1 + choice(4);
+            case 6 -> disk.failsFlush = true;
+            case 7 -> {
+                if (!restoreImage(disk)) {
+                    disk.takeImage();
+                }
+            }
+            case 8, 9 -> damage();
+            default -> loseAllPower();
+        }
+    }
+
+    private void atPair() {
+        var disk = any(history.disks);
+        switch (choice(10)) {
+            case 0 -> history.endServer();
+            case 1 -> history.nodes.get(1 + choice(NODES - 1)).die(false, history.upTo(3 * SECOND));
+            case 2 -> cutFromServer(choice(NODES), end());
+            case 3 -> disk.callsToHang = 1;
+            case 4, 5 -> damage();
+            case 6 -> loseAllPower();
+            default -> disk.writesToFail = 1 + choice(3);
+        }
+    }
+
+    /// A sector of a committed block goes bad. A reader finds that, or a scrub.
+    private void damage() {
+        var blocks = history.oracle.blocks();
+        if (blocks.isEmpty() || history.mounts().isEmpty()) {
+            return;
+        }
+        var block = choice(2) == 0 ? blocks.getLast() : any(blocks);
+        var copy = any(history.oracle.map.chunkAt(block.space(), block.nr()).copies());
+        history.say(() -> "%s is damaged on device %d".formatted(block, copy.device()));
+        history.oracle.disk(copy).unreadable.set(Oracle.cell(copy, block.nr()));
+        if (choice(2) == 0) {
+            any(history.mounts()).chunks.foundDamaged(copy, block.extent());
+        }
+    }
+
+    private boolean restoreImage(Disk disk) {
+        if (!disk.hasOldImage() || !disk.node.isUp() || history.disks.stream().anyMatch(one -> one.erased != null || one.destroyed)) {
+            return false;
+        }
+        disk.node.die(true, history.upTo(choice(2) == 0 ? 100 * MILLI : 2 * SECOND));
+        history.say(() -> disk + " is replaced by an old image");
+        disk.restoreImage();
+        return true;
+    }
+
+    private void loseAllPower() {
+        history.count("losses of all power");
+        history.endServer();
+        history.nodes.forEach(node -> node.die(true, history.upTo(2 * SECOND)));
+    }
+
+    /// Everything loses power, and one device never returns. That must cost nothing if the map has all its blocks elsewhere.
+    private void loseDevice(Disk disk) {
+        var device = history.oracle.device(disk);
+        if (device != null && history.oracle.isDispensable(device.getNr()) && history.disks.stream().allMatch(one -> one.erased == null)) {
+            history.say(() -> disk + " is destroyed");
+            history.count("lost devices");
+            history.forgetRepeats();
+            loseAllPower();
+            disk.destroyed = true;
+        }
+    }
+
+    /// @param what 0 to 2 replace the disk, 3 adds one, and 4 removes it
+    private void operate(Disk disk, int what) {
+        var order = ManageCopies.newBuilder();
+        var device = history.oracle.device(disk);
+        if (what < 4 && history.disks.size() < DISKS_MAX) {
+            var added = history.newDisk(what < 2 ? disk.node : any(history.nodes), history.diskBytes());
+            if (added.node.isUp()) {
+                added.open();
+            }
+            order.addAdd(added.describe());
+        }
+        if (device != null && what != 3 && what != SET_COPIES) {
+            order.addRemove(device.getNr());
+        }
+        if (what == SET_COPIES) {
+            order.setPolicy(history.oracle.map.policy().toBuilder().setDataCopies(1 + choice(3)));
+        }
+        history.toServer(choice(NODES), Server.request().setRid(NODES + 1).setRequestNr(1).setManageCopies(order).build());
+    }
+}

@@ -1,0 +1,57 @@
+package dev.cairn.it.copies;
+
+import dev.cairn.it.copies.Faults.Race;
+import dev.cairn.it.copies.Violation.Kind;
+
+/// A rule of docs/internals/copies.md that a history goes without. The product has no switches: the simulation alters what the parts
+/// tell each other. Only the harm that the rule is there to prevent counts as noticing.
+enum Omission {
+    NONE(null),
+    /// Only the renewal of a lease names the version.
+    HEAR_THE_VERSION(Kind.STALE_READ),
+    /// Writes are acknowledged before the device has them.
+    WRITE_WAITS_FOR_EACH_COPY(Kind.INVARIANT),
+    /// Mounts write as if no copy missed anything.
+    WRITE_SKIPS_MISSING_BLOCKS(Kind.INVARIANT),
+    /// A node that restarts names its former opening.
+    FLUSH_IN_THE_SAME_OPENING(Kind.INVARIANT),
+    /// Reports reach the server only after the commit.
+    REPORT_WITH_THE_COMMIT(Kind.INVARIANT),
+    REPORT_WITH_THE_MERGE(Kind.INVARIANT),
+    /// Mounts read by the map alone.
+    REPORT_COUNTS_BEFORE_ITS_ANSWER(Kind.STALE_READ),
+    /// The server passes over a report that it should refuse.
+    REPORT_IS_REFUSED_WITHOUT_A_HOLDER(Kind.INVARIANT, Race.DAMAGED_APPEND),
+    /// A device comes in although its gate takes older calls.
+    IN_WHEN_THE_GATE_REFUSES(Kind.INVARIANT, Race.ABANDONED_CALL),
+    /// A device comes in while older calls are running.
+    IN_WHEN_NO_CALL_RUNS(Kind.INVARIANT, Race.ABANDONED_CALL),
+    /// The gate of a device that is in confirms a version without rising.
+    FENCE_AT_THE_GATES(Kind.INVARIANT, Race.DYING_WRITER),
+    /// Mounts call every version settled that they have heard of.
+    SETTLE_BEFORE_REPAIR(Kind.INVARIANT, Race.MOVE_UNDER_WRITES),
+    /// The server does not hear of writes to blocks that are missing already.
+    REPAIR_KEEPS_REPORTED_BLOCKS(Kind.INVARIANT),
+    /// Jobs clear the blocks of shares without I/O.
+    REPAIR_COPIES_SHARES(Kind.INVARIANT),
+    REPAIR_FLUSHES(Kind.INVARIANT),
+    /// Mounts settle too early while copies are leaving.
+    DROP_WHEN_SETTLED(Kind.LOST_WRITE, Race.MOVE_UNDER_WRITES),
+    /// Mounts settle too early, and a write lands on the place of another copy.
+    DROP_IS_SETTLED_BEFORE_REUSE(Kind.OVERLAP, Race.MOVE_UNDER_WRITES),
+    /// A node names the generation that the server expects.
+    OLD_IMAGE_IS_OUTDATED(Kind.INVARIANT);
+
+    final Kind harm;
+    /// Not null: the rule matters so seldom that the search for its harm plays this race more often than other histories do.
+    final Race race;
+
+    Omission(Kind harm) {
+        this(harm, null);
+    }
+
+    Omission(Kind harm, Race race) {
+        this.harm = harm;
+        this.race = race;
+    }
+}

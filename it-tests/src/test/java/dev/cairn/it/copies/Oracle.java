@@ -1,0 +1,258 @@
+package dev.cairn.it.copies;
+
+import static dev.cairn.it.copies.Block.CELL_BYTES;
+
+import com.google.protobuf.TextFormat;
+import dev.cairn.allocator.ExtentSet;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.chunks.Chunk;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Copy;
+import dev.cairn.it.copies.Violation.Kind;
+import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.ServerEvent;
+import dev.cairn.proto.VolumeDevice;
+import java.util.ArrayList;
+import java.util.BitSet;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.TreeMap;
+
+/// Knows from the journal what is committed and what the map says, and holds the disks to that.
+final class Oracle {
+    static final int FILES = 3;
+
+    private record Request(long rid, long nr) {}
+
+    final ChunkMap map = new ChunkMap();
+    final List<List<Block>> files = new ArrayList<>(Collections.nCopies(FILES, List.of()));
+    /// By id. A run has one block.
+    final Map<Long, Block> runs = new TreeMap<>();
+    /// Blocks that are in use and have never been written.
+    long fallocatedBlocks;
+
+    private final History history;
+    private final Map<Request, Runnable> effects = new HashMap<>();
+    private final Set<Long> gone = new HashSet<>();
+    private final BitSet committed = new BitSet();
+    /// Stamps that an old image has taken from their only copy. No rule can keep those.
+    private final BitSet forfeited = new BitSet();
+    /// By stamp less one.
+    private final List<Long> addresses = new ArrayList<>();
+    private long placedInVersion;
+
+    Oracle(History history) {
+        this.history = history;
+    }
+
+    /// @param byteOffset in the space
+    int newStamp(long byteOffset) {
+        addresses.add(byteOffset);
+        return addresses.size();
+    }
+
+    boolean wasCommitted(int stamp) {
+        return committed.get(stamp);
+    }
+
+    boolean isGone(long rid) {
+        return gone.contains(rid);
+    }
+
+    /// Null when the map does not have the disk.
+    VolumeDevice device(Disk disk) {
+        return map.devices().stream().filter(device -> device.getUuid().equals(disk.uuid)).findFirst().orElse(null);
+    }
+
+    Disk disk(Copy copy) {
+        return history.disk(map.device(copy.device()).getUuid());
+    }
+
+    static int cell(Copy copy, long block) {
+        return (int) (copy.byteOffset(block) / CELL_BYTES);
+    }
+
+    List<Block> blocks() {
+        var blocks = new ArrayList<>(runs.values());
+        files.forEach(blocks::addAll);
+        return blocks;
+    }
+
+    List<Chunk> chunks() {
+        var chunks = new ArrayList<>(map.chunks(Role.METADATA));
+        chunks.addAll(map.chunks(Role.DATA));
+        return chunks;
+    }
+
+    /// Whether other devices hold all that the map places on this one.
+    boolean isDispensable(int deviceNr) {
+        return chunks().stream().allMatch(chunk -> map.heldByAny(others(chunk, deviceNr), chunk.blocks()).contains(chunk.blocks()));
+    }
+
+    private static List<Copy> others(Chunk chunk, int deviceNr) {
+        return chunk.copies().stream().filter(copy -> copy.device() != deviceNr).toList();
+    }
+
+    // ---- the journal
+
+    /// The effect counts from the moment at which the journal has the answer to this request.
+    void expect(long rid, long requestNr, Runnable effect) {
+        effects.put(new Request(rid, requestNr), effect);
+    }
+
+    /// One batch, which the journal takes as a whole.
+    void journalled(List<ServerEvent> events) {
+        boolean changed = false;
+        for (var event : events) {
+            if (event.hasChunkMapChanged() || event.hasMountGone() || event.hasLogRecorded() || event.hasTermStarted()) {
+                history.say(() -> "journal: " + TextFormat.printer().emittingSingleLine(true).printToString(event));
+            }
+            if (event.hasChunkMapChanged()) {
+                var delta = event.getChunkMapChanged();
+                follow(delta);
+                changed |= delta.getChunksCount() + delta.getMissedCount() + delta.getClearedCount() > 0;
+            } else if (event.hasMountGone()) {
+                gone.add(event.getMountGone().getRid());
+                history.count("mounts gone");
+            } else if (event.hasAnswered()) {
+                var effect = effects.remove(new Request(event.getAnswered().getRid(), event.getAnswered().getKept().getRequestNr()));
+                if (effect != null) {
+                    effect.run();
+                    changed = true;
+                }
+            }
+        }
+        for (var disk : history.disks) {
+            changed |= disk.erased != null && noticesOldImage(disk);
+        }
+        if (changed) {
+            checkCopies();
+        }
+    }
+
+    private void follow(ChunkMapDelta delta) {
+        if (delta.getChunksCount() == 0) {
+            map.apply(delta);
+        } else {
+            var blocks = blocks();
+            var before = blocks.stream().map(this::goodCopies).toList();
+            map.apply(delta);
+            for (int i = 0; i < blocks.size(); i++) {
+                checkDrop(blocks.get(i), before.get(i));
+            }
+            checkPlaces();
+            placedInVersion = map.version();
+        }
+        if (delta.getChunksCount() + delta.getMissedCount() > 0) {
+            for (var chunk : chunks()) {
+                if (chunk.copies().stream().allMatch(copy -> map.missesAny(copy, chunk.blocks()))
+                        && !map.heldByAny(chunk.copies(), chunk.blocks()).contains(chunk.blocks())) {
+                    throw new Violation(Kind.INVARIANT, "some block is missing in all copies of " + chunk);
+                }
+            }
+        }
+    }
+
+    private List<Copy> goodCopies(Block block) {
+        var chunk = map.chunkAt(block.space(), block.nr());
+        if (chunk == null) {
+            throw new Violation(Kind.INVARIANT, block + " has no place");
+        }
+        return chunk.copies().stream().filter(copy -> !map.missesAny(copy, block.extent()) && !disk(copy).destroyed).toList();
+    }
+
+    /// A block may lose a good copy only when all its remaining copies are good.
+    private void checkDrop(Block block, List<Copy> goodBefore) {
+        var chunk = map.chunkAt(block.space(), block.nr());
+        var good = goodCopies(block);
+        if (good.size() < goodBefore.size() && chunk.copies().stream().anyMatch(copy -> map.missesAny(copy, block.extent()))) {
+            throw new Violation(Kind.FEWER_COPIES, "%s had %s, and has %s".formatted(block, goodBefore, good));
+        }
+        if (!good.containsAll(goodBefore)) {
+            history.count("committed blocks moved");
+        }
+    }
+
+    private void checkPlaces() {
+        var taken = new HashMap<Integer, ExtentSet>();
+        for (var chunk : history.isPair() ? List.<Chunk>of() : chunks()) {
+            for (var copy : chunk.copies()) {
+                var bytes = new Extent(copy.byteOffset(chunk.blocks().start()), chunk.bytes());
+                var device = map.device(copy.device());
+                var set = taken.computeIfAbsent(copy.device(), _ -> new ExtentSet());
+                if (set.overlaps(bytes) || bytes.start() < device.getFirstByte() || bytes.end() > device.getEndByte()) {
+                    throw new Violation(Kind.OVERLAP, "%s of %s overlaps another copy or an end of its device".formatted(copy, chunk));
+                }
+                set.add(bytes);
+            }
+        }
+    }
+
+    /// A program's write lands on its own place, or on one that no copy has.
+    void checkPlace(Disk disk, long version, int cell, int stamp) {
+        for (var chunk : version < placedInVersion ? chunks() : List.<Chunk>of()) {
+            for (var copy : chunk.copies()) {
+                if (cell >= cell(copy, chunk.blocks().start()) && cell < cell(copy, chunk.blocks().end()) && disk(copy) == disk
+                        && addresses.get(stamp - 1) + copy.shiftBytes() != (long) cell * CELL_BYTES) {
+                    throw new Violation(Kind.OVERLAP, "a write under version %d lands on %s of %s".formatted(version, copy, chunk));
+                }
+            }
+        }
+    }
+
+    private boolean noticesOldImage(Disk disk) {
+        var device = device(disk);
+        if (device != null && device.getOpening() < disk.erasedBeforeOpening) {
+            return false;
+        }
+        for (var chunk : device == null ? List.<Chunk>of() : chunks()) {
+            var elsewhere = map.heldByAny(others(chunk, device.getNr()), chunk.blocks());
+            for (var copy : chunk.copies().stream().filter(one -> one.device() == device.getNr()).toList()) {
+                for (var only : elsewhere.outside(chunk.blocks())) {
+                    disk.erased.subMap(cell(copy, only.start()), cell(copy, only.end())).values().forEach(forfeited::set);
+                }
+            }
+        }
+        disk.erased = null;
+        history.count("old images");
+        return true;
+    }
+
+    // ---- checks
+
+    /// Each copy holds the committed bytes of a block, in its cache and through a loss of power, or misses the block.
+    void checkCopies() {
+        runs.values().forEach(this::checkCopies);
+        files.forEach(file -> file.forEach(this::checkCopies));
+    }
+
+    private void checkCopies(Block block) {
+        for (var copy : map.chunkAt(block.space(), block.nr()).copies()) {
+            var disk = disk(copy);
+            int cell = cell(copy, block.nr());
+            for (int stamp : block.stamps()) {
+                committed.set(stamp);
+                if ((disk.cached[cell] != stamp || disk.durable[cell] != stamp) && !map.missesAny(copy, block.extent())
+                        && !forfeited.get(stamp) && disk.erased == null) {
+                    throw new Violation(Kind.INVARIANT, "%s: cell %d of device %d has %d, and %d durably"
+                            .formatted(block, cell, copy.device(), disk.cached[cell], disk.durable[cell]));
+                }
+                cell++;
+            }
+        }
+    }
+
+    /// A mount that is gone holds no lock any more. A real one would not read, because its lease is over.
+    void checkRead(long rid, Block block, int[] found) {
+        for (int i = 0; i < block.stamps().length && !isGone(rid); i++) {
+            if (found[i] != block.stamps()[i] && !forfeited.get(block.stamps()[i])) {
+                throw new Violation(Kind.STALE_READ, "mount %x has read %d in cell %d of %s".formatted(rid, found[i], i, block));
+            }
+        }
+    }
+}

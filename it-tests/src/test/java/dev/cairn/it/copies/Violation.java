@@ -1,0 +1,29 @@
+package dev.cairn.it.copies;
+
+/// A history has broken a promise.
+final class Violation extends AssertionError {
+    enum Kind {
+        /// A copy lacks committed bytes that it does not miss, or a block is missing in all its copies.
+        INVARIANT,
+        STALE_READ,
+        /// A call has landed after its gate has confirmed a higher version.
+        LATE_CALL,
+        OVERLAP,
+        /// A drop has left a block with fewer good copies.
+        FEWER_COPIES,
+        /// A write was lost or has failed, although no device has forgotten or failed anything.
+        LOST_WRITE,
+        /// Repair or some program does not get on although the faults have ended.
+        STUCK,
+        SPACE,
+        TOO_MUCH_REPAIR,
+        REPLAY
+    }
+
+    final Kind kind;
+
+    Violation(Kind kind, String what) {
+        super(kind + ": " + what);
+        this.kind = kind;
+    }
+}
