@@ -278,7 +278,7 @@ public final class Placement {
         }
         boolean enough = kept.size() == spread.copies(space) || (!waits && kept.size() >= spread.copiesRequired(space));
         lacksRoom |= !enough && !waits && !piece.spare;
-        if (piece.free && enough && kept.stream().anyMatch(copy -> !map.missesAny(copy, piece.chunk.blocks()))) {
+        if (piece.free && enough && kept.stream().anyMatch(copy -> map.isIn(copy) && !map.missesAny(copy, piece.chunk.blocks()))) {
             set(piece, piece.chunk.copies().stream().filter(kept::contains).toList(), List.of());
         } else if (piece.spare && !enough && !waits) {
             set(piece, List.of(), List.of());
