@@ -29,6 +29,7 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
         SlotTable slots, boolean journalBorn, long dataAllocZoneBlocks, String secret, boolean exclusive, boolean compliance, int format,
         List<String> leftOut, boolean owned) {
     private static final int SECRET_BYTES = 32;
+    private static final long SLOT_VERSIONS_SKIPPED = 1000;
     /// So many node ids of 64 characters leave room for the rest of a label.
     private static final int LEFT_OUT_MAX = 16;
     public static final int METADATA_BLOCK_BYTES = MetadataBlock.BYTES;
@@ -143,7 +144,9 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
 
     /// The same volume with owned devices, and with this slot as the only one of a new group.
     public DeviceLabel foundedBy(QuorumSlot slot) {
-        return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, new SlotTable(slots.version(), List.of(slot)).refounded(),
+        // Slots that are lost may have made later versions, whose names must not come again.
+        var only = new SlotTable(slots.version() + (owned ? SLOT_VERSIONS_SKIPPED : 0), List.of(slot)).refounded();
+        return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, only,
                 true, dataAllocZoneBlocks, secret, false, compliance, format, leftOut, true);
     }
 

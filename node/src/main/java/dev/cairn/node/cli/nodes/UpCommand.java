@@ -109,7 +109,8 @@ final class UpCommand extends StateCommand {
         var node = new NodeClient(state.running().orElseThrow(() -> new CommandFailure("the node has just ended; see " + state.log())));
         node.order("/disks", NodeProcess.USABLE_WITHIN, OrderReply.newBuilder());
         if (node.status().report().hasSlot())
-            print("next       cairn up --join %s --listen ADDR %s", InviteCommand.invite(node, InviteCommand.VALID_SECONDS).getToken(), Advice.quote(dir));
+            print("next       %s", advice().withDir(dir).command("up --join " + InviteCommand.invite(node, InviteCommand.VALID_SECONDS).getToken()
+                    + " --listen ADDR DIR"));
     }
 
     @Override

@@ -1,0 +1,62 @@
+package dev.cairn.link;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import com.google.protobuf.ByteString;
+import dev.cairn.block.DeviceCall;
+import dev.cairn.block.DeviceGate;
+import dev.cairn.block.DeviceOperation;
+import dev.cairn.block.DeviceUser;
+import dev.cairn.block.Disk;
+import dev.cairn.block.FencedException;
+import dev.cairn.block.simulated.SimulatedDevice;
+import dev.cairn.block.UnreachableException;
+import java.lang.foreign.Arena;
+import java.net.InetSocketAddress;
+import java.time.Duration;
+import java.util.List;
+import java.util.Map;
+import org.apache.pekko.actor.testkit.typed.javadsl.ActorTestKit;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+@Tag("slow")
+class RemoteDiskTest {
+    private static final ByteString UUID = ByteString.copyFromUtf8("disk");
+    private static final DeviceUser MOUNT = new DeviceUser(1, 1);
+
+    private static DeviceCall under(long mapVersion, DeviceOperation operation) {
+        return new DeviceCall(MOUNT, operation, mapVersion, 0, Duration.ZERO, DeviceCall.Guard.NONE);
+    }
+
+    @Test
+    void theOwnersGateJudgesEachCallByItsMapVersion() throws Exception {
+        var kit = ActorTestKit.create();
+        var keyring = new Keyring(new Secret(new byte[32]));
+        var gate = DeviceGate.start(kit.system(), SimulatedDevice.create("disk", 4096, 1024));
+        var service = DeviceService.ofOwned(uuid -> uuid.equals(UUID) ? gate : null);
+        var served = new LinkSettings(7, keyring, Map.of(DeviceService.NUMBER, service));
+        try (var server = LinkServer.start(served, new InetSocketAddress("127.0.0.1", 0));
+                var client = LinkClient.start(new LinkSettings(7, keyring, Map.of()),
+                        List.of(new InetSocketAddress("127.0.0.1", server.port())))) {
+            client.link().toCompletableFuture().join();
+            var disk = new RemoteDisk(client, UUID, "disk", MOUNT);
+            var bytes = Arena.ofAuto().allocate(Frame.BULK_MAX + 4096L).fill((byte) 1);
+            var write = new DeviceOperation.Write(Disk.FIRST_BYTE, bytes);
+            gate.requireMap(DeviceCall.ANY_MAP);
+            assertThatThrownBy(() -> disk.serve(under(5, write))).isInstanceOf(FencedException.class);
+            gate.requireMap(5);
+            disk.serve(under(5, write));
+            bytes.fill((byte) 2);
+            assertThatThrownBy(() -> disk.serve(under(4, write))).isInstanceOf(FencedException.class);
+            disk.serve(under(6, new DeviceOperation.Read(Disk.FIRST_BYTE, bytes, false)));
+            assertThat(bytes.mismatch(Arena.ofAuto().allocate(bytes.byteSize()).fill((byte) 1))).isEqualTo(-1);
+            assertThatThrownBy(() -> disk.serve(under(5, new DeviceOperation.Write(0, bytes)))).hasMessageContaining("label area");
+            assertThatThrownBy(() -> new RemoteDisk(client, ByteString.copyFromUtf8("other"), "other", MOUNT).serve(under(5, write)))
+                    .isInstanceOf(UnreachableException.class);
+        } finally {
+            kit.shutdownTestKit();
+        }
+    }
+}
