@@ -5,6 +5,7 @@ import dev.cairn.text.Bytes;
 import dev.cairn.text.Printable;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.TierContext;
+import dev.cairn.tier.Volume;
 import dev.cairn.tier.copy.Copier;
 import dev.cairn.tier.store.Stores;
 import dev.cairn.tier.verify.Verifier;
@@ -120,9 +121,11 @@ final class TierVerifyCommand extends TierCommand.OfOneTier {
         context.volume().having(context.tier().damaged(), ino -> {
             var file = context.volume().file(ino);
             if (file != null && file.links() > 0 && context.tier().damage(file) != null) {
+                var suppliers = file.suppliers(context.volume().extents(ino, 0, file.size(), false).stream()
+                        .filter(Volume.Extent::offline).mapToLong(Volume.Extent::version).max().orElse(0));
                 say("damaged    %s: %s", context.volume().path(ino), !file.hasOffline() ? "an agent will copy it again"
-                        : file.suppliers(0).isEmpty() ? "it is offline and has no other copy; put its object back, and verify again"
-                        : "it is replaced once an agent of tier " + String.join(" or ", file.suppliers(0)) + " has brought it back");
+                        : suppliers.isEmpty() ? "it is offline and has no other copy; put its object back, and verify again"
+                        : "it is replaced once an agent of tier " + String.join(" or ", suppliers) + " has brought it back");
                 failIf(true);
             }
             return true;
