@@ -117,6 +117,9 @@ class TierVerifyTest extends OnTwoMounts {
     void one_policy_that_wants_two_copies_holds_back_the_agents_of_all_tiers() throws Exception {
         var cold = tier("cold");
         tier("warm");
+        var twin = run("tier add twin " + directory.resolve("cold"));
+        assertThat(twin.code()).isOne();
+        assertThat(twin.err()).contains("tier cold has its copies");
         shell("""
                 put f 2M; cd .cairn/tiers; echo 'release.copies = 2' >> warm/policy.conf
                 echo 'copy.after = 0s, release.after = 0s, release.confirm = read' | tee -a cold/policy.conf >> warm/policy.conf""");

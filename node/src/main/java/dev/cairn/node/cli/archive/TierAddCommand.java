@@ -4,6 +4,7 @@ import dev.cairn.block.Formats;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.text.Reason;
 import dev.cairn.tier.BucketUsers;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierDirectory;
@@ -59,6 +60,7 @@ final class TierAddCommand extends VolumeCommand.Mounted {
                     + ": run 'cairn upgrade DIR' first");
         }
         requireOutside(wanted, volume.getFsid());
+        requireOwnPlace(wanted);
         var bucket = Stores.prepare(wanted, found -> {
             print("works      %s", String.join(", ", found.works()));
             found.warnings().forEach(warning -> print("warning    %s", warning));
@@ -74,6 +76,31 @@ final class TierAddCommand extends VolumeCommand.Mounted {
         }
         print("policy     %s", tier.policyFile());
         print("start      %s", advice().command("tier run %s DIR".formatted(name)));
+    }
+
+    /// Two tiers in one place would count as two copies. Older versions allowed that in a bucket, so there it is only a warning.
+    private void requireOwnPlace(Bucket wanted) throws IOException {
+        for (var other : TierDirectory.all(mount(dir))) {
+            Bucket used;
+            try {
+                used = other.policy().bucket();
+            } catch (IOException e) {
+                print("warning    the place of tier %s is not known: %s", other.name(), Reason.of(e));
+                continue;
+            }
+            var trouble = "tier " + other.name() + " has its copies in " + used.url() + " too, so both would be lost together";
+            if (wanted.isDirectory() && used.isDirectory() && realPath(wanted).equals(realPath(used))) {
+                throw new CommandFailure(trouble + ": choose another disk");
+            }
+            if (wanted.url().equals(used.url()) && wanted.endpoint().equals(used.endpoint())) {
+                print("warning    %s: choose another bucket", trouble);
+            }
+        }
+    }
+
+    private static Path realPath(Bucket directory) throws IOException {
+        var path = Path.of(directory.name());
+        return Files.exists(path) ? path.toRealPath() : path;
     }
 
     /// Copies on the volume itself would be copied in their turn, and lost together with their files.
