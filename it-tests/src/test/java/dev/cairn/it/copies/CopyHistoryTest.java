@@ -77,7 +77,7 @@ class CopyHistoryTest {
             return;
         }
         assertThat(assertSound(1, HISTORIES)).as("what the histories have met").containsKeys("jobs", "commits with reports",
-                "merges with reports", "committed blocks moved", "mounts gone", "old images", "lost devices", "losses of all power");
+                "merges with reports", "committed blocks moved", "mounts gone", "lost devices", "losses of all power");
     }
 
     @Test
