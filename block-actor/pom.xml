@@ -31,12 +31,12 @@
       <plugin>
         <artifactId>maven-jar-plugin</artifactId>
         <executions>
-          <!-- SimulatedDevice and TestPorts, for other modules' tests. Also with -Dmaven.test.skip: Maven resolves their dependencies all the same. -->
+          <!-- SimulatedDevice, SimulatedGate and TestPorts, for other modules' tests. Also with -Dmaven.test.skip: Maven resolves their dependencies all the same. -->
           <execution>
             <goals><goal>test-jar</goal></goals>
             <configuration>
               <skip>false</skip>
-              <includes><include>**/simulated/*</include><include>**/TestPorts*</include></includes>
+              <includes><include>**/simulated/*</include><include>**/TestPorts*</include><include>**/SimulatedGate*</include></includes>
               <excludes><exclude>**/simulated/*Test*</exclude></excludes>
             </configuration>
           </execution>
