@@ -11,6 +11,7 @@ import dev.cairn.linux.TreeCalls;
 import dev.cairn.linux.TrustedPath;
 import dev.cairn.proto.CatalogueInode;
 import dev.cairn.text.Reason;
+import dev.cairn.tier.BucketUsers;
 import dev.cairn.tier.PartSums;
 import dev.cairn.tier.StoredCopy;
 import dev.cairn.tier.TierCopy;
@@ -158,7 +159,7 @@ public final class Extraction {
             step.run();
             return true;
         } catch (StoreException e) {
-            if (e.mayWorkLater()) {
+            if (e.mayWorkLater() && !concernsOneObject(e)) {
                 fatal = e;
             } else {
                 listener.found(e.kind() == StoreException.Kind.COLD ? Finding.THAWING : Finding.FAILED, path, e.getMessage());
@@ -171,6 +172,20 @@ public final class Extraction {
             fatal = e;
         }
         return false;
+    }
+
+    /// A store that refuses one object still answers a question about another key.
+    private boolean concernsOneObject(StoreException refusal) {
+        if (refusal.kind() == StoreException.Kind.UNREACHABLE) {
+            return false;
+        }
+        try {
+            store.size(BucketUsers.key("0"));
+            return true;
+        } catch (StoreException e) {
+            refusal.addSuppressed(e);
+            return false;
+        }
     }
 
     private Path inTarget(Path path) {
