@@ -2,13 +2,15 @@ package dev.cairn.tier;
 
 import dev.cairn.tier.store.ObjectStore;
 import dev.cairn.tier.store.StoreException;
+import java.lang.foreign.MemorySegment;
 import java.util.Map;
 
-/// Looks for the objects of copies in the store without reading them. It remembers the latest answers, because the files of a pack come
-/// close together, so a caller keeps it for seconds only.
+/// Looks for the objects of copies in the store without downloading them. It remembers the latest answers, because the files of a pack
+/// come close together, so a caller keeps it for seconds only.
 public final class Lookups {
     private final ObjectStore store;
     private final Map<String, Long> sizes = new RecentMap<>(1000);
+    private final Map<String, Boolean> soundEnds = new RecentMap<>(1000);
 
     public Lookups(ObjectStore store) {
         this.store = store;
@@ -33,5 +35,49 @@ public final class Lookups {
             }
         }
         return null;
+    }
+
+    /// As [#find], and also notices the cuts that a size does not show. It reads only small pieces, and none that is cold.
+    public Tier.Damage confirm(TierCopy copy) throws StoreException {
+        var damage = find(copy);
+        if (damage != null) {
+            return damage;
+        }
+        try {
+            if (copy.keys().size() > 1) {
+                // The note does not have the lengths of the sums and the map. Opening the copy reads and checks both.
+                var _ = new StoredCopy(store, copy);
+            }
+            // A cut spoils the whole last segment of an encrypted object, and so files of a pack that end before the cut.
+            if (store.isEncrypted() && copy.storedBytes() > 0 && !hasSoundEnd(copy.object())) {
+                readByteBefore(copy.object(), copy.offset() + copy.storedBytes());
+            }
+            return null;
+        } catch (StoreException e) {
+            if (e.mayWorkLater()) {
+                throw e;
+            }
+            return e.kind() == StoreException.Kind.COLD ? null : new Tier.Damage(Tier.Damage.WHOLE, e.getMessage());
+        }
+    }
+
+    private boolean hasSoundEnd(String object) throws StoreException {
+        if (!soundEnds.containsKey(object)) {
+            try {
+                readByteBefore(object, sizes.get(object));
+                soundEnds.put(object, true);
+            } catch (StoreException e) {
+                if (e.mayWorkLater()) {
+                    throw e;
+                }
+                // A cold object cannot be read, so its size has to do.
+                soundEnds.put(object, e.kind() == StoreException.Kind.COLD);
+            }
+        }
+        return soundEnds.get(object);
+    }
+
+    private void readByteBefore(String object, long end) throws StoreException {
+        store.read(object, end - 1, MemorySegment.ofArray(new byte[1]));
     }
 }

@@ -157,7 +157,7 @@ public final class Releaser {
         /// The store checked the copy's MD5 when it took it. This asks whether the store still has it, or reads it back.
         private boolean confirm(TierFile file) throws IOException {
             var copy = tier.copy(file);
-            var damage = lookups.find(copy);
+            var damage = lookups.confirm(copy);
             boolean reads = policy.readsBack() && tier.checks(file).soundSeconds() == 0;
             if (damage == null && reads) {
                 damage = StoredCopy.readBack(context.store(), copy);
