@@ -13,7 +13,7 @@ import java.util.Objects;
 import java.util.Optional;
 
 /// Walks through every copy that a volume needs of one tier: those of live files, of deleted files, and of the offline files of
-/// snapshots. A snapshot's copy is left out if the live file or the next newer snapshot needs it too.
+/// snapshots. A snapshot's copy is left out if the next newer snapshot needs it too, or the live file does and knows of no damage.
 record NeededCopies(Volume volume, Tier tier) {
     /// Returns whether the visitor ended the walk.
     boolean walk(Place after, Volume.Visitor<Item> visitor) throws IOException {
@@ -56,9 +56,10 @@ record NeededCopies(Volume volume, Tier tier) {
         }
     }
 
-    private boolean isNeededBy(Volume other, TierFile file, boolean onlyOffline) throws IOException {
+    private boolean isNeededBy(Volume other, TierFile file, boolean isSnapshot) throws IOException {
         var there = other == null ? null : other.file(file.ino());
-        return there != null && (there.hasOffline() || !onlyOffline) && Objects.equals(tier.copy(there), tier.copy(file));
+        return there != null && (isSnapshot ? there.hasOffline() : tier.damage(there) == null)
+                && Objects.equals(tier.copy(there), tier.copy(file));
     }
 
     private boolean visit(Place place, TierFile file, Volume.Visitor<Item> visitor) throws IOException {

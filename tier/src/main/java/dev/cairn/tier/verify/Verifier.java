@@ -317,6 +317,10 @@ public final class Verifier {
         void isDamaged(Item item, Tier.Damage damage) throws IOException {
             long ino = item.file().ino();
             boolean deleted = item.place().getPhase() == VerifyPass.Phase.DELETED;
+            // A new copy of the live file does not help a snapshot.
+            if (item.live() && context.volume().isInSnapshot(tier.reference(item.copy().object()))) {
+                VerifyPlan.suspect(pass, item);
+            }
             if (item.live() ? !context.volume().note(ino, tier.foundDamaged(item.file(), damage))
                     : !isNeeded(context.volume(), tier, item.copy().object(), deleted, ino)) {
                 return;
@@ -325,6 +329,7 @@ public final class Verifier {
             var path = item.live() ? Objects.toString(context.volume().path(ino), "") : copies.path(item.place());
             settings.found.accept(path + (deleted ? " (deleted)" : ""), damage.why());
             if (!item.live()) {
+                VerifyPlan.remember(pass, item);
                 pass.setUnnotedFiles(pass.getUnnotedFiles() + 1);
                 if (pass.getUnnotedCount() < NAMED_MAX) {
                     pass.addUnnotedBuilder().setIno(ino).setObject(item.copy().object()).setDeleted(deleted)

@@ -15,6 +15,7 @@ import java.util.TreeMap;
 ///
 /// Deleted files and files of snapshots can keep no note of their last read. Their share rotates instead: each object has a place from
 /// 0 to 99, and each verification reads the next places. A copy that is marked as damaged is always read, since it may have been put back.
+/// So are the places in which the previous verification found damage, which a verification that passed them over would report as gone.
 final class VerifyPlan {
     private static final int INTERVALS_MAX = 4096;
 
@@ -30,14 +31,15 @@ final class VerifyPlan {
 
     VerifyPlan(Tier tier, VerifyPass previous, int readPercent, long nowSeconds) {
         this.tier = tier;
-        pass.setStartedSec(nowSeconds).setReadPercent(readPercent).setRotation((previous.getRotation() + previous.getReadPercent()) % 100);
+        pass.setStartedSec(nowSeconds).setReadPercent(readPercent).setRotation((previous.getRotation() + previous.getReadPercent()) % 100)
+                .addAllSuspectTurns(previous.getDamagedTurnsList());
     }
 
     void add(Item item) {
         long bytes = item.copy.storedBytes();
         pass.setFiles(pass.getFiles() + 1).setStoredBytes(pass.getStoredBytes() + bytes);
         if (!hasTurn(tier, item)) {
-            pass.setPlannedBytes(pass.getPlannedBytes() + (isDueAnyway(pass, item) ? bytes : 0));
+            pass.setPlannedBytes(pass.getPlannedBytes() + (isDueAnyway(tier, pass, item) ? bytes : 0));
             return;
         }
         pass.setLargestBytes(Math.max(pass.getLargestBytes(), bytes));
@@ -68,7 +70,7 @@ final class VerifyPlan {
     /// Returns whether the copy is read, and charges it to the pass if so.
     static boolean select(Tier tier, VerifyPass.Builder pass, Item item) {
         if (!hasTurn(tier, item)) {
-            return isDueAnyway(pass, item);
+            return isDueAnyway(tier, pass, item);
         }
         long tried = tier.checks(item.file).triedSeconds();
         boolean older = tried < pass.getOlderThanSec();
@@ -90,7 +92,26 @@ final class VerifyPlan {
         return item.live && tier.damage(item.file) == null;
     }
 
-    private static boolean isDueAnyway(VerifyPassOrBuilder pass, Item item) {
-        return item.live || Math.floorMod(item.copy.object().hashCode() - (long) pass.getRotation(), 100) < pass.getReadPercent();
+    private static boolean isDueAnyway(Tier tier, VerifyPassOrBuilder pass, Item item) {
+        return tier.damage(item.file) != null || pass.getSuspectTurnsList().contains(turn(item))
+                || Math.floorMod(turn(item) - pass.getRotation(), 100) < pass.getReadPercent();
+    }
+
+    private static int turn(Item item) {
+        return Math.floorMod(item.copy.object().hashCode(), 100);
+    }
+
+    /// Has this verification read the copy again if a snapshot needs it.
+    static void suspect(VerifyPass.Builder pass, Item item) {
+        if (!pass.getSuspectTurnsList().contains(turn(item))) {
+            pass.addSuspectTurns(turn(item));
+        }
+    }
+
+    /// Has the next verification read the copy again.
+    static void remember(VerifyPass.Builder pass, Item item) {
+        if (!pass.getDamagedTurnsList().contains(turn(item))) {
+            pass.addDamagedTurns(turn(item));
+        }
     }
 }

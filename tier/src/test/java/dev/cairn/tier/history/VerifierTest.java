@@ -46,8 +46,12 @@ class VerifierTest {
 
     /// As a new process would.
     private VerifyPass step(boolean thaw) throws IOException {
+        return step(thaw, 100);
+    }
+
+    private VerifyPass step(boolean thaw, int percent) throws IOException {
         var verifier = new Verifier(context);
-        var pass = Verifier.isUnderWay(verifier.current()) ? verifier.current() : verifier.plan(100);
+        var pass = Verifier.isUnderWay(verifier.current()) ? verifier.current() : verifier.plan(percent);
         return verifier.step(pass, new Verifier.Settings(1 << 20, thaw, time -> now = now.plus(time), (_, _) -> {}));
     }
 
@@ -63,6 +67,42 @@ class VerifierTest {
         assertThat(pass.getReadBytes()).isEqualTo(pass.getPlannedBytes());
         assertThat(Duration.between(began, now).toSeconds()).isEqualTo(PARTS * 8);
         assertThat(TIER.checks(file.seen()).soundSeconds()).isPositive();
+    }
+
+    private VerifyPass verify(int percent) throws IOException {
+        var pass = step(false, percent);
+        while (Verifier.isUnderWay(pass)) {
+            pass = step(false, percent);
+        }
+        return pass;
+    }
+
+    private void releaseAndMakeSnapshot() {
+        file.blocks.put(0, new ModelVolume.Block(0, 0, 1));
+        volume.makeSnapshot();
+    }
+
+    @Test
+    void a_changed_copy_of_a_snapshot_is_reported_until_it_is_put_back() throws IOException {
+        releaseAndMakeSnapshot();
+        volume.files.clear();
+        store.objects.get("files/2/1.1")[0] = 1;
+        assertThat(verify(100).getUnnotedFiles()).isOne();
+        assertThat(verify(0).getUnnotedFiles()).isOne();
+        assertThat(verify(0).getUnnotedFiles()).isOne();
+        store.objects.get("files/2/1.1")[0] = 0;
+        assertThat(verify(0).getUnnotedFiles()).isZero();
+        assertThat(verify(0).getReadBytes()).isZero();
+    }
+
+    @Test
+    void a_snapshot_is_named_when_it_shares_a_bad_copy_with_a_rewritten_file() throws IOException {
+        releaseAndMakeSnapshot();
+        file.blocks.put(0, new ModelVolume.Block(7, 1, 0));
+        volume.changed(file, true);
+        store.objects.get("files/2/1.1")[0] = 1;
+        assertThat(verify(1).getUnnotedList()).extracting(damaged -> damaged.getPath().toStringUtf8()).singleElement().asString()
+                .startsWith(".snapshots/");
     }
 
     @Test
