@@ -198,6 +198,8 @@ public final class Copier {
         var first = upload.files().getFirst();
         var contents = List.of(first.ino(), first.version());
         if (!upload.isPack() && !sending.add(contents)) {
+            // The sender may have lost its batch. It can note nothing then, and nobody else would remember the file.
+            batch.later(first.ino());
             return;
         }
         try {

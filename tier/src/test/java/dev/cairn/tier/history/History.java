@@ -45,12 +45,12 @@ final class History implements ModelVolume.Judge {
     /// A rule can be taken out: the code that applies it then always gets the answer that lets it go on.
     enum Rule {
         NONE(1, ""),
-        BATCH_IS_OPEN(79, "was deleted"),
+        BATCH_IS_OPEN(1, "was deleted"),
         FILE_NEEDS(1, "a file needs it"),
         SNAPSHOT_NEEDS(1, "a snapshot needs it"),
-        CATALOGUE_NEEDS(1, "the catalogue needs it"),
+        CATALOGUE_NEEDS(8, "the catalogue needs it"),
         OTHER_VOLUME_NEEDS(8, "a restored volume needs it"),
-        BATCH_STILL_EXISTS(2, "a file needs it"),
+        BATCH_STILL_EXISTS(1, "a file needs it"),
         COPY_IS_CONFIRMED(7, "was lost"),
         COPIES_IN_TWO_TIERS(1, "tiers with the released inode");
 
@@ -167,7 +167,10 @@ final class History implements ModelVolume.Judge {
                     runOne();
                 }
             }
-            settle();
+            // A missing rule shows while the faults last.
+            if (takenOut == Rule.NONE) {
+                settle();
+            }
         } finally {
             agents.forEach(turns::kill);
         }
@@ -347,7 +350,8 @@ final class History implements ModelVolume.Judge {
             case SNAPSHOT_NEEDS -> call.equals("isInSnapshot") ? false : null;
             case CATALOGUE_NEEDS -> call.equals("list") && isCalledBy("Batches.beingReplaced") ? List.of() : null;
             case OTHER_VOLUME_NEEDS -> call.equals("list") && args[0].equals("volumes/") && isCalledBy("Collector.deleteUnused") ? 0 : null;
-            case COPY_IS_CONFIRMED -> call.equals("size") && isCalledBy("Round.confirm") ? Long.MAX_VALUE : null;
+            case COPY_IS_CONFIRMED -> call.equals("size") && isCalledBy("Lookups.find") && isCalledBy("Round.confirm")
+                    ? Long.MAX_VALUE : null;
             case BATCH_STILL_EXISTS -> call.equals("note")
                     ? volume.note((Long) args[0], ((WriteNotes) args[1]).toBuilder().clearWhileExists().build()) : null;
         };
