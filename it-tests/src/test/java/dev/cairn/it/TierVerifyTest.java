@@ -98,6 +98,24 @@ class TierVerifyTest extends OnTwoMounts {
     }
 
     @Test
+    void a_cut_copy_stays_damaged_when_its_beginning_is_read() throws Exception {
+        var cold = tier("cold");
+        shell("put cut 9M");
+        cold.copy();
+        cold.release();
+        shell("truncate -s -1 " + object(cold, "cut"));
+        assertThat(run("tier verify cold --read 0").code()).isOne();
+        cold.serveReaders();
+        shell("cmp -n 4096 cut ../cut");
+        assertThat(run("tier status").out()).contains("damaged    " + a + "/cut");
+
+        shell("put online 10");
+        cold.copy();
+        shell("setfattr -n cairn.hide.srch.damaged.cold -v '0 it was changed' online");
+        assertThat(run("tier status --json").out()).containsPattern("\"uncopied_files\": ?1\\b");
+    }
+
+    @Test
     void shares_take_turns_and_keep_their_rate() throws Exception {
         var cold = tier("cold");
         shell("for i in 1 2 3 4; do put f$i 256K; done");

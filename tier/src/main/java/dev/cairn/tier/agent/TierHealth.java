@@ -11,6 +11,7 @@ import dev.cairn.tier.MountedVolume;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierDirectory;
+import dev.cairn.tier.TierFile;
 import dev.cairn.tier.verify.Verifier;
 import java.io.IOException;
 import org.agrona.collections.LongHashSet;
@@ -79,6 +80,10 @@ public final class TierHealth {
         if ((copy != null && copy.version() == file.version()) || tier.hasLost(file, file.version())) return;
         var path = change.getPath().isEmpty() ? volume.path(file.ino()) : change.getPath().toStringUtf8();
         if (path == null || !wanted.wants(path, file.size(), file.project())) return;
+        countUncopied(file);
+    }
+
+    private void countUncopied(TierFile file) {
         uncopied.add(file.ino());
         report.setUncopiedFiles(uncopied.size()).setUncopiedBytes(report.getUncopiedBytes() + file.size());
     }
@@ -86,6 +91,14 @@ public final class TierHealth {
     private void findUnreadable() throws IOException {
         findUnreadable(tier.damaged(), "damaged", "the copies of the damaged files are missing or changed: put their objects back "
                 + "(from the bucket's versions or a backup; the agent's log names them), then read the files again");
+        volume.having(tier.damaged(), ino -> {
+            // An online file can be read, but has no usable copy until an agent has made a new one.
+            var file = volume.file(ino);
+            if (file != null && file.links() > 0 && !file.hasOffline()) {
+                countUncopied(file);
+            }
+            return true;
+        });
         var verified = Verifier.last(volume, tier);
         report.setVerifiedSec(verified.getFinishedSec()).setVerifiedFiles(verified.getCheckedFiles())
                 .setVerifiedReadBytes(verified.getReadBytes()).setUnreadableFiles(report.getUnreadableFiles() + verified.getUnnotedFiles());

@@ -8,7 +8,9 @@ import dev.cairn.text.Reason;
 import dev.cairn.tier.AgentStatus;
 import dev.cairn.tier.AgentStatus.Task;
 import dev.cairn.tier.Batches;
+import dev.cairn.tier.BucketUsers;
 import dev.cairn.tier.Core;
+import dev.cairn.tier.Lookups;
 import dev.cairn.tier.PartSums;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.Ranges;
@@ -90,6 +92,7 @@ public final class Fetcher implements Core.Worker<Event, Effect>, AutoCloseable 
                     readersWait.run();
                 }
             }
+            case StageCore.Probe() -> events.accept(new StageCore.Probed(storeWorks()));
             case StageCore.Report(var known, long thawing, boolean failing) -> {
                 if (thawing == 0) {
                     status.works(Task.THAWING);
@@ -103,6 +106,16 @@ public final class Fetcher implements Core.Worker<Event, Effect>, AutoCloseable 
                 var taken = volume.takeWaits(request.setReport(status.report(tier, context.store())).build());
                 events.accept(new StageCore.Held(known, taken.getHeldList()));
             }
+        }
+    }
+
+    private boolean storeWorks() {
+        try {
+            context.store().size(BucketUsers.key(volume.id()));
+            return true;
+        } catch (IOException e) {
+            status.fails(Task.STAGING, e);
+            return false;
         }
     }
 
@@ -131,14 +144,14 @@ public final class Fetcher implements Core.Worker<Event, Effect>, AutoCloseable 
                 return new Fetched(part, Outcome.DONE, null);
             }
             try {
-                return new Fetched(part, stage(part, copy, slot), copy);
+                return new Fetched(part, stage(part, copy, tier.damage(file) != null, slot), copy);
             } catch (StoreException e) {
                 return new Fetched(part, failed(part, copy, e), copy);
             }
         } catch (IOException e) {
             status.fails(Task.STAGING, e);
-            boolean refused = e instanceof StoreException trouble && (trouble.kind() == Kind.DENIED || trouble.kind() == Kind.OTHER);
-            return new Fetched(part, refused ? Outcome.REFUSED : Outcome.FAILED, null);
+            boolean refused = e instanceof StoreException trouble && trouble.mayWorkLater() && trouble.kind() != Kind.UNREACHABLE;
+            return new Fetched(part, !refused ? Outcome.FAILED : storeWorks() ? Outcome.REFUSED : Outcome.SHUT_OUT, null);
         } finally {
             Stream.ofNullable(slot).forEach(slots::push);
             if (closed) {
@@ -147,7 +160,7 @@ public final class Fetcher implements Core.Worker<Event, Effect>, AutoCloseable 
         }
     }
 
-    private Outcome stage(Part part, TierCopy copy, Slot slot) throws IOException {
+    private Outcome stage(Part part, TierCopy copy, boolean damaged, Slot slot) throws IOException {
         long ino = part.of().ino();
         long start = (long) part.nr() * PartSums.PART_BYTES;
         var wanted = offline(ino, copy, start, start + PartSums.PART_BYTES);
@@ -174,10 +187,13 @@ public final class Fetcher implements Core.Worker<Event, Effect>, AutoCloseable 
         // Whole blocks are handed over, because the file may have grown.
         source.layout.data.gaps(start, wanted.getLast().to())
                 .forEach(gap -> slot.buffer.asSlice(gap.from() - start, gap.bytes()).fill((byte) 0));
+        // One sound part does not show that a cut object or its sums have been put back.
+        boolean refutesDamage = damaged && new Lookups(context.store()).confirm(copy) == null;
         // The note comes first, so that the releaser does not take the blocks from their reader as long unused.
         var file = volume.file(ino);
         if (file != null && copy.equals(tier.copy(file))) {
-            volume.note(ino, tier.staged(file, part.nr(), context.nowSeconds()));
+            long now = context.nowSeconds();
+            volume.note(ino, refutesDamage ? tier.staged(file, part.nr(), now) : tier.listed(file, now));
         }
         synchronized (writing[Math.floorMod(ino, writing.length)]) {
             for (var one : wanted) {

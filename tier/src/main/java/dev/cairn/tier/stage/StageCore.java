@@ -30,6 +30,8 @@ public final class StageCore implements Core<StageCore.Event, StageCore.Effect> 
     /// @param copy null unless the outcome is STAGED or COLD
     record Fetched(Part part, Outcome outcome, TierCopy copy) implements Event {}
 
+    record Probed(boolean works) implements Event {}
+
     enum Outcome {
         STAGED,
         /// There was nothing to do, or the readers have got their error.
@@ -41,6 +43,8 @@ public final class StageCore implements Core<StageCore.Event, StageCore.Effect> 
         COLD,
         /// The store refuses this object. Its waits go back to the queue, so that they keep no others out.
         REFUSED,
+        /// This machine cannot use the store at all: it lacks the key, the credentials or the mount. Other agents may be able to.
+        SHUT_OUT,
         /// The store is away, or the volume has no room.
         FAILED
     }
@@ -57,6 +61,9 @@ public final class StageCore implements Core<StageCore.Event, StageCore.Effect> 
 
     /// The server offers postponed waits again later, and the others only to other agents.
     record GiveBack(Set<Long> waits, boolean postponed) implements Effect {}
+
+    /// Asks whether this machine can use the store again.
+    record Probe() implements Effect {}
 
     private record Thaw(String object, long sinceNanos, long askAtNanos, long wantedNanos) {}
 
@@ -79,6 +86,10 @@ public final class StageCore implements Core<StageCore.Event, StageCore.Effect> 
     private boolean reporting;
     private Long reportedNanos;
     private Long failedNanos;
+    /// Since then the agent leaves new waits to the others. It tries again when a probe works, and after a minute in any case.
+    private Long shutOutNanos;
+    private boolean probing;
+    private long probedNanos;
 
     /// @param fetchers   parts that are fetched at once
     /// @param partsAhead the most that are fetched ahead of one reader
@@ -99,6 +110,15 @@ public final class StageCore implements Core<StageCore.Event, StageCore.Effect> 
                 plan.held(known, held);
             }
             case Fetched(var part, var outcome, var copy) -> fetched(part, outcome, copy, nowNanos);
+            case Probed(boolean works) -> {
+                probing = false;
+                probedNanos = nowNanos;
+                if (works) {
+                    shutOutNanos = null;
+                } else {
+                    failedNanos = nowNanos;
+                }
+            }
         }
     }
 
@@ -115,8 +135,12 @@ public final class StageCore implements Core<StageCore.Event, StageCore.Effect> 
                 thaws.put(part.of(), new Thaw(copy.object(), since, nowNanos + Math.min(300 * SECOND, (nowNanos - since) / 4), nowNanos));
                 pending.add(new GiveBack(plan.postpone(part.of()), true));
             }
-            case REFUSED -> {
+            case REFUSED, SHUT_OUT -> {
                 failedNanos = nowNanos;
+                if (outcome == Outcome.SHUT_OUT) {
+                    shutOutNanos = nowNanos;
+                    probedNanos = nowNanos;
+                }
                 pending.add(new GiveBack(plan.postpone(part.of()), true));
             }
             case FAILED -> {
@@ -160,7 +184,12 @@ public final class StageCore implements Core<StageCore.Event, StageCore.Effect> 
                 pending.add(new Fetch(part, plan.isNeeded(part)));
             }
         }
-        if (!taking && plan.urgent() < WAITS_MAX) {
+        if (shutOutNanos != null && nowNanos - shutOutNanos < 60 * SECOND) {
+            if (!probing && nowNanos - probedNanos >= 2 * SECOND) {
+                probing = true;
+                pending.add(new Probe());
+            }
+        } else if (!taking && plan.urgent() < WAITS_MAX) {
             taking = true;
             pending.add(new Take(WAITS_MAX - plan.urgent()));
         }
