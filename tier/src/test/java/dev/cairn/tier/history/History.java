@@ -45,13 +45,13 @@ final class History implements ModelVolume.Judge {
     /// A rule can be taken out: the code that applies it then always gets the answer that lets it go on.
     enum Rule {
         NONE(1, ""),
-        BATCH_IS_OPEN(1, "was deleted"),
-        FILE_NEEDS(1, "a file needs it"),
+        BATCH_IS_OPEN(9, "was deleted"),
+        FILE_NEEDS(2, "a file needs it"),
         SNAPSHOT_NEEDS(1, "a snapshot needs it"),
-        CATALOGUE_NEEDS(8, "the catalogue needs it"),
+        CATALOGUE_NEEDS(22, "the catalogue needs it"),
         OTHER_VOLUME_NEEDS(8, "a restored volume needs it"),
-        BATCH_STILL_EXISTS(1, "a file needs it"),
-        COPY_IS_CONFIRMED(7, "was lost"),
+        BATCH_STILL_EXISTS(524, "was deleted"),
+        COPY_IS_CONFIRMED(8, "was lost"),
         COPIES_IN_TWO_TIERS(1, "tiers with the released inode");
 
         /// The search for a history that notices the missing rule begins here. That only saves time.
@@ -125,12 +125,16 @@ final class History implements ModelVolume.Judge {
     /// By tier, the objects of a volume that was restored from it.
     private final Map<Tier, List<String>> guests = new LinkedHashMap<>();
     private final int copiesWanted;
+    /// From seed 500 on, every agent that stands still with a new object loses its batch, nobody else can copy its files, and long
+    /// pauses are frequent. Otherwise hundreds of histories pass before such an agent wakes up after its object has been deleted.
+    private final boolean losesBatches;
     private Policy policy;
     private boolean faults = true;
 
     History(long seed, Rule takenOut) {
         random = new SplittableRandom(seed);
         this.takenOut = takenOut;
+        losesBatches = seed >= 500;
         for (var tier : List.of(new Tier("cold", 255), new Tier("warm", 254)).subList(0, 1 + random.nextInt(2))) {
             stores.put(tier, new ModelStore(clock));
             volume.states.put(tier, new ModelState(volume, turns));
@@ -161,7 +165,7 @@ final class History implements ModelVolume.Judge {
                 } else if (dice < 8) {
                     disturb();
                 } else if (dice < 14) {
-                    pass(random.nextInt(12) > 0 ? Duration.ofMillis(random.nextInt(2500))
+                    pass(random.nextInt(losesBatches ? 3 : 12) > 0 ? Duration.ofMillis(random.nextInt(2500))
                             : Duration.ofMinutes(random.nextInt(4) > 0 ? 11 : 2000));
                 } else {
                     runOne();
@@ -308,9 +312,9 @@ final class History implements ModelVolume.Judge {
     /// The worst moment to stand still lies between storing an object and noting it. Others may take the batch over, and fail too.
     private void standStill(Agent agent, String object) {
         turns.current.standsUntilTurn = turns.count + random.nextInt(1200);
-        if (random.nextBoolean()) {
+        if (losesBatches || random.nextBoolean()) {
             volume.state(agent.tier.name()).unlock(agent, true);
-            stores.get(agent.tier).refused = random.nextBoolean() ? object.substring(0, 6) : "nothing";
+            stores.get(agent.tier).refused = losesBatches || random.nextBoolean() ? object.substring(0, 6) : "nothing";
         }
         turns.await(() -> true);
     }
@@ -331,7 +335,8 @@ final class History implements ModelVolume.Judge {
             try {
                 var result = withoutRule(method.getName(), args);
                 result = result != null ? result : method.invoke(real, args);
-                if (faults && method.getName().equals("put") && ObjectKeys.isKey((String) args[0]) && random.nextInt(8) == 0) {
+                if (faults && method.getName().equals("put") && ObjectKeys.isKey((String) args[0])
+                        && random.nextInt(losesBatches ? 3 : 8) == 0) {
                     standStill((Agent) turns.current.owner, (String) args[0]);
                 }
                 return result instanceof TierState state ? exposed(TierState.class, state) : result;
