@@ -53,7 +53,7 @@ public final class DeviceService implements LinkService {
     /// One open device over one link. It is over when the link is, or when the opener comes over another one.
     ///
     /// @param id by which the session can be fenced; 0 where only this node has the device
-    private record Session(Link link, Served served, DeviceUser user, long id, BlockDevice device, AtomicInteger calls) {}
+    private record Session(Link link, OpenDevice open, Served served, DeviceUser user, long id, BlockDevice device, AtomicInteger calls) {}
 
     /// Null for a device that this node does not have.
     private final Function<OpenDevice, DeviceGate> gates;
@@ -99,7 +99,7 @@ public final class DeviceService implements LinkService {
         var session = sessions.get(asked.getOpener());
         if (asked.hasOpen()) {
             open(request, asked);
-        } else if (session == null || session.link != request.link()) {
+        } else if (session == null || session.link != request.link() || hasLostItsDisk(session)) {
             request.reply(failed(DeviceFailure.Kind.NOT_OPEN, "the device is not open on this link").build());
         } else {
             try {
@@ -109,6 +109,11 @@ public final class DeviceService implements LinkService {
                 request.reply(failed(session, e));
             }
         }
+    }
+
+    /// A disk that was removed and is added again keeps its uuid, but has a new gate. The former one refuses every call for ever.
+    private boolean hasLostItsDisk(Session session) {
+        return !session.open.getUuid().isEmpty() && !session.served.gate.equals(gates.apply(session.open));
     }
 
     /// History that goes wrong without the drain: a write hangs at the device; the link is cut; the mount writes again over the next
@@ -124,7 +129,7 @@ public final class DeviceService implements LinkService {
         var user = new DeviceUser(open.getRid(), open.getEpoch());
         // The same for each open over one link: the mount may miss the answer to a second one.
         long id = shared.isPresent() ? request.link().id() ^ asked.getOpener() : 0;
-        var session = new Session(request.link(), served, user, id, served.gate.open(user), new AtomicInteger());
+        var session = new Session(request.link(), open, served, user, id, served.gate.open(user), new AtomicInteger());
         var opened = reply(session);
         var mount = FindMount.newBuilder().setRid(user.rid());
         shared.ifPresent(self -> {

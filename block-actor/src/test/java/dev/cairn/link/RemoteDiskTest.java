@@ -10,13 +10,15 @@ import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Disk;
 import dev.cairn.block.FencedException;
-import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.block.UnreachableException;
+import dev.cairn.block.simulated.SimulatedDevice;
 import java.lang.foreign.Arena;
+import java.lang.foreign.ValueLayout;
 import java.net.InetSocketAddress;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicReference;
 import org.apache.pekko.actor.testkit.typed.javadsl.ActorTestKit;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -35,7 +37,8 @@ class RemoteDiskTest {
         var kit = ActorTestKit.create();
         var keyring = new Keyring(new Secret(new byte[32]));
         var gate = DeviceGate.start(kit.system(), SimulatedDevice.create("disk", 4096, 1024));
-        var service = DeviceService.ofOwned(uuid -> uuid.equals(UUID) ? gate : null);
+        var present = new AtomicReference<>(gate);
+        var service = DeviceService.ofOwned(uuid -> uuid.equals(UUID) ? present.get() : null);
         var served = new LinkSettings(7, keyring, Map.of(DeviceService.NUMBER, service));
         try (var server = LinkServer.start(served, new InetSocketAddress("127.0.0.1", 0));
                 var client = LinkClient.start(new LinkSettings(7, keyring, Map.of()),
@@ -55,6 +58,12 @@ class RemoteDiskTest {
             assertThatThrownBy(() -> disk.serve(under(5, new DeviceOperation.Write(0, bytes)))).hasMessageContaining("label area");
             assertThatThrownBy(() -> new RemoteDisk(client, ByteString.copyFromUtf8("other"), "other", MOUNT).serve(under(5, write)))
                     .isInstanceOf(UnreachableException.class);
+
+            // The disk is removed and added again, while the mount keeps its link.
+            gate.requireMap(DeviceCall.ANY_MAP);
+            present.set(DeviceGate.start(kit.system(), SimulatedDevice.create("disk", 4096, 1024)));
+            disk.serve(under(9, new DeviceOperation.Read(Disk.FIRST_BYTE, bytes, false)));
+            assertThat(bytes.get(ValueLayout.JAVA_BYTE, 0)).isZero();
         } finally {
             kit.shutdownTestKit();
         }
