@@ -13,6 +13,7 @@ import dev.cairn.proto.VolumeDevice;
 import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.time.Duration;
+import java.time.Instant;
 import java.util.List;
 import java.util.Optional;
 import java.util.UUID;
@@ -256,8 +257,9 @@ final class DiskKeeper {
         if (open == null || gateShut || open.id != reported.getOpening()) {
             return;
         }
-        if (wanted.getStoreGeneration()) {
-            open.wantedGeneration = Math.max(open.wantedGeneration, reported.getGeneration() + 1);
+        if (wanted.getStoreGeneration() && open.wantedGeneration <= reported.getGeneration()) {
+            // With a mere count, a disk that returns after an old image has stood in for it would look newer than that image.
+            open.wantedGeneration = Math.max(reported.getGeneration() + 1, Instant.now().getEpochSecond());
         }
         long version = wanted.getVersion();
         if (version > open.askedVersion) {
