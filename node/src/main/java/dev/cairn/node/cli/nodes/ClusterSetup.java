@@ -149,7 +149,9 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
             requireOwn(address);
             stopNode();
             requireFree(address);
-            join(more);
+            // A machine that was replaced has forgotten its sparse file, and nobody has ever named that with --device.
+            boolean takesImage = disks.isEmpty() && !up.witness && file.read().getDisksCount() == 0 && Files.exists(state.diskImage());
+            join(takesImage ? List.of(state.diskImage()) : more);
             return;
         }
         if (state.nodeAlive() && (moves || !more.isEmpty())) {
