@@ -37,7 +37,7 @@ public record Founding(StateDirectory state) {
     /// @param metadataBytes with which the volume begins
     public void create(QuorumSlot address, List<Path> disks, OptionalLong metadataBytes) throws IOException {
         // An interrupted attempt may have labelled some disks.
-        long fsid = Files.exists(state.label()) ? label().fsid() : VolumeFormat.randomFsid();
+        long fsid = Files.exists(state.label()) ? unusedFsid() : VolumeFormat.randomFsid();
         try (var given = GivenDisks.open(disks, fsid); var identity = NodeIdentity.take(state.dir())) {
             long bytes = given.first().identify().map(DeviceLabel.Part::bytes)
                     .orElse(given.first().device().blocks() * Role.DATA.blockBytes());
@@ -54,6 +54,21 @@ public record Founding(StateDirectory state) {
             RecordedState.found(state.journal(), FirstState.onOneDisk(StoppedVolume.geometry(label), first));
             finish(member, label);
         }
+    }
+
+    /// The label's file may also be left from a join, or from a member that has lost files. Its disks have data then.
+    private long unusedFsid() throws IOException {
+        var label = label();
+        try {
+            var recorded = Files.exists(state.journal()) ? RecordedState.read(state.journal(), label.fsid()) : null;
+            if (label.slots().all().size() > 1 || (recorded != null && recorded.term() > 0)) {
+                throw new IOException("%s belongs to volume %s, but has no member.json; restore that file, or add --join with a token"
+                        .formatted(state.dir(), label.fsidText()));
+            }
+        } catch (JournalException e) {
+            throw new IOException(e.getMessage(), e);
+        }
+        return label.fsid();
     }
 
     /// Whether a conversion has been interrupted after the pair was given up.

@@ -5,10 +5,12 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Disk;
+import dev.cairn.block.LabelFile;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.quorum.server.RecordedState;
+import dev.cairn.quorum.state.ServerState;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.file.Files;
@@ -67,6 +69,27 @@ class FoundingTest {
         var first = found("a", blank("one")).read();
         Files.delete(dir.resolve("a/member.json"));
         assertThat(found("a", dir.resolve("one")).read()).isEqualTo(first);
+    }
+
+    @Test
+    void noNewVolumeIsMadeOverOneThatHasRun() throws IOException {
+        var file = found("a", blank("one"));
+        long fsid = file.read().getFsid();
+        var journal = file.state().journal();
+        RecordedState.found(journal, ServerState.restore(RecordedState.read(journal, fsid).snapshot().toBuilder().setTerm(3).build()));
+        Files.delete(dir.resolve("a/member.json"));
+        assertThatThrownBy(() -> found("a", dir.resolve("one"))).hasMessageContaining("has no member.json");
+        assertThat(RecordedState.read(journal, fsid).term()).isEqualTo(3);
+    }
+
+    @Test
+    void anInterruptedJoinDoesNotBecomeAFounding() throws IOException {
+        var file = found("a", blank("one"));
+        try (var labels = LabelFile.open(file.state().label())) {
+            labels.follow(labels.label().slots().with(new QuorumSlot(1, "127.0.0.2", 12345)));
+        }
+        Files.delete(dir.resolve("a/member.json"));
+        assertThatThrownBy(() -> found("a", dir.resolve("one"))).hasMessageContaining("add --join");
     }
 
     @Test
