@@ -40,9 +40,8 @@ public record TierFile(long ino, boolean regular, long links, long version, long
 
     /// Null when the tier has no copy, or its note cannot be understood. The file is copied again then.
     public TierCopy copy(String tier) {
-        var note = notes.get(TierCopy.attribute(tier));
         try {
-            return note == null ? null : TierCopy.parse(note);
+            return TierCopy.parse(notes.getOrDefault(TierCopy.attribute(tier), ""));
         } catch (IllegalArgumentException e) {
             return null;
         }

@@ -90,15 +90,8 @@ public final class AdminCall implements Call {
         if (request.isInSnapshot() && row.ioctl() == Ioctls.ARCHIVE) throw new Refusal(Errno.EROFS, "a snapshot cannot be changed");
         if (row.who() == AdminTable.Who.ROOT && !Privileges.isRoot(request.buffer)) throw notPermitted("root");
         if (row.who() == AdminTable.Who.OPERATOR || asked.getIno() != 0) requireOperator();
-        if (AdminTable.changes(asked.getBodyCase()) && isOnReadOnlyMount())
+        if (AdminTable.changes(asked.getBodyCase()) && request.calls.readOnlyMounts.isUsedBy(request))
             throw new Refusal(Errno.EROFS, "the mount is read-only; use a writable one");
-    }
-
-    /// An agent sends these for each file. Reading its mount table each time would cost more than the request itself.
-    private boolean isOnReadOnlyMount() {
-        var mounts = request.calls.readOnlyMounts;
-        boolean frequent = asked.hasTakeWaits() || (asked.getIno() != 0 && (asked.hasWriteNotes() || asked.hasMoveBlocks()));
-        return (!frequent || mounts.wasUsedBy(request)) && mounts.isUsedBy(request);
     }
 
     Refusal notPermitted(String allowed) {
