@@ -103,9 +103,11 @@ public final class AllocatorCore {
             serverHasLong = true;
             supply(List.of(), List.of(), false);
         }
-        // What an idle mount holds counts as used in df on all other machines.
-        if (tick.idle() && level.dataBlocks() > policy.dataTarget()) {
-            effects.add(new AllocatorEffect.Recall(ALL, policy.dataTarget(), true));
+        // What a mount holds is not free in df on other machines, although they can have all that is above its low mark.
+        boolean alone = report.getData().getHeld() <= level.dataBlocks() + discarding.blocks();
+        long kept = alone ? policy.dataTarget() : policy.dataLowMark();
+        if (tick.idle() && level.dataBlocks() > kept) {
+            effects.add(new AllocatorEffect.Recall(ALL, kept, true));
         }
     }
 

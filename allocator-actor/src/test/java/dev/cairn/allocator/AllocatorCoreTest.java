@@ -175,6 +175,17 @@ class AllocatorCoreTest {
     }
 
     @Test
+    void an_idle_mount_beside_others_keeps_its_low_mark_so_that_their_df_shows_what_they_can_write() {
+        long target = POLICY.dataTarget();
+        refill(grant(ROOMY.toBuilder().setData(ROOMY.getData().toBuilder().setHeld(2 * target)).build(), new Extent(1000, target)));
+        tick(false);
+        assertThat(share.hasSurplus()).isFalse();
+        tick(true);
+        assertThat(Extent.blocks(share.takeDataSurplus())).isEqualTo(target - POLICY.dataLowMark());
+        assertThat(share.dataBlocks()).isEqualTo(POLICY.dataLowMark());
+    }
+
+    @Test
     void what_is_above_the_low_marks_goes_back_when_others_are_short() {
         register(POLICY.dataTarget());
         share.reserveData(1, 0, 0, 30_000);
