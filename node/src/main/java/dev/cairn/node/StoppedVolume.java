@@ -50,6 +50,7 @@ public final class StoppedVolume {
     public static FormatRaised upgrade(NodeConfig.Devices volume, StateDirectory state) throws IOException {
         DeviceLabel before;
         boolean itemsRemain;
+        var raised = FormatRaised.newBuilder().setFormat(Formats.NEWEST);
         try (var devices = open(volume)) {
             before = devices.label();
             if (before.slots().isShared()) requireSilent(before.slots());
@@ -58,12 +59,16 @@ public final class StoppedVolume {
             var recorded = before.slots().isShared() ? null
                     : RecordedState.read(devices.label(), devices.metadata(), devices.data(), List.of(state.journal()));
             raiseFormat(devices, recorded);
+            if (!before.slots().isShared()) {
+                var after = RecordedState.read(devices.metadata(), devices.data(), before.fsid());
+                raised.setMetadataTwice(after == null ? before.metadata().copies() > 1 : RecordedState.hasMetadataTwice(after));
+            }
             itemsRemain = recorded != null && CheckedVolume.halfConverted(recorded, devices);
         } catch (JournalException e) {
             throw new IOException(e.getMessage(), e);
         }
         if (itemsRemain) convertItems(volume, state, before.slots().all().getFirst().nr());
-        return FormatRaised.newBuilder().setFormat(Formats.NEWEST).setFormatBefore(before.format()).build();
+        return raised.setFormatBefore(before.format()).build();
     }
 
     /// The labels change last: from then on the only slot looks for its journal on the metadata device.

@@ -121,7 +121,8 @@ def opens(number):
     unpack(name)
     cairn('up', '--state', 'state', 'm')
     compare(name, 'm')
-    same(ask('upgrade', 'm'), dict(format=4, format_before=4 if number == '1' else int(number)))
+    same(ask('upgrade', 'm'), dict(format=4, format_before=4 if number == '1' else int(number), metadata_twice=True))
+    same(ask('copies', 'm')['metadata_copies'], 2)
     if number != '1':
         same(ask('stat', 'm/away')['offline_blocks'], '3000')
         same(ask('stat', 'm/kept')['retained_until'] > 7_000_000_000, True)
@@ -316,7 +317,7 @@ def rolling(old_launcher, port):
     restart(0, old)
     restart(0, NEW)
     with step('cairn upgrade'):
-        same(ask('upgrade', 'm1'), dict(format=4, format_before=2))
+        same(ask('upgrade', 'm1'), dict(format=4, format_before=2, metadata_twice=True))
         for slot in range(3):
             until('TLS', lambda: 'with TLS' in read(f'state{slot}/node.log'))
         until('all slots', lambda: all(map(healthy, range(3))))

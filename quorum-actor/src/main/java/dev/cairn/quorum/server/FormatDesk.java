@@ -19,10 +19,12 @@ final class FormatDesk {
     private record Program(String version, int formatMax, boolean takesPartInCuts) {}
 
     private final ServerState state;
+    private final MirrorDesk mirror;
     private final Map<Long, Program> programs = new HashMap<>();
 
-    FormatDesk(ServerState state) {
+    FormatDesk(ServerState state, MirrorDesk mirror) {
         this.state = state;
+        this.mirror = mirror;
     }
 
     /// The labels are ahead of the journal when the volume was upgraded while no node ran.
@@ -69,8 +71,8 @@ final class FormatDesk {
             return;
         }
         raiseTo(draft, format);
-        draft.reply(request,
-                ServerReply.newBuilder().setFormatRaised(FormatRaised.newBuilder().setFormat(state.format()).setFormatBefore(before)));
+        draft.reply(request, ServerReply.newBuilder().setFormatRaised(FormatRaised.newBuilder().setFormat(state.format())
+                .setFormatBefore(before).setMetadataTwice(MirrorDesk.hasSecondCopy(state))));
     }
 
     private Optional<String> obstacle(int format) {
@@ -98,9 +100,13 @@ final class FormatDesk {
                 + "the device and run 'cairn resize DIR'").formatted(lackingBlocks);
     }
 
-    private void raiseTo(DecisionDraft draft, int format) {
-        if (format > state.format()) {
+    void raiseTo(DecisionDraft draft, int format) {
+        int before = state.format();
+        if (format > before) {
             draft.emit(ServerEvent.newBuilder().setFormatRaised(ServerEvent.FormatRaised.newBuilder().setFormat(format)));
+        }
+        if (before < Formats.V4 && format >= Formats.V4) {
+            mirror.upgraded(draft);
         }
     }
 }

@@ -16,12 +16,15 @@ import java.util.ArrayDeque;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Optional;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /// Keeps two copies of metadata on the metadata device of a pair.
 ///
 /// The address space keeps the size of the device. Half of its blocks lie in no chunk, and their places hold the second copies of the
 /// other half. Every first copy stays at its own address, so no block moves, and the labels and the journal need no map.
 final class MirrorDesk {
+    private static final Logger LOG = LoggerFactory.getLogger(MirrorDesk.class);
     /// Bounds the number of chunks where the free space is in many pieces.
     private static final int EXTENTS_MAX = 1024;
     private static final int BLOCK_BYTES = Role.METADATA.blockBytes();
@@ -36,8 +39,20 @@ final class MirrorDesk {
     }
 
     private boolean isMirrored() {
-        var first = maps.map().chunkAt(Role.METADATA, 0);
-        return !maps.map().hasOwnedDevices() && first != null && first.copies().size() > 1;
+        return !maps.map().hasOwnedDevices() && hasSecondCopy(state);
+    }
+
+    static boolean hasSecondCopy(ServerState state) {
+        var first = state.chunks().chunkAt(Role.METADATA, 0);
+        return state.chunks().hasOwnedDevices() || (first != null && first.copies().size() > 1);
+    }
+
+    /// To be called when the volume has just got format 4. Nobody has asked for the second copy and it cannot be undone, so it is made
+    /// only if it leaves half of the metadata space free.
+    void upgraded(DecisionDraft draft) {
+        if (state.pools().metadataUsedBlocks() <= end() / 4) {
+            addSecondCopy(draft, false).ifPresent(why -> LOG.info("the metadata keeps one copy: {}", why));
+        }
     }
 
     /// Carries out what mkfs has asked for, before the volume's first block is given out.

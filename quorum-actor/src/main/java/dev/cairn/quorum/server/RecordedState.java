@@ -142,7 +142,18 @@ public final class RecordedState {
         if (state == null) return;
         long lacking = state.journalBlocks().isEmpty() ? JournalSpace.blocksLacking(state) : 0;
         if (lacking > 0) throw new DeviceException(metadata.name() + ": " + FormatDesk.noRoomForJournal(lacking));
-        write(metadata, data, LogScan.nothing(), ServerState.restore(state.snapshot()));
+        write(metadata, data, LogScan.nothing(), upgraded(state));
+    }
+
+    /// The state as a server would leave it when it raises the format.
+    private static ServerState upgraded(ServerState before) {
+        var state = ServerState.restore(before.snapshot());
+        new FormatDesk(state, new MirrorDesk(state, new MapDesk(state, _ -> false))).raiseTo(new DecisionDraft(state), Formats.V4);
+        return state;
+    }
+
+    public static boolean hasMetadataTwice(ServerState state) {
+        return MirrorDesk.hasSecondCopy(state);
     }
 
     private static void write(BlockDevice metadata, BlockDevice data, LogScan scan, ServerState state) throws DeviceException {

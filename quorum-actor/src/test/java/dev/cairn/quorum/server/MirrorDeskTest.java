@@ -85,6 +85,14 @@ class MirrorDeskTest {
     }
 
     @Test
+    void an_upgrade_makes_the_second_copy() {
+        make(2048, 0, Formats.V3);
+        giveToJournal(new Extent(4, 100));
+        new FormatDesk(state, mirror).raiseTo(draft, Formats.V4);
+        assertMirrored(1024);
+    }
+
+    @Test
     void an_older_format_is_refused() {
         make(2048, 0, Formats.V3);
         assertThat(mirror.addSecondCopy(draft, false).orElseThrow()).contains("cairn upgrade");

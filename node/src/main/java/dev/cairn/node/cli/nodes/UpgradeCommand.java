@@ -24,7 +24,8 @@ import picocli.CommandLine.Parameters;
 @Command(name = "upgrade",
         description = {"Raises a volume's format to the newest. Older versions of Cairn cannot use the volume afterwards.", "",
             "First restart every node with this version, one at a time. Then run this command once, while the volume is mounted",
-            "or while all its nodes are stopped. It can be interrupted and repeated."})
+            "or while all its nodes are stopped. It can be interrupted and repeated. The metadata gets a second copy, which takes half",
+            "of its device, if at most a quarter of that is in use."})
 final class UpgradeCommand extends StateCommand.Printing {
     private static final Duration WITHIN = Duration.ofMinutes(3);
 
@@ -39,10 +40,21 @@ final class UpgradeCommand extends StateCommand.Printing {
         var raised = node.isPresent() ? running(node.get()) : stopped();
         if (json) {
             json(raised);
-        } else if (raised.getFormat() == raised.getFormatBefore()) {
+            return;
+        }
+        boolean same = raised.getFormat() == raised.getFormatBefore();
+        if (same) {
             print("the volume has format %d, the newest", raised.getFormat());
         } else {
             print("the volume had format %d and has format %d now", raised.getFormatBefore(), raised.getFormat());
+        }
+        if (raised.hasMetadataTwice() && !raised.getMetadataTwice()) {
+            progress().warn(advice().complete("the metadata has only one copy" + (same ? ""
+                    : ", because a second one takes half of the metadata device and would leave little room")
+                    + "; 'cairn copies --metadata 2 DIR' makes the second one, or says what it lacks"));
+        } else if (!same) {
+            advise("%s", raised.hasMetadataTwice() ? "the metadata is kept twice from now on; a mount fills the second copy"
+                    : "at the next start the metadata gets a second copy if there is room; 'cairn copies DIR' then shows it");
         }
     }
 
