@@ -90,9 +90,11 @@ public final class OwnedCluster implements AutoCloseable {
             Scratch.await(COMMAND_WITHIN, "the end of " + name, () -> !state.nodeAlive());
         }
 
-        /// Kills the node, and deletes its state and its disks.
+        /// Kills the node if it runs, and deletes its state and its disks.
         public void destroy() throws IOException {
-            kill();
+            if (state.nodeAlive()) {
+                kill();
+            }
             keepLog();
             TestVolume.deleteTree(home);
         }

@@ -86,7 +86,7 @@ final class ArchiveSteps {
         var bytes = target.file().bytes;
         compareSum(run, target);
         long version = release(run, target, 0);
-        var archive = run.nodes.scratch.dir.resolve("archive");
+        var archive = run.nodes.scratch().dir.resolve("archive");
         Files.write(archive, run.anyBytes(bytes.length));
         // A few random bytes can be the right ones.
         if (bytes.length > Long.BYTES) {

@@ -142,7 +142,7 @@ final class ContentSteps {
     /// A reader sees the start of the file while another mount cuts it again and again, and never zeros in place of the rest.
     static void truncateRace(Run run) {
         // On one machine the kernel itself clears the end of a cached page beside a reader, as it does for ext4.
-        if (run.nodes.count == 1) return;
+        if (run.nodes.count() == 1) return;
         SpaceSteps.makeRoom(run);
         var target = run.anyChangeableFile();
         var bytes = run.anyBytes(TRUNCATIONS * 3 * Run.BLOCK);
@@ -197,11 +197,11 @@ final class ContentSteps {
     static void appendRace(Run run) {
         SpaceSteps.makeRoom(run);
         var target = run.anyChangeableFile();
-        int programs = APPENDERS * run.nodes.count;
+        int programs = APPENDERS * run.nodes.count();
         var records = IntStream.range(0, programs * RECORDS).mapToObj(_ -> run.anyBytes(RECORD_BYTES)).toList();
         Task.start(programs, program -> {
             for (var record : records.subList(program * RECORDS, (program + 1) * RECORDS)) {
-                try (var file = Descriptor.open(run.tree(program % run.nodes.count).resolve(target.name()), O_WRONLY | O_APPEND)) {
+                try (var file = Descriptor.open(run.tree(program % run.nodes.count()).resolve(target.name()), O_WRONLY | O_APPEND)) {
                     Answers.is("append", SELF.write(file.fd(), record), RECORD_BYTES);
                 }
             }

@@ -29,6 +29,7 @@ final class FaultSteps {
     /// A program writes two files, and a node is killed: its own or another one. An only slot also loses a block of its journal.
     /// The files must then be as they were after one of the writes, not before the last fsync.
     static void kill(Run run) throws IOException {
+        CopySteps.makeWhole(run);
         int writer = run.anyNode(), victim = run.anyNode();
         run.note("node", victim);
         ReadSteps.closeHeld(run);
@@ -52,10 +53,10 @@ final class FaultSteps {
 
         run.nodes.kill(victim);
         if (victim == writer) descriptors.forEach(descriptor -> descriptor.closeAfter(ENOTCONN));
-        if (victim == 0 && run.nodes.slots == 1) {
+        if (victim == 0 && run.nodes instanceof PairNodes pair && pair.slots == 1) {
             int choice = run.random.nextInt(Integer.MAX_VALUE);
-            run.note("zeroed journal block", run.nodes.zeroJournalBlock(choice));
-            run.note("zeroed the first copy of metadata block", run.nodes.zeroMetadataCopy(choice));
+            run.note("zeroed journal block", pair.zeroJournalBlock(choice));
+            run.note("zeroed the first copy of metadata block", pair.zeroMetadataCopy(choice));
         }
         run.nodes.start(victim);
         if (victim == 0) run.startAgent();
@@ -67,7 +68,7 @@ final class FaultSteps {
             if (!told.get(i)) Answers.same("a file whose fsync has succeeded", found[i], states.getLast()[i]);
             targets.get(i).file().bytes = found[i];
         }
-        for (int node = 0; node < run.nodes.count; node++) ReadSteps.compareTree(run, node);
+        for (int node = 0; node < run.nodes.count(); node++) ReadSteps.compareTree(run, node);
         // New contents must not get the versions of the lost ones.
         for (int i = 0; i < WRITES; i++) {
             var target = run.anyOf(targets);
@@ -101,6 +102,7 @@ final class FaultSteps {
 
     /// The secret changes while a program has unsynced writes, and nothing is lost.
     static void newSecret(Run run) throws IOException {
+        CopySteps.makeWhole(run);
         var target = run.target(run.anyNode(), run.anyChangeableFile().name());
         ReadSteps.compare(run, target);
         try (var file = Descriptor.open(target.path(), O_WRONLY)) {
@@ -109,13 +111,14 @@ final class FaultSteps {
             run.nodes.cairn(node, "secret", "--new", "--state", run.nodes.state(node).dir()).orFail();
             ok("fsync", file.fsync());
         }
-        for (int node = 0; node < run.nodes.count; node++) ReadSteps.compareTree(run, node);
+        for (int node = 0; node < run.nodes.count(); node++) ReadSteps.compareTree(run, node);
     }
 
-    /// A served node stands still until another mount has taken its locks. Its programs then hear what they have lost.
+    /// A node stands still until another mount has taken its locks. Its programs then hear what they have lost.
     static void pause(Run run) throws IOException {
-        if (run.nodes.count == run.nodes.slots) return;
-        int paused = run.random.nextInt(run.nodes.slots, run.nodes.count);
+        if (run.nodes.count() == run.nodes.firstDispensable()) return;
+        CopySteps.makeWhole(run);
+        int paused = run.random.nextInt(run.nodes.firstDispensable(), run.nodes.count());
         SpaceSteps.makeRoom(run);
         ReadSteps.closeHeld(run);
         var target = run.target(paused, run.anyChangeableFile().name());
@@ -133,7 +136,7 @@ final class FaultSteps {
         var rid = run.nodes.orders(paused).rid();
         run.nodes.signal(paused, SIGSTOP);
         // An operator may declare it off before anybody waits.
-        if (run.oneIn(2)) run.nodes.orders(0).fence(rid);
+        if (run.oneIn(2) && run.nodes instanceof PairNodes) run.nodes.orders(0).fence(rid);
         try (var successor = Descriptor.open(run.side(0).resolve(lockName), O_RDWR)) {
             ok("flock", SELF.flock(successor.fd(), LOCK_EX));
             var found = Descriptor.readAll(run.tree(0).resolve(target.name()), O_DIRECT);
@@ -150,6 +153,6 @@ final class FaultSteps {
             }
         }
         Run.unlink(run.side(paused).resolve(lockName));
-        for (int node = 0; node < run.nodes.count; node++) ReadSteps.compareTree(run, node);
+        for (int node = 0; node < run.nodes.count(); node++) ReadSteps.compareTree(run, node);
     }
 }

@@ -50,7 +50,7 @@ final class LockSteps {
         var target = run.anyChangeableFile();
         ContentSteps.write(run, target, 0, 0, Long.BYTES);
         Task.start(OWNERS, program -> {
-            try (var file = Descriptor.open(run.tree(program % run.nodes.count).resolve(target.name()), O_RDWR)) {
+            try (var file = Descriptor.open(run.tree(program % run.nodes.count()).resolve(target.name()), O_RDWR)) {
                 for (int i = 0; i < INCREMENTS; i++) {
                     ok("flock", SELF.flock(file.fd(), LOCK_EX));
                     file.writeAll(0, plus(file.read(0, Long.BYTES), 1));

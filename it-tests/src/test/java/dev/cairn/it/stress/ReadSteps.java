@@ -74,7 +74,7 @@ final class ReadSteps {
     static void compareAll(Run run) throws IOException {
         SpaceSteps.makeRoom(run);
         readHeld(run);
-        for (int node = 0; node < run.nodes.count; node++) compareTree(run, node);
+        for (int node = 0; node < run.nodes.count(); node++) compareTree(run, node);
         for (var name : run.snapshots.keySet()) SnapshotSteps.compare(run, name);
     }
 
@@ -104,7 +104,7 @@ final class ReadSteps {
     /// Compares a file on all mounts.
     static void compare(Run run, Run.Target target) {
         compareContents(target.path(), target.file().bytes);
-        for (int node = 0; node < run.nodes.count; node++) {
+        for (int node = 0; node < run.nodes.count(); node++) {
             if (node != target.node()) compareContents(run.tree(node).resolve(target.name()), target.file().bytes);
         }
         target.file().released = false;

@@ -61,6 +61,7 @@ final class Run implements AutoCloseable {
 
     void begin() throws IOException {
         nodes.makeVolume();
+        CopySteps.makeWhole(this);
         for (var directory : Model.DIRECTORIES) Files.createDirectories(tree(0).resolve(directory));
         Files.createDirectory(side(0));
         startAgent();
@@ -96,7 +97,7 @@ final class Run implements AutoCloseable {
     // ---- random choices
 
     int anyNode() {
-        return random.nextInt(nodes.count);
+        return random.nextInt(nodes.count());
     }
 
     <T> T anyOf(Collection<T> choices) {
@@ -179,7 +180,7 @@ final class Run implements AutoCloseable {
 
     /// Makes everything durable on all mounts.
     void commit() {
-        for (int node = 0; node < nodes.count; node++) {
+        for (int node = 0; node < nodes.count(); node++) {
             try (var root = Descriptor.open(nodes.mount(node), Linux.O_RDONLY)) {
                 ok("fsync of mount " + node, root.fsync());
             }

@@ -41,18 +41,21 @@ final class ScrubSteps {
         run.nodes.cairn(0, "check", "--state", run.nodes.state(0).dir()).orFail();
     }
 
-    /// A damaged block gives EIO, and the scrub names it for as long as a file or a snapshot has it.
+    /// A block that is damaged in all copies gives EIO, and the scrub names it for as long as a file or a snapshot has it.
     static void damage(Run run) throws IOException {
         SpaceSteps.makeRoom(run);
+        CopySteps.makeWhole(run);
         // Another node would keep its own list of the damage.
-        for (int other = 0; other < run.nodes.count; other++) run.nodes.orders(other).scrub("stop");
+        for (int other = 0; other < run.nodes.count(); other++) run.nodes.orders(other).scrub("stop");
         int node = run.anyNode();
         var path = run.side(node).resolve(run.newName());
         Descriptor.create(path, run.anyBytes(Run.BLOCK));
         var snapshot = SnapshotSteps.create(run);
-        try (var device = Descriptor.open(run.nodes.dataDevice, O_WRONLY)) {
-            device.writeAll(extents(path).getFirst().getPhysical() * Run.BLOCK, new byte[1]);
-            Answers.ok("fsync of the device", device.fsync());
+        for (var place : run.nodes.places(path)) {
+            try (var device = Descriptor.open(place.device(), O_WRONLY)) {
+                device.writeAll(place.byteOffset(), new byte[1]);
+                Answers.ok("fsync of the device", device.fsync());
+            }
         }
         try (var file = Descriptor.open(path, O_DIRECT)) {
             Answers.is("read of a damaged block", SELF.readAnswer(file.fd(), Run.BLOCK), -EIO);

@@ -24,17 +24,13 @@ final class SpaceSteps {
 
     private SpaceSteps() {}
 
-    private static Path filler(Run run, int node) {
-        return run.side(node).resolve("filler" + node);
-    }
-
     /// Each mount uses up the blocks that it has in hand.
     static void fill(Run run) {
         run.full = true;
         var data = run.anyBytes(run.anyOf(List.of(MIB, 100_000)));
-        for (int node = 0; node < run.nodes.count; node++) {
+        for (int node = 0; node < run.nodes.count(); node++) {
             int flags = run.oneIn(2) ? O_DIRECT : 0;
-            try (var file = Descriptor.open(filler(run, node), O_CREAT | O_WRONLY | flags)) {
+            try (var file = Descriptor.open(run.side(node).resolve("filler" + node), O_CREAT | O_WRONLY | flags)) {
                 // Reserving most of the space is much faster than writing it.
                 long most = ok("statfs", SELF.freeBytes(run.side(node).toString())) - 2 * MIB;
                 if (most > 0) run.lacksSpace("fallocate", SELF.fallocate(file.fd(), 0, SELF.fstat(file.fd()).size(), most));
@@ -54,8 +50,12 @@ final class SpaceSteps {
         if (!run.full) return;
         run.note("(makes room)");
         for (var name : List.copyOf(run.snapshots.keySet())) if (run.snapshots.get(name).full()) SnapshotSteps.delete(run, name);
-        for (int node = 0; node < run.nodes.count; node++) Run.unlink(filler(run, node));
-        for (int each = 0; each < run.nodes.count; each++) {
+        // A machine may have left or come since.
+        for (int node = 0; node <= run.nodes.count(); node++) {
+            var filler = run.side(node % run.nodes.count()).resolve("filler" + node);
+            if (Files.exists(filler)) Run.unlink(filler);
+        }
+        for (int each = 0; each < run.nodes.count(); each++) {
             var mount = run.nodes.mount(each).toString();
             Run.await("free space on " + mount, () -> {
                 run.commit();

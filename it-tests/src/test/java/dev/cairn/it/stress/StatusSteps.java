@@ -6,6 +6,7 @@ import dev.cairn.proto.ClusterMount;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.TierSummary;
 import dev.cairn.text.Json;
+import java.io.IOException;
 import java.util.stream.IntStream;
 
 /// Looks at the cluster as an operator does.
@@ -13,9 +14,10 @@ final class StatusSteps {
     private StatusSteps() {}
 
     /// After any kills and pauses, every node lists each mount once, and as many snapshots as the model has.
-    static void cluster(Run run) {
+    static void cluster(Run run) throws IOException {
+        CopySteps.makeWhole(run);
         int node = run.anyNode();
-        var dirs = IntStream.range(0, run.nodes.count).mapToObj(each -> run.nodes.mount(each).toString()).toList();
+        var dirs = IntStream.range(0, run.nodes.count()).mapToObj(each -> run.nodes.mount(each).toString()).toList();
         Run.awaiting("the cluster in the status of node " + node).untilAsserted(() -> {
             var printed = run.nodes.cairn(node, "status", "--json", "--state", run.nodes.state(node).dir()).out();
             var cluster = Json.read(printed, NodeReport.newBuilder()).getCluster();

@@ -70,9 +70,20 @@ final class Steps {
             new Kind("kill", 2, FaultSteps::kill),
             new Kind("pause", 1, FaultSteps::pause));
 
+    /// Only a cluster with disks of its own has these.
+    private static final List<Kind> OF_CLUSTER = List.of(
+            new Kind("leave", 2, CopySteps::leave),
+            new Kind("come-back", 1, CopySteps::comeBack),
+            new Kind("replace-machine", 1, CopySteps::replaceMachine),
+            new Kind("replace-device", 1, CopySteps::replaceDevice),
+            new Kind("add-or-remove-device", 2, CopySteps::addOrRemoveDevice),
+            new Kind("copies", 1, CopySteps::changeCopies),
+            new Kind("flip-bit", 1, CopySteps::flipBit));
+
     static final Kind BEGIN = new Kind("begin", 1, Run::begin);
 
     static final List<Kind> END = List.of(
+            new Kind("make-whole", 1, CopySteps::makeWhole),
             new Kind("compare-all", 1, ReadSteps::compareAll),
             new Kind("scrub-all", 1, ScrubSteps::findsNoDamage),
             new Kind("delete-all", 1, SpaceSteps::deleteAll));
@@ -80,16 +91,21 @@ final class Steps {
     private Steps() {}
 
     /// @param names separated by commas; a name after `-` is left out of all kinds; null: all kinds
-    static List<Kind> named(String names) {
-        if (names == null) return ALL;
+    static List<Kind> named(String names, Nodes nodes) {
+        var possible = nodes instanceof OwnedNodes ? all() : ALL;
+        if (names == null) return possible;
         boolean without = names.startsWith("-");
         var named = Stream.of(names.substring(without ? 1 : 0).split(",")).map(Steps::kind).toList();
-        return ALL.stream().filter(kind -> named.contains(kind) != without).toList();
+        return possible.stream().filter(kind -> named.contains(kind) != without).toList();
+    }
+
+    private static List<Kind> all() {
+        return Stream.concat(ALL.stream(), OF_CLUSTER.stream()).toList();
     }
 
     private static Kind kind(String name) {
-        return ALL.stream().filter(kind -> kind.name.equals(name)).findFirst().orElseThrow(() -> new IllegalArgumentException(
-                "cairn.kinds: " + name + " is not one of " + ALL.stream().map(Kind::name).toList()));
+        return all().stream().filter(kind -> kind.name.equals(name)).findFirst().orElseThrow(() -> new IllegalArgumentException(
+                "cairn.kinds: " + name + " is not one of " + all().stream().map(Kind::name).toList()));
     }
 
     /// One round. It has every kind, and takes about the same time with every seed.

@@ -10,6 +10,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
+import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
@@ -28,24 +29,29 @@ class StressTest {
 
     @Test
     void one_mount() throws Exception {
-        play(1, 0);
+        play(() -> new PairNodes(1, 0));
     }
 
     @Test
     void two_mounts() throws Exception {
-        play(1, 1);
+        play(() -> new PairNodes(1, 1));
     }
 
-    private void play(int slots, int served) throws Exception {
+    @Test
+    void three_machines_with_their_own_disks() throws Exception {
+        play(OwnedNodes::new);
+    }
+
+    private void play(Callable<Nodes> layout) throws Exception {
         assumeTrue(Posix.isRoot() && Files.isWritable(Path.of("/dev/fuse")), "needs root and /dev/fuse");
         var seeds = new SplittableRandom(SEED);
-        var kinds = Steps.named(System.getProperty("cairn.kinds"));
-        try (var run = new Run(new Nodes(slots, served))) {
+        try (var run = new Run(layout.call())) {
+            var kinds = Steps.named(System.getProperty("cairn.kinds"), run.nodes);
             play(run, List.of(Steps.BEGIN), seeds);
             for (int round = 0; round < ROUNDS; round++) play(run, Steps.shuffled(kinds, seeds), seeds);
             play(run, Steps.END, seeds);
+            System.out.printf("seed %d, %d mounts, milliseconds by kind of step: %s%n", SEED, run.nodes.count(), millisByKind);
         }
-        System.out.printf("seed %d, %d mounts, milliseconds by kind of step: %s%n", SEED, slots + served, millisByKind);
     }
 
     private void play(Run run, List<Steps.Kind> steps, SplittableRandom seeds) throws Exception {

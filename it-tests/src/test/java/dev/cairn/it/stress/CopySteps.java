@@ -1,0 +1,178 @@
+package dev.cairn.it.stress;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.it.OwnedCluster.Machine;
+import dev.cairn.it.TestVolume;
+import dev.cairn.it.posix.Linux;
+import dev.cairn.proto.ClusterDevice;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Instant;
+import java.util.Arrays;
+import java.util.Comparator;
+import java.util.List;
+import java.util.stream.IntStream;
+
+/// Changes the machines, disks and copies of a cluster. Copies move in the background, beside the steps that follow.
+final class CopySteps {
+    private static final int MIB = 1 << 20;
+
+    private CopySteps() {}
+
+    private static OwnedNodes nodes(Run run) {
+        return (OwnedNodes) run.nodes;
+    }
+
+    /// Returns when all machines run and no copy moves. A step that harms a node or a disk begins with this.
+    static void makeWhole(Run run) throws IOException {
+        if (!(run.nodes instanceof OwnedNodes nodes)) {
+            return;
+        }
+        comeBack(run);
+        Run.awaiting("all copies").untilAsserted(() -> {
+            var copies = nodes.copies();
+            if (copies.getLacksRoom()) {
+                SpaceSteps.makeRoom(run);
+            }
+            assertThat(copies.getDevicesList()).extracting(ClusterDevice::getState).as("%s", copies).containsOnly("in");
+            assertThat(copies.getSurvivesMachines() == 1 && copies.getUnderprotectedBytes() == 0 && !copies.hasRepair())
+                    .as("at rest: %s", copies).isTrue();
+        });
+        Run.awaiting("a scrub after the rebuild").untilAsserted(() -> {
+            long latest = 0;
+            for (int node = 0; node < nodes.count(); node++) {
+                latest = Math.max(latest, nodes.orders(node).scrub("status").getStartedSec());
+            }
+            assertThat(latest).as("start of the latest scrub").isGreaterThanOrEqualTo(nodes.rebuildSecond);
+        });
+        nodes.rebuildSecond = 0;
+    }
+
+    /// A machine is killed, and the steps that follow run on the other two.
+    static void leave(Run run) throws IOException {
+        makeWhole(run);
+        var nodes = nodes(run);
+        int victim = run.anyNode();
+        run.note(nodes.machines.get(victim).name);
+        ReadSteps.closeHeld(run);
+        run.commit();
+        nodes.kill(victim);
+        nodes.away = nodes.machines.remove(victim);
+        if (victim == 0) {
+            run.startAgent();
+        }
+        ReadSteps.compareTree(run, run.anyNode());
+    }
+
+    /// The machine that is away starts again. Or it has died with its disks, and a new one joins. Or it starts without a disk.
+    static void comeBack(Run run) throws IOException {
+        var nodes = nodes(run);
+        var machine = nodes.away;
+        if (machine == null) {
+            return;
+        }
+        nodes.away = null;
+        var way = run.anyOf(List.of("returns", "is replaced", "has a dead disk"));
+        run.note("(" + machine.name, way + ")");
+        if (way.equals("returns")) {
+            machine.up().orFail();
+            nodes.machines.add(machine);
+        } else if (way.equals("is replaced")) {
+            nodes.rebuildSecond = Instant.now().getEpochSecond();
+            machine.destroy();
+            nodes.join();
+        } else {
+            nodes.rebuildSecond = Instant.now().getEpochSecond();
+            var dead = largest(run, machine);
+            Files.delete(Path.of(dead.getPath()));
+            var started = machine.up();
+            assertThat(started.err()).contains(dead.getPath());
+            nodes.machines.add(machine);
+            replace(run, machine, dead);
+        }
+        ReadSteps.compareTree(run, nodes.count() - 1);
+    }
+
+    static void replaceMachine(Run run) throws IOException {
+        leave(run);
+        var nodes = nodes(run);
+        nodes.rebuildSecond = Instant.now().getEpochSecond();
+        nodes.away.destroy();
+        nodes.away = null;
+        nodes.join();
+    }
+
+    private static ClusterDevice largest(Run run, Machine machine) throws IOException {
+        return nodes(run).devices(machine).stream().max(Comparator.comparingLong(ClusterDevice::getSizeBytes)).orElseThrow();
+    }
+
+    private static void replace(Run run, Machine machine, ClusterDevice device) throws IOException {
+        var disk = nodes(run).newDisk(machine, OwnedNodes.DISK_BYTES);
+        machine.cairn("device", "replace", "--no-wait", device.getNr(), disk, machine.mount).orFail();
+    }
+
+    static void replaceDevice(Run run) throws IOException {
+        makeWhole(run);
+        var machine = run.anyOf(nodes(run).machines);
+        var device = largest(run, machine);
+        run.note(machine.name, device.getNr());
+        replace(run, machine, device);
+    }
+
+    /// A machine gets a second disk, or loses it again.
+    static void addOrRemoveDevice(Run run) throws IOException {
+        makeWhole(run);
+        var nodes = nodes(run);
+        var machine = run.anyOf(nodes.machines);
+        var small = nodes.copies().getDevicesList().stream().filter(device -> device.getSizeBytes() < OwnedNodes.DISK_BYTES - MIB).toList();
+        if (small.isEmpty()) {
+            run.note("adds to", machine.name);
+            machine.cairn("device", "add", nodes.newDisk(machine, run.random.nextLong(128, 400) * MIB), machine.mount).orFail();
+        } else {
+            run.note("removes", small.getFirst().getNr());
+            doneIfItFits(run, machine.cairn("device", "remove", "--no-wait", small.getFirst().getNr(), machine.mount));
+        }
+    }
+
+    static void changeCopies(Run run) throws IOException {
+        makeWhole(run);
+        int copies = nodes(run).copies().getDataCopies() == 2 ? 3 : 2;
+        int node = run.anyNode();
+        run.note(copies);
+        doneIfItFits(run, run.nodes.cairn(node, "copies", "--data", copies, run.nodes.mount(node)));
+    }
+
+    private static void doneIfItFits(Run run, TestVolume.Ran ran) {
+        if (ran.code() != 0 && ran.err().contains("would not fit")) {
+            run.note("does not fit");
+        } else {
+            ran.orFail();
+        }
+    }
+
+    /// One copy of a block has a wrong bit. Every mount reads the right bytes, and the copy is rewritten.
+    static void flipBit(Run run) throws IOException {
+        SpaceSteps.makeRoom(run);
+        makeWhole(run);
+        var name = run.newName();
+        var path = run.side(run.anyNode()).resolve(name);
+        var bytes = run.anyBytes(Run.BLOCK);
+        Descriptor.create(path, bytes);
+        run.commit();
+        var place = run.anyOf(run.nodes.places(path));
+        run.note(place);
+        int at = run.random.nextInt(bytes.length);
+        try (var device = Descriptor.open(place.device(), Linux.O_RDWR)) {
+            Answers.same("the copy", device.read(place.byteOffset(), bytes.length), bytes);
+            device.writeAll(place.byteOffset() + at, new byte[] {(byte) (bytes[at] ^ (1 << run.random.nextInt(Byte.SIZE)))});
+            // Each machine reads its own copy first.
+            IntStream.range(0, run.nodes.count()).forEach(node ->
+                    Answers.same("the file", Descriptor.readAll(run.side(node).resolve(name), Linux.O_DIRECT), bytes));
+            Run.await("the healed copy", () -> !run.nodes.places(path).contains(place)
+                    || Arrays.equals(device.read(place.byteOffset(), bytes.length), bytes));
+        }
+        Run.unlink(path);
+    }
+}
