@@ -52,6 +52,8 @@ public final class Placement {
         final boolean free;
         boolean spare;
         boolean changed;
+        /// It is in use, and a copy of it is lost.
+        boolean rebuilt;
         List<Copy> added = List.of();
 
         Piece(Chunk chunk, boolean free) {
@@ -183,7 +185,9 @@ public final class Placement {
                 piece.added.forEach(copy -> change.addMissed(ChunkMap.message(copy, List.of(piece.chunk.blocks()))));
             }
         }
-        boolean unfinished = lacksRoom || map.devices().stream().anyMatch(VolumeDevice::getRemoving)
+        changed.stream().filter(piece -> piece.rebuilt).flatMap(piece -> piece.added.stream()).map(Copy::device).distinct()
+                .forEach(nr -> change.addDevices(map.device(nr).toBuilder().setUnscrubbed(true)));
+        boolean unfinished = lacksRoom || map.devices().stream().anyMatch(Placement::leavesMap)
                 || irregular.stream().anyMatch(piece -> piece.chunk.copies().size() > spread.copies(piece.chunk.space()));
         return new Step(change.build(), metadataEnd, dataEnd, unfinished, lacksRoom);
     }
@@ -214,9 +218,14 @@ public final class Placement {
         set(piece, Stream.concat(piece.chunk.copies().stream(), Stream.of(copy)).toList(), piece.chunk.leaving());
     }
 
+    /// The record of a replaced machine's device stays, so that the device is known if it returns.
+    private static boolean leavesMap(VolumeDevice device) {
+        return device.getRemoving() && !device.getReplaced();
+    }
+
     private void removeEmptyDevices() {
         for (var device : map.devices()) {
-            if (device.getRemoving() && pieces.stream().noneMatch(piece -> piece.chunk.isOn(device.getNr()))) {
+            if (leavesMap(device) && pieces.stream().noneMatch(piece -> piece.chunk.isOn(device.getNr()))) {
                 change.addRemovedDevices(device.getNr());
             }
         }
@@ -260,6 +269,7 @@ public final class Placement {
         }
         var space = piece.chunk.space();
         var kept = best(piece.chunk);
+        piece.rebuilt = !piece.free && piece.chunk.copies().stream().anyMatch(copy -> spread.isLost(map.device(copy.device())));
         boolean waits = false;
         while (kept.size() < spread.copies(space)) {
             var taken = takenBy(space, kept);

@@ -9,6 +9,7 @@ import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.time.Duration;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Map;
@@ -82,6 +83,27 @@ class JoinTest {
         hasEverything(d);
         d.cairn("check", d.mount).orFail();
         refused(d.cairn("resize", d.mount), "cairn device --help");
+    }
+
+    @Test
+    void aMachineThatWasReplacedWhileItRebootedGetsItsCopiesBack() throws IOException {
+        var a = cluster.machine("a");
+        var b = cluster.machine("b");
+        var c = cluster.machine("c");
+        b.join(a.found("--data-size", "512M"), "--data-size", "512M").orFail();
+        cluster.machine("witness").join(a.invite(), "--witness").orFail();
+        write(a, "before");
+        a.awaitSurvivesOneMachine();
+
+        b.kill();
+        assertThat(c.join(a.invite(), "--data-size", "512M").orFail().err()).contains("in the place of " + b.listen);
+        Scratch.await(Duration.ofMinutes(1), "the end of the rebuild", () -> a.status().contains("on 2 devices of 2 machines"));
+        write(c, "meanwhile");
+        b.up().orFail();
+        Scratch.await(Duration.ofMinutes(1), "its part", () -> a.status().contains("3 of metadata, on 3 devices of 3 machines"));
+        a.awaitSurvivesOneMachine();
+        a.destroy();
+        hasEverything(b);
     }
 
     @Test

@@ -99,7 +99,7 @@ final class ClusterWatch implements AutoCloseable {
     void announce() {
         guarded(() -> {
             if (mayBeCluster()) {
-                askCopies();
+                askCopies().thenRun(this::scrubIfRebuilt);
             }
             publish(status.get().report());
             volume.exchange().exchange(volume.server(), false);
@@ -112,6 +112,13 @@ final class ClusterWatch implements AutoCloseable {
                 .thenAccept(seen -> server = Optional.of(new Heard(seen, System.nanoTime()))));
         return volume.server().slots().isPresent() ? CompletableFuture.allOf(asked, readTiers())
                 : CompletableFuture.allOf(asked, readTiers(), volume.exchange().exchange(volume.server(), true));
+    }
+
+    private void scrubIfRebuilt() {
+        var report = copies.orElseThrow().report;
+        if (RebuildScrub.isDue(report, summaries.nodeId())) {
+            volume.mounted().ifPresent(mount -> disk.execute(() -> guarded(() -> RebuildScrub.start(report, mount.scrubber, volume))));
+        }
     }
 
     private boolean mayBeCluster() {

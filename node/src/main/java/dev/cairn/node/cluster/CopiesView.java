@@ -55,7 +55,9 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
                 repair.setSecondsLeft(Math.ceilDiv(report.getRepairBytesLeft(), report.getRepairBytesPerSecond()));
             }
         }
-        report.getDevicesList().forEach(device -> copies.addDevices(row(device)));
+        // The emptied disks of a replaced machine are in the map only in case they return.
+        report.getDevicesList().stream().filter(found -> !found.getDevice().getReplaced() || found.getPlacedBytes() > 0)
+                .forEach(found -> copies.addDevices(row(found)));
         return copies.build();
     }
 

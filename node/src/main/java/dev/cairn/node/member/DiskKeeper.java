@@ -106,7 +106,9 @@ final class DiskKeeper {
     private void run() {
         var rest = REST_MIN;
         while (!closing) {
+            probing = new DeviceHealth.Ongoing(path + ": opening it", System.nanoTime());
             var open = open();
+            probing = null;
             tried.complete(null);
             if (open != null) {
                 tend(open);

@@ -88,9 +88,13 @@ public final class OwnDisks implements AutoCloseable {
             Consumer<DeviceGate> onGate)
             throws IOException {
         var disks = new OwnDisks(file, label, identity, system, onGate);
-        var tried = disks.member.getDisksList().stream().map(disk -> disks.keep(disk).tried).toArray(CompletableFuture<?>[]::new);
-        CompletableFuture.allOf(tried).completeOnTimeout(null, DISK_WITHIN.toMillis(), TimeUnit.MILLISECONDS).join();
+        awaitTried(disks.member.getDisksList().stream().map(disks::keep).toList());
         return disks;
+    }
+
+    private static void awaitTried(List<DiskKeeper> keepers) {
+        CompletableFuture.allOf(keepers.stream().map(keeper -> keeper.tried).toArray(CompletableFuture<?>[]::new))
+                .completeOnTimeout(null, DISK_WITHIN.toMillis(), TimeUnit.MILLISECONDS).join();
     }
 
     static String hostName() throws IOException {
@@ -197,8 +201,8 @@ public final class OwnDisks implements AutoCloseable {
         });
         // The server counts on this node's disks only when they are in.
         if (member.getReplacedDevicesCount() > 0 && keepers.keySet().stream().allMatch(own -> isIn(devices.get(own)))) {
-            server.manage(ManageCopies.newBuilder().addAllRemove(member.getReplacedDevicesList()).build(), ANSWER_WITHIN);
-            LOG.warn("devices {} of the machine that this one replaces count as lost", member.getReplacedDevicesList());
+            server.manage(ManageCopies.newBuilder().addAllReplaced(member.getReplacedDevicesList()).build(), ANSWER_WITHIN);
+            LOG.warn("devices {} of the machine that this one replaces count as lost until they return", member.getReplacedDevicesList());
         }
     }
 
@@ -235,7 +239,7 @@ public final class OwnDisks implements AutoCloseable {
             }
             var next = member.toBuilder().addDisks(disk);
             file.write(next);
-            keep(disk).tried.join();
+            awaitTried(List.of(keep(disk)));
             member = next.build();
             uuid = key(disk);
             compare();

@@ -178,7 +178,9 @@ final class DeviceDesk {
         } else if (device.getOut()) {
             boolean risen = watch.gateVersion >= Math.max(gateVersion, device.getSinceVersion());
             if (risen && (ticks >= watch.heldUntilTick || isNeeded(device))) {
-                maps.change(draft, ChunkMapDelta.newBuilder().addDevices(device.toBuilder().setOut(false).clearWhyOut()
+                // A machine that was taken for dead has only been away.
+                var kept = device.getReplaced() ? device.toBuilder().clearReplaced().clearRemoving() : device.toBuilder();
+                maps.change(draft, ChunkMapDelta.newBuilder().addDevices(kept.setOut(false).clearWhyOut()
                         .clearOutSinceUnixSeconds().setSinceVersion(maps.nextVersion())));
             }
         } else if (reported.getGeneration() > device.getGeneration()) {

@@ -51,7 +51,8 @@ final class OperatorDesk {
 
     void manage(DecisionDraft draft, ServerRequest request, ManageCopies order) {
         try {
-            boolean changes = order.getAddCount() > 0 || order.getRemoveCount() > 0 || order.hasPolicy();
+            boolean changes = order.getAddCount() > 0 || order.getRemoveCount() > 0 || order.hasPolicy() || order.getReplacedCount() > 0
+                    || order.getScrubbedCount() > 0;
             var outcome = changes ? change(draft, order) : CopiesReport.getDefaultInstance();
             var report = protection.report(order.getWantsUsage()).mergeFrom(outcome);
             if (order.getWantsMap()) {
@@ -77,6 +78,16 @@ final class OperatorDesk {
         }
         for (int nr : order.getRemoveList()) {
             remove(devices, nr, order.getForce());
+        }
+        for (int nr : order.getReplacedList()) {
+            devices.computeIfPresent(nr, (_, device) -> !device.getOut() || device.getRemoving() ? device
+                    : lost(device).toBuilder().setRemoving(true).setReplaced(true).build());
+        }
+        for (int nr : order.getScrubbedList()) {
+            devices.computeIfPresent(nr, (_, device) -> device.toBuilder().clearUnscrubbed().build());
+        }
+        if (order.getReplacedCount() > 0) {
+            requireOtherCopies(devices);
         }
         var policy = order.hasPolicy() ? checked(order.getPolicy()) : map.policy();
         var spread = new Spread(devices.values(), policy, unixSeconds.getAsLong());
@@ -133,7 +144,7 @@ final class OperatorDesk {
             throw new Refusal("the volume has no device %d; 'cairn device list DIR' shows its devices".formatted(nr));
         }
         if (device != null) {
-            var removed = (device.getOut() ? lost(device) : device).toBuilder().setRemoving(true);
+            var removed = (device.getOut() ? lost(device) : device).toBuilder().setRemoving(true).clearReplaced();
             devices.put(nr, removed.setAbandoned(device.getAbandoned() || (force && device.getOut())).build());
         }
     }
@@ -157,10 +168,8 @@ final class OperatorDesk {
         if (!removed.isEmpty() && spread.copies(Role.DATA) == 0) {
             throw new Refusal("no working device would be left; add one first, with 'cairn device add PATH DIR'");
         }
-        long lastBytes = order.getForce() || removed.stream().noneMatch(VolumeDevice::getOut) ? 0 : bytesOnlyOnDead(devices);
-        if (lastBytes > 0) {
-            throw new Refusal(("the last copy of %d MiB is on a device that is out; bring it back, or give that up with --force: "
-                    + "'cairn scrub start DIR' then names the files").formatted(Math.ceilDiv(lastBytes, 1 << 20)));
+        if (!order.getForce() && removed.stream().anyMatch(VolumeDevice::getOut)) {
+            requireOtherCopies(devices);
         }
         long shortfallBytes = Placement.shortfallBytes(map, state.pools(), spread);
         var before = Spread.effective(map.policy());
@@ -172,6 +181,14 @@ final class OperatorDesk {
                     .formatted(Math.ceilDiv(shortfallBytes, 1 << 20)));
         }
         return shortfallBytes;
+    }
+
+    private void requireOtherCopies(Map<Integer, VolumeDevice> devices) throws Refusal {
+        long lastBytes = bytesOnlyOnDead(devices);
+        if (lastBytes > 0) {
+            throw new Refusal(("the last copy of %d MiB is on a device that is out; bring it back, or give that up with --force: "
+                    + "'cairn scrub start DIR' then names the files").formatted(Math.ceilDiv(lastBytes, 1 << 20)));
+        }
     }
 
     /// What is in use and held only by devices that are out and being removed.

@@ -49,7 +49,7 @@ final class PlacementDesk {
         var situation = new ArrayList<Object>(List.of(map.policy()));
         for (var device : map.devices()) {
             situation.add(List.of(device.getNr(), device.getSinceVersion(), device.getEndByte(), device.getRemoving(),
-                    device.getAbandoned(), spread.isLost(device)));
+                    device.getReplaced(), device.getAbandoned(), spread.isLost(device)));
         }
         return situation;
     }

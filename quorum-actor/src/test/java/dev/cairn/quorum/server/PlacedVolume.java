@@ -13,6 +13,7 @@ import dev.cairn.chunks.Copy;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.CopyJobEnded;
+import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerReply;
@@ -85,6 +86,12 @@ final class PlacedVolume {
     void setOut(int nr, boolean out) {
         maps.change(draft, ChunkMapDelta.newBuilder().addDevices(map.device(nr).toBuilder().setOut(out).setOpening(1)
                 .setOutSinceUnixSeconds(seconds()).setSinceVersion(maps.nextVersion())));
+    }
+
+    /// The device's node reports it, with its gate risen.
+    void returns(int nr) {
+        new DeviceDesk(maps, ServerSettings.DEFAULT, this::seconds).heard(draft, DevicesHeard.newBuilder()
+                .addDevices(DevicesHeard.Device.newBuilder().setDevice(map.device(nr)).setGateVersion(map.version())).build());
     }
 
     /// Puts this part of the free data to use, from the lowest address on.

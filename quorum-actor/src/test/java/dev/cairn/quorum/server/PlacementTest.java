@@ -21,6 +21,7 @@ import java.util.stream.LongStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
 
 class PlacementTest {
     private static PlacedVolume cluster(String... otherMachines) {
@@ -167,6 +168,62 @@ class PlacementTest {
         assertThat(volume.report().getRepairBytesLeft()).isGreaterThan(GIB);
         volume.settle();
         assertThat(volume.report().getUnderprotectedBytes()).isZero();
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void a_replaced_machine_that_returns_has_copies_again(boolean afterRebuild) {
+        var volume = cluster("b", "c");
+        volume.fill(0.5);
+        volume.setOut(2, true);
+        volume.add("d", 2 * GIB);
+        volume.order(ManageCopies.newBuilder().addReplaced(2).addReplaced(3));
+        assertThat(volume.map.device(3).getRemoving()).as("a device that is in").isFalse();
+        volume.plan();
+        if (afterRebuild) {
+            volume.settle();
+            assertThat(volume.report().getDevices(1).getPlacedBytes()).isZero();
+        }
+        volume.returns(2);
+        volume.settle();
+        assertThat(volume.report().getDevices(1).getPlacedBytes()).isGreaterThan(GIB);
+        assertThat(volume.report().getUnderprotectedBytes()).isZero();
+    }
+
+    @Test
+    void a_replaced_machine_keeps_the_last_copy_and_an_operator_removes_for_good() {
+        var volume = cluster("b", "c");
+        volume.fill(0.5);
+        volume.setOut(0, true);
+        volume.setOut(2, true);
+        volume.add("d", 2 * GIB);
+        assertThat(volume.order(ManageCopies.newBuilder().addReplaced(0)).hasRefused()).isFalse();
+        assertThat(volume.order(ManageCopies.newBuilder().addReplaced(2)).getRefused().getWhy()).contains("last copy");
+        volume.settle();
+        assertThat(volume.report().getUnreachableBytes()).isPositive();
+        volume.returns(2);
+        volume.settle();
+        assertThat(volume.report().getFewestMachines()).isEqualTo(2);
+
+        volume.order(ManageCopies.newBuilder().addRemove(0));
+        volume.settle();
+        assertThat(volume.map.device(0)).isNull();
+    }
+
+    @Test
+    void a_rebuild_asks_for_a_scrub_and_a_move_does_not() {
+        var volume = cluster("b");
+        volume.fill(0.5);
+        volume.add("c", 2 * GIB);
+        volume.settle();
+        assertThat(volume.map.devices()).noneMatch(VolumeDevice::getUnscrubbed);
+        volume.setOut(2, true);
+        waitForRebuild(volume);
+        volume.settle();
+        assertThat(volume.map.devices()).filteredOn(VolumeDevice::getUnscrubbed).extracting(VolumeDevice::getNr).containsExactly(0, 3);
+        volume.order(ManageCopies.newBuilder().addScrubbed(0).addScrubbed(3));
+        volume.settle();
+        assertThat(volume.map.devices()).noneMatch(VolumeDevice::getUnscrubbed);
     }
 
     @Test

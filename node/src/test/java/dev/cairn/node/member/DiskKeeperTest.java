@@ -1,0 +1,85 @@
+package dev.cairn.node.member;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.typesafe.config.ConfigFactory;
+import dev.cairn.block.Disk;
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.node.StateDirectory;
+import dev.cairn.proto.GatesWanted;
+import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.slots.QuorumNode;
+import java.io.IOException;
+import java.io.RandomAccessFile;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.Optional;
+import java.util.OptionalLong;
+import java.util.concurrent.CompletableFuture;
+import org.apache.pekko.actor.typed.ActorSystem;
+import org.awaitility.Awaitility;
+import org.junit.jupiter.api.AfterEach;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
+
+@Tag("slow")
+class DiskKeeperTest {
+    private static final Duration PATIENCE = Duration.ofSeconds(60);
+
+    @TempDir
+    Path dir;
+    private final ActorSystem<?> system = QuorumNode.startMounts(ConfigFactory.empty());
+    /// The keeper asks for them when its disk is not at its path.
+    private final CompletableFuture<List<Path>> otherPaths = new CompletableFuture<>();
+    private DiskKeeper keeper;
+
+    @BeforeEach
+    void found() throws IOException {
+        var disk = dir.resolve("disk");
+        try (var file = new RandomAccessFile(disk.toFile(), "rw")) {
+            file.setLength(Disk.BYTES_MIN);
+        }
+        var state = new StateDirectory(Files.createDirectory(dir.resolve("state")));
+        new Founding(state).create(new QuorumSlot(0, "127.0.0.1", 12345), List.of(disk), OptionalLong.empty());
+        var member = new MemberFile(state).read();
+        keeper = new DiskKeeper(MemberFile.uuid(member.getDisks(0)), disk,
+                new DiskKeeper.Surroundings(member.getFsid(), Optional.empty(), otherPaths::join, Optional::empty, () -> {}), system);
+    }
+
+    @AfterEach
+    void end() {
+        otherPaths.complete(List.of());
+        keeper.close();
+        keeper.awaitClosed(PATIENCE);
+        system.terminate();
+    }
+
+    private VolumeDevice reported() {
+        return keeper.report(VolumeDevice.getDefaultInstance()).orElseThrow().getDevice();
+    }
+
+    /// The disk of which this one is an old image may have any generation up to now, and must look old when it returns.
+    @Test
+    void the_next_generation_is_ahead_of_all_that_were_stored_earlier() {
+        keeper.start();
+        keeper.tried.join();
+        var old = reported();
+        long now = Instant.now().getEpochSecond();
+        keeper.follow(old, GatesWanted.Gate.newBuilder().setStoreGeneration(true).build());
+        Awaitility.await().atMost(PATIENCE).until(() -> reported().getGeneration() > old.getGeneration());
+        assertThat(reported().getGeneration()).isGreaterThanOrEqualTo(now);
+    }
+
+    @Test
+    void an_opening_that_hangs_is_named() throws IOException {
+        Files.delete(dir.resolve("disk"));
+        keeper.start();
+        Awaitility.await().atMost(PATIENCE).until(() -> keeper.trouble().isPresent());
+        assertThat(keeper.trouble()).contains(dir.resolve("disk") + ": opening it has had no answer");
+    }
+}
