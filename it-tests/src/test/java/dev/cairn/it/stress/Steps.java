@@ -99,6 +99,14 @@ final class Steps {
         return possible.stream().filter(kind -> named.contains(kind) != without).toList();
     }
 
+    /// A whole round on a cluster takes minutes. This one has the cluster's own kinds, among a few of the common ones.
+    static List<Kind> shortOnCluster() {
+        var common = Stream.of("write", "direct-write", "mapped-write", "append", "fallocate", "read", "create", "rename", "snapshot",
+                "compare-snapshot", "release", "fill").map(Steps::kind);
+        return Stream.concat(common, OF_CLUSTER.stream()).map(kind -> new Kind(kind.name, Math.ceilDiv(kind.perRound, 4), kind.action))
+                .toList();
+    }
+
     private static List<Kind> all() {
         return Stream.concat(ALL.stream(), OF_CLUSTER.stream()).toList();
     }

@@ -46,7 +46,9 @@ class StressTest {
         assumeTrue(Posix.isRoot() && Files.isWritable(Path.of("/dev/fuse")), "needs root and /dev/fuse");
         var seeds = new SplittableRandom(SEED);
         try (var run = new Run(layout.call())) {
-            var kinds = Steps.named(System.getProperty("cairn.kinds"), run.nodes);
+            var names = System.getProperty("cairn.kinds");
+            boolean brief = run.nodes instanceof OwnedNodes && !LONG && names == null && System.getProperty("cairn.rounds") == null;
+            var kinds = brief ? Steps.shortOnCluster() : Steps.named(names, run.nodes);
             play(run, List.of(Steps.BEGIN), seeds);
             for (int round = 0; round < ROUNDS; round++) play(run, Steps.shuffled(kinds, seeds), seeds);
             play(run, Steps.END, seeds);
