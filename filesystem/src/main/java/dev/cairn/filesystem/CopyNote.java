@@ -3,6 +3,7 @@ package dev.cairn.filesystem;
 import dev.cairn.filesystem.values.Sizes;
 import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
+import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 
 /// Contents of a file that a tier has, as the attribute `cairn.hide.copy.TIER` says. This is the only parser of its value, a line of text:
@@ -27,7 +28,10 @@ public record CopyNote(long version, long size) {
 
     /// Null when it does not say which contents there are.
     public static CopyNote of(byte[] value) {
-        var match = VALUE.matcher(new String(value, StandardCharsets.ISO_8859_1));
+        return of(VALUE.matcher(new String(value, StandardCharsets.ISO_8859_1)));
+    }
+
+    private static CopyNote of(Matcher match) {
         if (!match.matches()) return null;
         var copy = new CopyNote(Long.parseLong(match.group(1)), Long.parseLong(match.group(2)));
         return copy.size <= Sizes.FILE_BYTES_MAX ? copy : null;
@@ -36,7 +40,7 @@ public record CopyNote(long version, long size) {
     /// Null when the note is not that of a tier.
     public static Location location(byte[] value) {
         var match = VALUE.matcher(new String(value, StandardCharsets.ISO_8859_1));
-        if (of(value) == null || !match.matches() || match.group(3) == null) {
+        if (of(match) == null || match.group(3) == null) {
             return null;
         }
         boolean holes = match.group(6) != null;

@@ -3,6 +3,9 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.cairn.proto.AdminRequest;
+import dev.cairn.tier.MountedVolume;
+import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.store.Bucket;
 import java.io.IOException;
@@ -11,6 +14,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import org.awaitility.Awaitility;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
@@ -80,6 +84,20 @@ class MountRightsTest extends OnTwoMounts {
         sh("mount -i -o remount,rw a");
         cairn(a, "snapshot", "delete", "old").orFail();
         assertThat(Files.readString(b.resolve("dir/f"))).isEqualTo("text\n");
+    }
+
+    @Test
+    void an_agent_follows_a_remount() throws IOException {
+        sh("echo text > a/f");
+        try (var volume = MountedVolume.of(a)) {
+            var file = volume.file((Long) Files.getAttribute(a.resolve("f"), "unix:ino"));
+            var note = AdminRequest.newBuilder().setWriteNotes(new Tier("cold", 255).listed(file, 1));
+            assertThat(volume.ask(file.ino(), note).getErrno()).isZero();
+            sh("mount -i -o remount,ro a");
+            Awaitility.await().pollInSameThread().until(() -> volume.ask(file.ino(), note).getWhy().contains("read-only"));
+            sh("mount -i -o remount,rw a");
+            assertThat(volume.ask(file.ino(), note).getErrno()).isZero();
+        }
     }
 
     @Test

@@ -40,8 +40,9 @@ public record TierFile(long ino, boolean regular, long links, long version, long
 
     /// Null when the tier has no copy, or its note cannot be understood. The file is copied again then.
     public TierCopy copy(String tier) {
+        var note = notes.get(TierCopy.attribute(tier));
         try {
-            return TierCopy.parse(notes.getOrDefault(TierCopy.attribute(tier), ""));
+            return note == null ? null : TierCopy.parse(note);
         } catch (IllegalArgumentException e) {
             return null;
         }

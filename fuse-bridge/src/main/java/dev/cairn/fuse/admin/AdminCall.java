@@ -35,6 +35,8 @@ public final class AdminCall implements Call {
     final LongReplies longReplies;
     private final AdminTable.Row row;
     private boolean durable;
+    /// Null until the kernel has been asked.
+    private Boolean operator;
 
     /// Makes the calls of one mount, which share its long replies.
     public static Function<Request, Call> ofOneMount() {
@@ -62,7 +64,8 @@ public final class AdminCall implements Call {
 
     @Override
     public void serve() {
-        if (row.ioctl() != Ioctls.QUESTION) request.mayWait();
+        // Notes are one short operation, as a setxattr is. A commit after it would have the call begin again.
+        if (row.ioctl() != Ioctls.QUESTION && (!asked.hasWriteNotes() || request.calls.durability.all())) request.mayWait();
         var reply = AdminReply.newBuilder();
         try {
             admit();
@@ -90,8 +93,19 @@ public final class AdminCall implements Call {
         if (request.isInSnapshot() && row.ioctl() == Ioctls.ARCHIVE) throw new Refusal(Errno.EROFS, "a snapshot cannot be changed");
         if (row.who() == AdminTable.Who.ROOT && !Privileges.isRoot(request.buffer)) throw notPermitted("root");
         if (row.who() == AdminTable.Who.OPERATOR || asked.getIno() != 0) requireOperator();
-        if (AdminTable.changes(asked.getBodyCase()) && request.calls.readOnlyMounts.isUsedBy(request))
+        if (AdminTable.changes(asked.getBodyCase()) && isOnReadOnlyMount())
             throw new Refusal(Errno.EROFS, "the mount is read-only; use a writable one");
+    }
+
+    /// An agent sends these for each file. Reading its mount table each time would cost more than the request itself.
+    private boolean isOnReadOnlyMount() {
+        var mounts = request.calls.readOnlyMounts;
+        boolean frequent = switch (asked.getBodyCase()) {
+            case TAKE_WAITS -> true;
+            case WRITE_NOTES, PREPARE_STAGE, MOVE_BLOCKS, RELEASE -> asked.getIno() != 0;
+            default -> false;
+        };
+        return (!frequent || mounts.wasUsedBy(request)) && mounts.isUsedBy(request);
     }
 
     Refusal notPermitted(String allowed) {
@@ -112,7 +126,8 @@ public final class AdminCall implements Call {
 
     /// Root, and the user who runs the node.
     boolean isOperator() {
-        return Privileges.isOperator(request.buffer);
+        if (operator == null) operator = Privileges.isOperator(request.buffer);
+        return operator;
     }
 
     void requireOperator() {

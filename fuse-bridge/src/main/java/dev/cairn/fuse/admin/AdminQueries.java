@@ -236,8 +236,9 @@ final class AdminQueries {
                 .setMode(inode.mode).setLinks(inode.nlink).setUid(inode.uid).setGid(inode.gid).setDevice(inode.rdev).setXattrs(inode.xattrs)
                 .setRetainedUntil(inode.retainedUntil).setRetained(Retention.holds(tx, inode) ? 1 : 0);
         // The kernel does not say whether the descriptor is open for reading, and a digest tells something about the contents.
-        boolean mayRead = call.isOperator() || call.request.buffer.uid() == inode.uid || (inode.mode & 044) == 044;
-        byte[] digest = mayRead && call.asked.getStatMore().getSha256() ? Digests.known(tx, inode) : null;
+        byte[] digest = call.asked.getStatMore().getSha256()
+                && (call.isOperator() || call.request.buffer.uid() == inode.uid || (inode.mode & 044) == 044)
+                ? Digests.known(tx, inode) : null;
         if (digest != null) stat.setSha256(ByteString.copyFrom(digest));
         if (inode.isSymlink()) stat.setTarget(ByteString.copyFrom(Namespace.readlink(tx, inode.ino)));
         var prefix = call.asked.getStatMore().getNotes();

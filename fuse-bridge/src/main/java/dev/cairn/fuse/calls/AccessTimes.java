@@ -49,7 +49,7 @@ final class AccessTimes {
             if (read != null) done.accept(read);
         });
         if (result != null) return result;
-        if (request.calls.readOnlyMounts.isUsedByReader(request)) return request.run(kind, attempt, done);
+        if (request.calls.readOnlyMounts.wasUsedBy(request)) return request.run(kind, attempt, done);
         try {
             request.run(OperationKind.NOTE_ACCESS, tx -> {
                 Attributes.noteAccess(tx, ino, Time.now());

@@ -15,7 +15,7 @@ public final class Ioctls {
     /// Both ways. FUSE lets pass what the number itself says, at most 16 383 bytes.
     public static final int ADMIN_BUFFER_BYTES = 8192;
     /// `_IOWR(0xCA, N, char[8192])` with N = 1, 2, 3, 4 and 8. `AdminTable` says which one carries a request. All but a QUESTION change
-    /// something or take long, and go to a thread that may wait at once.
+    /// something or take long, and go to a thread that may wait at once, except for the notes of agents.
     public static final int QUESTION = 3 << 30 | ADMIN_BUFFER_BYTES << 16 | 0xCA << 8 | 1, ORDER = QUESTION + 1, ARCHIVE = QUESTION + 2,
             LOOK = QUESTION + 3, SNAPSHOTS = QUESTION + 7;
     private static final int GET_FLAGS = 0x8008_6601, SET_FLAGS = 0x4008_6602, GET_PROJECT = 0x801C_581F;

@@ -14,6 +14,9 @@ import java.nio.file.Path;
 /// kernel about the thread. That thread waits for the reply, so its credentials cannot change meanwhile.
 public final class Privileges {
     private static final Path PROC = Path.of("/proc");
+    private static final Path OWN = PROC.resolve("self");
+    /// Null until it has been read. A process with several threads cannot change its user namespace.
+    private static volatile Path ownNamespace;
 
     private Privileges() {}
 
@@ -39,24 +42,31 @@ public final class Privileges {
 
     /// Any process can have all capabilities in a user namespace that it makes for itself.
     private static boolean sharesUserNamespace(int pid) {
-        var own = PROC.resolve("self");
         var caller = PROC.resolve(Integer.toString(pid));
         try {
-            // The /proc of another pid namespace has other threads under these numbers.
-            if (pid <= 0 || !Files.readSymbolicLink(own).toString().equals(Long.toString(ProcessHandle.current().pid()))) {
+            if (pid <= 0 || (ownNamespace == null && !readOwnNamespace())) {
                 return false;
             }
             try {
-                return Files.readSymbolicLink(caller.resolve("ns/user")).equals(Files.readSymbolicLink(own.resolve("ns/user")));
+                return Files.readSymbolicLink(caller.resolve("ns/user")).equals(ownNamespace);
             } catch (AccessDeniedException _) {
                 // An ordinary user's node may not look at root's threads. Only a caller with CAP_SETUID can copy the node's whole map
                 // into another namespace, and that caller could also become the node's user.
                 return Libc.effectiveUid() != 0
-                        && Files.readString(caller.resolve("uid_map")).equals(Files.readString(own.resolve("uid_map")));
+                        && Files.readString(caller.resolve("uid_map")).equals(Files.readString(OWN.resolve("uid_map")));
             }
         } catch (IOException _) {
             // The thread has ended, or the kernel has no user namespaces.
-            return Files.isDirectory(own.resolve("ns")) && Files.notExists(own.resolve("ns/user"));
+            return Files.isDirectory(OWN.resolve("ns")) && Files.notExists(OWN.resolve("ns/user"));
         }
+    }
+
+    /// Returns false if /proc is that of another pid namespace, which has other threads under the callers' numbers.
+    private static boolean readOwnNamespace() throws IOException {
+        if (!Files.readSymbolicLink(OWN).toString().equals(Long.toString(ProcessHandle.current().pid()))) {
+            return false;
+        }
+        ownNamespace = Files.readSymbolicLink(OWN.resolve("ns/user"));
+        return true;
     }
 }

@@ -28,7 +28,7 @@ public final class ReadOnlyMounts {
 
     private final String device;
     private final boolean mountedReadOnly;
-    private final Map<Integer, Table> tablesOfReaders = new ConcurrentHashMap<>();
+    private final Map<Integer, Table> recentTables = new ConcurrentHashMap<>();
 
     ReadOnlyMounts(Calls.Settings settings) {
         device = (settings.device() >>> Integer.SIZE) + ":" + (int) settings.device();
@@ -48,16 +48,16 @@ public final class ReadOnlyMounts {
     }
 
     /// As [#isUsedBy], but cheap enough for every read: it may miss a remount for a second.
-    boolean isUsedByReader(Request request) {
+    public boolean wasUsedBy(Request request) {
         int pid = request.buffer.pid();
-        var table = tablesOfReaders.get(pid);
+        var table = recentTables.get(pid);
         if (table == null || System.nanoTime() - table.readAtNanos > TABLE_VALID_NANOS) {
             request.mayWait();
-            if (tablesOfReaders.size() >= TABLES_MAX) {
-                tablesOfReaders.clear();
+            if (recentTables.size() >= TABLES_MAX) {
+                recentTables.clear();
             }
             table = new Table(mountsSeenBy(pid), System.nanoTime());
-            tablesOfReaders.put(pid, table);
+            recentTables.put(pid, table);
         }
         return decide(table.mounts, pid, request.buffer.node(), READERS_DESCRIPTORS_MAX);
     }
