@@ -2,6 +2,7 @@ package dev.cairn.it;
 
 import dev.cairn.node.ThisUser;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
@@ -62,6 +63,22 @@ class UpgradeTest {
         play("old_cluster_at_new_addresses", Scratch.freePort());
     }
 
+    @Test
+    void a_tier_of_version_0_2_is_extracted_staged_verified_and_restored(@TempDir Path dir) throws Exception {
+        try (var scratch = new Scratch(); var server = new S3Server(dir.resolve("s3"))) {
+            TestVolume.shell("tar -xf '%s/tier-0.2.tar.zst' --strip-components=1 -C '%s'".formatted(RELEASES, scratch.dir)).orFail();
+            var bucket = scratch.dir.resolve("bucket");
+            try (var files = Files.walk(bucket)) {
+                for (var file : files.filter(Files::isRegularFile).toList()) {
+                    var object = server.blobs().blobBuilder(bucket.relativize(file).toString()).payload(Files.readAllBytes(file));
+                    server.blobs().putBlob(S3Server.BUCKET, object.build());
+                }
+            }
+            python(scratch, "scenarios.py", Map.of("AWS_ACCESS_KEY_ID", S3Server.ACCESS_KEY, "AWS_SECRET_ACCESS_KEY", S3Server.SECRET_KEY),
+                    "old_tier", server.endpoint());
+        }
+    }
+
     /// `-Dcairn.previous=DIR` names a built tree of the previous release.
     @Test
     @Timeout(value = 11, unit = TimeUnit.MINUTES)
@@ -85,13 +102,17 @@ class UpgradeTest {
     /// Runs a script of [#RELEASES] in a directory of its own, and returns its output.
     static String python(String script, Map<String, String> variables, Object... arguments) throws IOException {
         try (var scratch = new Scratch()) {
-            var environment = new HashMap<>(TestVolume.SHORT_LIVED);
-            environment.putAll(variables);
-            var command = Stream.concat(Stream.of("python3", RELEASES.resolve(script), TestVolume.launcher(), scratch.dir),
-                    Stream.of(arguments));
-            var ran = TestVolume.run(LIMIT, environment, command.map(Object::toString).toArray(String[]::new));
-            if (ran.code() != 0) System.out.print(TestVolume.shell("tail -n 25 '%s'/state*/node.log".formatted(scratch.dir)).out());
-            return ran.orFail().out();
+            return python(scratch, script, variables, arguments);
         }
+    }
+
+    private static String python(Scratch scratch, String script, Map<String, String> variables, Object... arguments) {
+        var environment = new HashMap<>(TestVolume.SHORT_LIVED);
+        environment.putAll(variables);
+        var command = Stream.concat(Stream.of("python3", RELEASES.resolve(script), TestVolume.launcher(), scratch.dir),
+                Stream.of(arguments));
+        var ran = TestVolume.run(LIMIT, environment, command.map(Object::toString).toArray(String[]::new));
+        if (ran.code() != 0) System.out.print(TestVolume.shell("tail -n 25 '%s'/state*/node.log".formatted(scratch.dir)).out());
+        return ran.orFail().out();
     }
 }

@@ -116,6 +116,48 @@ def snapshots_and_checksums():
     os.unlink('m/checksummed')
 
 
+def old_tier(endpoint):
+    """The caller has unpacked what make-tier.sh wrote, and put its objects into the bucket."""
+    def same_files(top):
+        run('diff', '-r', '--no-dereference', 'files', top + '/files')
+        same(os.getxattr(top + '/files/large', 'user.colour'), b'blue')
+        same(os.stat(top + '/files/link').st_nlink, 2)
+
+    @contextlib.contextmanager
+    def agent(mount):
+        with subprocess.Popen([*NEW, 'tier', 'run', 'cold', mount], stdout=subprocess.DEVNULL) as process:
+            try:
+                yield
+            finally:
+                process.kill()
+
+    cairn('tier', 'extract', '--endpoint', endpoint, '--to', 'out', 's3://archive/volume')
+    same_files('out')
+    cairn('up', '--state', 'state', 'm')
+    with open('m/.cairn/tiers/cold/policy.conf', 'a') as policy:
+        print(f'bucket.endpoint = "{endpoint}"\nrelease.after = never', file=policy)
+    same(ask('stat', 'm/files/large')['online_blocks'], '0')
+    with agent('m'):
+        same_files('m')
+        same(read('m/.snapshots/then/earlier'), read('earlier'))
+        cairn('undelete', 'm/deleted')
+        same(read('m/deleted'), read('deleted'))
+
+    cairn('upgrade', 'm')
+    found = ask('tier', 'verify', '--read', '100%', 'cold', 'm')
+    same(found['read_files'], found['files'])
+    assert int(found['files']) >= 9, found
+    same([int(found[key]) for key in ('damaged_files', 'catalogue_damaged_objects', 'catalogue_wrong_inodes')], [0, 0, 0])
+    cairn('down', '--state', 'state')
+
+    cairn('up', '--state', 'state2', '--meta-size', '256M', '--data-size', '256M', 'new')
+    cairn('tier', 'add', '--endpoint', endpoint, 'cold', 's3://archive/volume', 'new')
+    cairn('tier', 'restore', 'cold', 'new')
+    with agent('new'):
+        same_files('new')
+        same(read('new/earlier'), 'later\n')
+
+
 def opens(number):
     name = 'format-' + number
     unpack(name)
