@@ -16,6 +16,8 @@ import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 /// An operator damages objects of tiers in directories by hand, and verifies.
 @Timeout(200)
@@ -28,7 +30,11 @@ class TierVerifyTest extends OnTwoMounts {
     }
 
     private SteppedAgent tier(String name) throws IOException {
-        run("tier add " + name + " " + Files.createDirectory(directory.resolve(name))).orFail();
+        return tier("", name);
+    }
+
+    private SteppedAgent tier(String options, String name) throws IOException {
+        run("tier add " + options + name + " " + Files.createDirectory(directory.resolve(name))).orFail();
         agents.add(new SteppedAgent(b, name, Stores.open(TierDirectory.of(b, name).policy().bucket())));
         return agents.getLast();
     }
@@ -95,6 +101,40 @@ class TierVerifyTest extends OnTwoMounts {
         cold.release();
         assertThat(cold.stat("large").getOnlineBlocks()).isZero();
         shell("for f in both alone large one two; do cmp $f ../$f; done");
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void a_damaged_missing_or_swapped_catalogue_is_mended_or_named(boolean encrypted) throws Exception {
+        var key = encrypted ? "--key " + directory.resolve("key") + " " : "";
+        run("tier key new " + directory.resolve("key")).orFail();
+        var cold = tier(key, "cold");
+        for (var change : List.of("mkdir d; put gone 10; put one 10; ln one d/link; ln -s one d/symlink", "rm gone; put two 20",
+                "put three 30; setfattr -n user.a -v b three", "put one 40; mv d e", "put four 50")) {
+            shell(change);
+            cold.copy();
+        }
+        shell("cat one > /dev/null; put young 10");
+        assertThat(run("tier verify cold").orFail().out()).contains("catalogue  matches").doesNotContain("found");
+        cold.copy();
+
+        var objects = "cd ../cold/catalogue/*; set -- *; ";
+        shell(objects + "rm $2");
+        assertThat(run("tier verify cold").orFail().out())
+                .contains("catalogue  is mended: it had " + (encrypted ? 1 : 0) + " bad objects, and 2 files");
+        shell(objects + "truncate -s -1 $1; mv ${@: -1} other; mv ${@: -2:1} ${@: -1}; mv other ${@: -2:1}");
+        assertThat(run("tier extract --list " + key + directory.resolve("cold")).code()).isOne();
+        assertThat(run("tier verify cold").orFail().out()).contains("found      the catalogue: ", "is mended: it had 3 bad objects");
+        assertThat(run("tier verify cold").orFail().out()).contains("catalogue  matches");
+        run("tier extract --to " + directory.resolve("out") + " " + key + directory.resolve("cold")).orFail();
+        shell("diff -r --no-dereference -x .cairn . ../out");
+
+        shell(objects + "echo text > foreign");
+        assertThat(run("tier verify cold").code()).isOne();
+        assertThat(run("tier status").out()).containsPattern("problem +the catalogue may not restore the volume: .*/foreign");
+        shell(objects + "grep -q text foreign; rm foreign");
+        run("tier verify cold").orFail();
+        run("tier status").orFail();
     }
 
     @Test

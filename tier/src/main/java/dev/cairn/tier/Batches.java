@@ -207,12 +207,24 @@ public final class Batches {
     }
 
     /// Every change that agents have not finished, in a batch or not yet. Rows may repeat. It takes no lock and writes nothing.
+    ///
+    /// @param copying as for [#next]; null: as agents have last seen it
     public static void unfinished(Volume volume, TierState state, String copying, RowSink sink) throws IOException {
         var start = SharedOut.newBuilder().setFrom(1).build();
         var at = read(state, 0);
-        if (!at.getCopying().equals(copying)) at = start;
-        for (long nr : numbers(state))
-            for (var line : lines(state, nr)) if (line.hasChange()) sink.row(line.getChange());
+        if (copying != null && !at.getCopying().equals(copying)) at = start;
+        var seen = new TreeSet<Long>();
+        // A batch that ends before it is read may have left files to a batch that was not listed yet.
+        for (boolean ended = true; ended; ) {
+            ended = false;
+            for (long nr : numbers(state)) {
+                if (seen.contains(nr)) continue;
+                var lines = lines(state, nr);
+                if (lines.isEmpty() && !exists(state, nr)) ended = true;
+                else seen.add(nr);
+                for (var line : lines) if (line.hasChange()) sink.row(line.getChange());
+            }
+        }
         while (true) {
             var reply = changes(volume, at, 0);
             for (var row : reply.getRowsList()) if (!isOwn(row)) sink.row(row);

@@ -1,6 +1,7 @@
 package dev.cairn.tier;
 
 import dev.cairn.tier.store.ObjectStore;
+import dev.cairn.tier.store.RecentMap;
 import dev.cairn.tier.store.StoreException;
 import java.lang.foreign.MemorySegment;
 import java.util.Map;

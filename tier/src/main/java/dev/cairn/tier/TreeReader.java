@@ -23,16 +23,17 @@ record TreeReader(MountedVolume volume, Tier tier) {
                 .setDevice(stat.getDevice()).setProject(stat.getProject()).setRetainedUntil(stat.getRetainedUntil()).setTarget(Catalogue.text(stat.getTarget()));
         var file = TierFile.of(stat);
         if (file.regular()) tier.describe(file, inode);
-        names(inode);
+        names(inode, stat.getLinks());
         // It waits for its copy to go, or for a program to close it.
         if (inode.getNamesCount() == 0 && ino != MountedVolume.ROOT) return gone;
         if (stat.getXattrs() > stat.getNotesCount()) xattrs(inode);
         return inode.build();
     }
 
-    private void names(CatalogueInode.Builder inode) throws IOException {
+    /// A link that is made meanwhile is a change, which a later batch tells.
+    private void names(CatalogueInode.Builder inode, long links) throws IOException {
         var ask = InoPath.newBuilder().setIno(inode.getIno()).setOnlyName(true);
-        while (inode.getIno() != MountedVolume.ROOT) {
+        while (inode.getIno() != MountedVolume.ROOT && inode.getNamesCount() < links) {
             var name = volume.get(AdminRequest.newBuilder().setInoPath(ask)).getInoPath();
             if (!name.getFound()) return;
             inode.addNames(CatalogueName.newBuilder().setDir(name.getDir()).setName(Catalogue.text(name.getPath())));

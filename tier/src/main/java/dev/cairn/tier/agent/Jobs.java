@@ -118,7 +118,14 @@ public final class Jobs implements Core.Worker<Event, Effect> {
                 }
                 return false;
             }
-            Runnable progress = () -> events.accept(new Schedule.Progress(batch.nr, false));
+            var toldSeconds = new AtomicLong();
+            // Once a second is enough, and each message wakes a thread.
+            Runnable progress = () -> {
+                long now = context.nowSeconds();
+                if (toldSeconds.getAndSet(now) != now) {
+                    events.accept(new Schedule.Progress(batch.nr, false));
+                }
+            };
             try {
                 progress.run();
                 copier.work(batch, wanted, progress);
@@ -186,6 +193,9 @@ public final class Jobs implements Core.Worker<Event, Effect> {
             if (pass.getRefusedFiles() > 0 && !Verifier.isUnderWay(pass)) {
                 throw new IOException("the store refused to show the copies of %d files: check its permissions, and verify again"
                         .formatted(pass.getRefusedFiles()));
+            }
+            if (Verifier.catalogueProblem(pass) != null) {
+                throw new IOException(Verifier.catalogueProblem(pass));
             }
             return Verifier.isUnderWay(pass);
         }

@@ -110,6 +110,7 @@ public final class TierHealth {
             report.addProblems("deleted files or files of snapshots need copies that are missing or changed: put their objects back, "
                     + "then run 'cairn tier verify " + tier.name() + " DIR'");
         }
+        if (Verifier.catalogueProblem(verified) != null) report.addProblems(Verifier.catalogueProblem(verified));
         findUnreadable(tier.lost(), "lost", "the lost files had no copy when the volume was restored: write them again or delete them");
     }
 

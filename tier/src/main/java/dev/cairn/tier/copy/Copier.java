@@ -24,13 +24,11 @@ import dev.cairn.tier.store.StoreException;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
-import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
-import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -99,7 +97,7 @@ public final class Copier {
         }
         batch.done();
         if (batchesDone.incrementAndGet() % COMPACT_EVERY == 0) {
-            catalogue.compactIfMany(Path.of("/var/tmp"));
+            catalogue.compactIfMany(Catalogue.SCRATCH);
         }
     }
 
@@ -240,7 +238,7 @@ public final class Copier {
         var replaced = upload.files().stream().map(tier::copy).filter(Objects::nonNull).map(TierCopy::object);
         batch.writeDown(Stream.concat(Stream.of(object), replaced).toList());
         var copies = upload.isPack() ? storePack(batch, object, upload.files(), progress)
-                : Map.of(upload.files().getFirst().ino(), storeFile(object, upload.files().getFirst(), progress));
+                : Map.of(upload.files().getFirst(), storeFile(object, upload.files().getFirst(), progress));
         boolean used = false;
         for (var copy : copies.entrySet()) {
             used |= note(batch, copy.getKey(), copy.getValue());
@@ -251,10 +249,12 @@ public final class Copier {
         batch.loose.remove(object);
     }
 
-    private boolean note(Batch batch, long ino, TierCopy copy) throws IOException {
+    private boolean note(Batch batch, TierFile seen, TierCopy copy) throws IOException {
+        long ino = seen.ino();
         // A second try is needed when another agent moves the old copy at this moment.
         for (int tries = 0; tries < 2; tries++) {
-            var file = volume.file(ino);
+            // All other notes of a tier follow that of its copy, and the write is refused if one has come.
+            var file = tries == 0 && seen.notes().isEmpty() ? seen : volume.file(ino);
             if (!needsCopy(file, copy.version())) {
                 return false;
             }
@@ -269,15 +269,15 @@ public final class Copier {
         return false;
     }
 
-    private Map<Long, TierCopy> storePack(Batch batch, String object, List<TierFile> files, Runnable progress) throws IOException {
-        var copies = new LinkedHashMap<Long, TierCopy>();
+    private Map<TierFile, TierCopy> storePack(Batch batch, String object, List<TierFile> files, Runnable progress) throws IOException {
+        var copies = new LinkedHashMap<TierFile, TierCopy>();
         try (var arena = Arena.ofShared()) {
             var pack = arena.allocate(files.stream().mapToLong(TierFile::size).sum());
             long end = 0;
             for (var file : files) {
                 try (var source = new FileContents(context, file, false, progress)) {
                     source.read(0, pack.asSlice(end, file.size()));
-                    copies.put(file.ino(), new TierCopy(file.version(), file.size(), object, end, PartSums.whole(source.sums)));
+                    copies.put(file, new TierCopy(file.version(), file.size(), object, end, PartSums.whole(source.sums)));
                     end += file.size();
                 } catch (IOException e) {
                     putOff(batch, List.of(file), e);

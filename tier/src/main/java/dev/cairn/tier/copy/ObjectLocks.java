@@ -13,7 +13,6 @@ import java.time.Instant;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.Map;
-import java.util.Queue;
 
 /// Locks the copies of retained files until the same date, where the store has Object Lock. Setting or extending a retention is a change
 /// of the file, so a batch sees it.

@@ -14,7 +14,6 @@ import dev.cairn.tier.Lookups;
 import dev.cairn.tier.PartSums;
 import dev.cairn.tier.Policy;
 import dev.cairn.tier.Ranges;
-import dev.cairn.tier.RecentMap;
 import dev.cairn.tier.StoredCopy;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierContext;
@@ -25,6 +24,7 @@ import dev.cairn.tier.stage.StageCore.Event;
 import dev.cairn.tier.stage.StageCore.Fetched;
 import dev.cairn.tier.stage.StageCore.Outcome;
 import dev.cairn.tier.stage.StagePlan.Part;
+import dev.cairn.tier.store.RecentMap;
 import dev.cairn.tier.store.StoreException;
 import dev.cairn.tier.store.StoreException.Kind;
 import dev.cairn.transaction.Errno;
@@ -138,6 +138,9 @@ public final class Fetcher implements Core.Worker<Event, Effect>, AutoCloseable 
                 boolean lost = file != null && tier.hasLost(file, part.of().version());
                 return new Fetched(part, lost ? fail(part, Errno.ENODATA) : needed ? Outcome.ELSEWHERE : Outcome.DONE, null);
             }
+            if (part.nr() != StagePlan.BEHIND && packs.isStaging(copy)) {
+                return new Fetched(part, Outcome.WITH_PACK, null);
+            }
             slot = slot != null ? slot : new Slot(volume.staging(tier), Arena.ofAuto().allocate(PartSums.PART_BYTES, Sizes.BLOCK_BYTES));
             if (part.nr() == StagePlan.BEHIND) {
                 packs.stageBehind(copy, slot.staging, slot.buffer);
@@ -183,7 +186,7 @@ public final class Fetcher implements Core.Worker<Event, Effect>, AutoCloseable 
                 return Outcome.DONE;
             }
         }
-        status.stagedBytes.addAndGet(packs.take(copy, ino, slot.buffer) ? copy.size() : source.readPart(part.nr(), slot.buffer));
+        status.stagedBytes.addAndGet(source.readPart(part.nr(), slot.buffer));
         // Whole blocks are handed over, because the file may have grown.
         source.layout.data.gaps(start, wanted.getLast().to())
                 .forEach(gap -> slot.buffer.asSlice(gap.from() - start, gap.bytes()).fill((byte) 0));

@@ -8,21 +8,19 @@ import dev.cairn.tier.Volume;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;
 import java.util.Map;
-import java.util.Set;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.concurrent.ConcurrentHashMap;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/// Stages the small files that lie behind one file in its pack, by one read. Readers who come meanwhile are served from that read.
+/// Stages the small files that lie behind one file in its pack, by one read. Readers who come meanwhile wait for their turn in it.
 final class PackReader {
     private static final Logger LOG = LoggerFactory.getLogger(PackReader.class);
     /// Small files are written to the volume together, up to this size.
     private static final long TOGETHER_BYTES = 1 << 20;
 
-    /// @param taken the inodes that other threads have staged meanwhile
-    private record Pack(long from, MemorySegment bytes, Set<Long> taken) {
+    private record Pack(long from, MemorySegment bytes) {
         /// Null unless the copy lies within these bytes and matches its sum.
         MemorySegment contents(TierCopy copy) {
             long at = copy.offset() - from;
@@ -32,31 +30,26 @@ final class PackReader {
     }
 
     private final TierContext context;
-    private final Map<String, Pack> reading = new ConcurrentHashMap<>();
+    /// By pack, the offset from which on it is being staged.
+    private final Map<String, Long> reading = new ConcurrentHashMap<>();
 
     PackReader(TierContext context) {
         this.context = context;
     }
 
-    /// Returns whether the file's pack is being staged, and `into` has the contents now.
-    boolean take(TierCopy copy, long ino, MemorySegment into) {
-        var pack = reading.get(copy.object());
-        var contents = pack == null ? null : pack.contents(copy);
-        if (contents != null) {
-            pack.taken.add(ino);
-            into.copyFrom(contents);
-        }
-        return contents != null;
+    /// Whether a [#stageBehind] that is under way includes this copy.
+    boolean isStaging(TierCopy copy) {
+        return copy.offset() >= reading.getOrDefault(copy.object(), Long.MAX_VALUE);
     }
 
     /// Whatever does not work is left to the reader who needs it.
     void stageBehind(TierCopy first, Volume.Staging staging, MemorySegment buffer) {
+        long from = first.offset() + first.size();
+        reading.put(first.object(), from);
         try {
-            long from = first.offset() + first.size();
             long bytes = Math.clamp(context.store().size(first.object()) - from, 0, PartSums.PART_BYTES);
-            var pack = new Pack(from, MemorySegment.ofArray(new byte[(int) bytes]), ConcurrentHashMap.newKeySet());
+            var pack = new Pack(from, MemorySegment.ofArray(new byte[(int) bytes]));
             context.store().read(first.object(), from, pack.bytes);
-            reading.put(first.object(), pack);
             var files = new TreeMap<Long, TierFile>();
             context.volume().having(context.tier().reference(first.object()), ino -> {
                 var file = context.volume().file(ino);
@@ -82,7 +75,7 @@ final class PackReader {
         long end = 0;
         while (!files.isEmpty() && end < TOGETHER_BYTES) {
             var file = files.pollFirstEntry().getValue();
-            var contents = pack.taken.contains(file.ino()) ? null : pack.contents(context.tier().copy(file));
+            var contents = pack.contents(context.tier().copy(file));
             if (contents != null && end + Volume.wholeBlocks(contents.byteSize()) <= buffer.byteSize()) {
                 // The last block is the file's own: nothing of another file may follow in it.
                 buffer.asSlice(end, Volume.wholeBlocks(contents.byteSize())).fill((byte) 0).copyFrom(contents);
@@ -91,7 +84,8 @@ final class PackReader {
             }
         }
         long from = staging.write(buffer.asSlice(0, end));
-        for (var place : places.entrySet()) {
+        // Backwards, so that a reader who is faster than this loop waits once, and not for each file.
+        for (var place : places.reversed().entrySet()) {
             var file = place.getValue();
             var copy = context.tier().copy(file);
             context.volume().note(file.ino(), context.tier().staged(file, 0, context.nowSeconds()));

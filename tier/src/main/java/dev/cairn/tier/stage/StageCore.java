@@ -4,10 +4,10 @@ import dev.cairn.proto.ContentsWait;
 import dev.cairn.tier.Core;
 import dev.cairn.tier.ObjectKeys;
 import dev.cairn.tier.PartSums;
-import dev.cairn.tier.RecentMap;
 import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.stage.StagePlan.FileVersion;
 import dev.cairn.tier.stage.StagePlan.Part;
+import dev.cairn.tier.store.RecentMap;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -40,6 +40,8 @@ public final class StageCore implements Core<StageCore.Event, StageCore.Effect> 
         ELSEWHERE,
         /// The file has a new copy, and the old object was deleted.
         MOVED,
+        /// The rest of its pack is being staged. A reader who went on file by file beside that would slow both down.
+        WITH_PACK,
         COLD,
         /// The store refuses this object. Its waits go back to the queue, so that they keep no others out.
         REFUSED,
@@ -81,6 +83,9 @@ public final class StageCore implements Core<StageCore.Event, StageCore.Effect> 
     /// By pack: when a file of it was last needed, and from which offset the rest was last read ahead, or -1.
     private final Map<String, Recent> packs = new RecentMap<>(1000);
     private final List<Effect> pending = new ArrayList<>();
+    /// Parts that get another attempt when a pack has been staged, which may have passed them over.
+    private final List<Part> withPack = new ArrayList<>();
+    private int fetchingPacks;
     private int fetching;
     private boolean taking;
     private boolean reporting;
@@ -124,11 +129,23 @@ public final class StageCore implements Core<StageCore.Event, StageCore.Effect> 
 
     private void fetched(Part part, Outcome outcome, TierCopy copy, long nowNanos) {
         fetching--;
+        if (part.nr() == StagePlan.BEHIND) {
+            fetchingPacks--;
+            withPack.forEach(plan::putOff);
+            withPack.clear();
+        }
         switch (outcome) {
             case STAGED -> staged(part, copy, nowNanos);
             case DONE -> { }
             case ELSEWHERE -> pending.add(new GiveBack(plan.drop(part.of()), false));
             case MOVED -> plan.renew(part);
+            case WITH_PACK -> {
+                if (fetchingPacks > 0) {
+                    withPack.add(part);
+                    return;
+                }
+                plan.renew(part);
+            }
             case COLD -> {
                 // Thousands of objects may take hours, so the store is asked about each less and less often.
                 long since = thaws.containsKey(part.of()) ? thaws.get(part.of()).sinceNanos : nowNanos;
@@ -181,6 +198,7 @@ public final class StageCore implements Core<StageCore.Event, StageCore.Effect> 
                 plan.brought(part);
             } else {
                 fetching++;
+                fetchingPacks += part.nr() == StagePlan.BEHIND ? 1 : 0;
                 pending.add(new Fetch(part, plan.isNeeded(part)));
             }
         }

@@ -2,7 +2,7 @@ package dev.cairn.tier.stage;
 
 import dev.cairn.proto.ContentsWait;
 import dev.cairn.tier.PartSums;
-import dev.cairn.tier.RecentMap;
+import dev.cairn.tier.store.RecentMap;
 import java.util.Collection;
 import java.util.Comparator;
 import java.util.HashMap;

@@ -5,7 +5,6 @@ import dev.cairn.proto.CatalogueHead;
 import dev.cairn.proto.CatalogueInode;
 import dev.cairn.text.Json;
 import dev.cairn.tier.store.ObjectStore.Contents;
-import dev.cairn.tier.store.ObjectStore.StoredObject;
 import java.io.BufferedReader;
 import java.io.BufferedWriter;
 import java.io.ByteArrayInputStream;
@@ -13,18 +12,21 @@ import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.OutputStreamWriter;
+import java.io.Writer;
 import java.lang.foreign.MemorySegment;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.HexFormat;
 import java.util.List;
 import java.util.LongSummaryStatistics;
 import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.function.BiConsumer;
+import java.util.regex.Pattern;
 import java.util.stream.Gatherers;
 import java.util.stream.StreamSupport;
 import java.util.zip.GZIPInputStream;
@@ -36,8 +38,11 @@ import org.h2.mvstore.MVMap;
 /// Nothing refers to these objects, so a missing one would silently give an older tree. In an encrypted bucket each has an empty receipt,
 /// `receipts/VOLUME/NAME`, which is stored after it and deleted before it. Other buckets have none, because older agents would leave them.
 public final class Catalogue {
+    /// Where agents put a catalogue together.
+    public static final Path SCRATCH = Path.of("/var/tmp");
     static final String PREFIX = "catalogue/";
     private static final String RECEIPTS = "receipts/";
+    private static final Pattern KEY = Pattern.compile(".*/([0-9a-f]{16})-[0-9a-f-]{36}");
     private static final int DELETED_AT_ONCE = 1000;
     private static final int FORMAT = 1, INODES_PER_OBJECT = 50_000, SMALL_BYTES = 1 << 20, SMALL_MANY = 200;
     /// An object that was written down late may have a file that others know as gone.
@@ -55,15 +60,28 @@ public final class Catalogue {
     }
 
     public void write(List<CatalogueInode> inodes) throws IOException {
+        var key = "%s%016x-%s".formatted(prefix, newestSeq(inodes), UUID.randomUUID());
+        put(key, inodes);
+        if (store.isEncrypted()) store.put(receipt(key), Contents.of(new byte[0]));
+    }
+
+    /// Puts an object without lines in the place of a bad one. Unlike a deletion, that works with credentials that may not delete.
+    public void empty(String key) throws IOException {
+        if (!KEY.matcher(key).matches()) throw new IOException(store + "/" + key + " is not an object of Cairn's: move it elsewhere");
+        put(key, List.of());
+    }
+
+    private static long newestSeq(List<CatalogueInode> inodes) {
+        return inodes.stream().mapToLong(CatalogueInode::getSeq).max().orElse(0);
+    }
+
+    private void put(String key, List<CatalogueInode> inodes) throws IOException {
         var bytes = new ByteArrayOutputStream();
         try (var out = new BufferedWriter(new OutputStreamWriter(new GZIPOutputStream(bytes), StandardCharsets.UTF_8))) {
             out.append(Json.sparse(CatalogueHead.newBuilder().setFormat(FORMAT))).append('\n');
             for (var inode : inodes) out.append(Json.sparse(inode)).append('\n');
         }
-        long seq = inodes.stream().mapToLong(CatalogueInode::getSeq).max().orElse(0);
-        var key = "%s%016x-%s".formatted(prefix, seq, UUID.randomUUID());
         store.put(key, Contents.of(bytes.toByteArray()));
-        if (store.isEncrypted()) store.put(receipt(key), Contents.of(new byte[0]));
     }
 
     private static String receipt(String key) {
@@ -72,32 +90,47 @@ public final class Catalogue {
 
     /// Hears of an object that is missing or damaged. It throws to end the reading.
     public interface Unreadable {
-        Unreadable FAIL = why -> {
+        Unreadable FAIL = (_, why) -> {
             throw why;
         };
 
-        void found(IOException why) throws IOException;
+        void found(String key, IOException why) throws IOException;
     }
 
-    public interface Reader {
-        void inode(CatalogueInode inode) throws IOException;
+    /// An object that may be sound, but that this process cannot read.
+    public static final class Unsupported extends IOException {
+        private static final long serialVersionUID = 1;
+
+        Unsupported(String message) {
+            super(message);
+        }
     }
 
-    public void read(StoredObject object, Reader reader) throws IOException {
-        if (object.size() > Runtime.getRuntime().maxMemory() / 2) throw new IOException(store + "/" + object.key() + " is too large for a catalogue");
-        var bytes = new byte[Math.toIntExact(object.size())];
-        store.read(object.key(), 0, MemorySegment.ofArray(bytes));
-        // gzip has a sum of its own.
+    /// Returns no line before the whole object has matched gzip's sum.
+    private List<CatalogueInode> read(String key, long size) throws IOException {
+        if (size > Runtime.getRuntime().maxMemory() / 2) throw new Unsupported(store + "/" + key + " is too large for a catalogue");
+        var bytes = new byte[Math.toIntExact(size)];
+        store.read(key, 0, MemorySegment.ofArray(bytes));
         try (var in = new BufferedReader(new InputStreamReader(new GZIPInputStream(new ByteArrayInputStream(bytes), 1 << 16), StandardCharsets.UTF_8))) {
             var first = in.readLine();
             if (first == null) throw new IOException("it is empty");
             var head = Json.read(first, CatalogueHead.newBuilder());
-            if (head.getFormat() != FORMAT) throw new IOException("it has format " + head.getFormat() + ", and this version of Cairn reads " + FORMAT + ": use a newer one");
-            for (String line; (line = in.readLine()) != null; ) reader.inode(checked(Json.read(line, CatalogueInode.newBuilder()).build()));
-        } catch (StoreException e) {
+            if (head.getFormat() != FORMAT) {
+                // Damage can look like another format, until the sum at the end shows it.
+                in.transferTo(Writer.nullWriter());
+                throw new Unsupported("%s/%s cannot be read: it has format %d, and this version of Cairn reads %d: use a newer one"
+                        .formatted(store, key, head.getFormat(), FORMAT));
+            }
+            var inodes = new ArrayList<CatalogueInode>();
+            for (String line; (line = in.readLine()) != null; ) inodes.add(checked(Json.read(line, CatalogueInode.newBuilder()).build()));
+            var name = KEY.matcher(key);
+            if (!inodes.isEmpty() && name.matches() && HexFormat.fromHexDigitsToLong(name.group(1)) != newestSeq(inodes))
+                throw new IOException("it has the lines of another object: somebody has swapped it");
+            return inodes;
+        } catch (Unsupported e) {
             throw e;
         } catch (IOException e) {
-            throw new IOException(store + "/" + object.key() + " cannot be read: " + e.getMessage(), e);
+            throw new IOException(store + "/" + key + " cannot be read: " + e.getMessage(), e);
         }
     }
 
@@ -112,11 +145,13 @@ public final class Catalogue {
     }
 
     /// Reads all objects into a tree. Their keys are kept in the tree's file, so the memory does not depend on their number.
+    /// A second call with the same tree reads the objects that have come since.
     ///
     /// @param thaws whether cold objects are asked for
     /// @return the keys of the objects, and whether each may be deleted once its lines are stored elsewhere
-    MVMap<String, Boolean> readAll(CatalogueTree tree, boolean thaws, BiConsumer<Integer, Integer> progress, Unreadable unreadable) throws IOException {
+    public MVMap<String, Boolean> readAll(CatalogueTree tree, boolean thaws, BiConsumer<Integer, Integer> progress, Unreadable unreadable) throws IOException {
         MVMap<String, Long> sizes = tree.scratchMap("sizes");
+        MVMap<String, Boolean> read = tree.scratchMap("read");
         MVMap<String, Boolean> settled = tree.scratchMap("settled");
         // The receipt of a young object may be on its way, and would be left without the object.
         var old = store.isEncrypted() ? Instant.now().minus(GONE_REMEMBERED) : Instant.MAX;
@@ -132,26 +167,31 @@ public final class Catalogue {
             });
         for (var key : CatalogueTree.keys(unlisted))
             // Another agent may have written or deleted both since the first listing.
-            if (store.size(key) < 0 && store.size(receipt(key)) >= 0)
-                unreadable.found(new StoreException(StoreException.Kind.GONE, store + "/" + key + " is missing: somebody has deleted a part of the catalogue", null));
+            if (isLost(key))
+                unreadable.found(key, new StoreException(StoreException.Kind.GONE, store + "/" + key + " is missing: somebody has deleted a part of the catalogue", null));
         int done = 0;
         for (var key : CatalogueTree.keys(sizes)) {
+            if (read.put(key, true) != null) continue;
             progress.accept(done++, sizes.size());
-            var object = new StoredObject(key, sizes.get(key), Instant.EPOCH);
             try {
                 try {
-                    read(object, tree::add);
+                    read(key, sizes.get(key)).forEach(tree::add);
                 } catch (StoreException e) {
                     if (!thaws || e.kind() != StoreException.Kind.COLD) throw e;
                     thaw(CatalogueTree.keys(sizes));
-                    read(object, tree::add);
+                    read(key, sizes.get(key)).forEach(tree::add);
                 }
             } catch (IOException e) {
                 if (e instanceof StoreException trouble && (trouble.mayWorkLater() || trouble.kind() == StoreException.Kind.COLD)) throw e;
-                unreadable.found(e);
+                unreadable.found(key, e);
             }
         }
         return settled;
+    }
+
+    /// Whether an object has gone without its receipt. Compacting deletes both.
+    public boolean isLost(String key) throws StoreException {
+        return store.isEncrypted() && store.size(key) < 0 && store.size(receipt(key)) >= 0;
     }
 
     /// Asks for all cold objects at once.
@@ -164,10 +204,11 @@ public final class Catalogue {
                 + " are thawing from a cold storage class: run this command again in some hours, and within three days", null);
     }
 
-    public List<StoredObject> objects() throws StoreException {
-        var objects = new ArrayList<StoredObject>();
-        store.list(prefix, objects::add);
-        return objects;
+    /// The number of objects and their bytes.
+    public LongSummaryStatistics sizes() throws StoreException {
+        var sizes = new LongSummaryStatistics();
+        store.list(prefix, object -> sizes.accept(object.size()));
+        return sizes;
     }
 
     /// The volumes that a bucket has a catalogue of, and when it was last written to. There is more than one when a volume has been rebuilt: the

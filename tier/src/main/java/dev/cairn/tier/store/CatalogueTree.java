@@ -24,7 +24,7 @@ public final class CatalogueTree implements AutoCloseable {
     /// Directory and name, and whose name it is.
     private final MVMap<String, Long> names;
 
-    CatalogueTree(Path scratch) throws IOException {
+    public CatalogueTree(Path scratch) throws IOException {
         var file = Files.createTempFile(scratch, "catalogue", ".tree");
         tree = new MVStore.Builder().fileName(file.toString()).cacheSize(CACHE_MIB).open();
         // It stays open. Without a name it does not outlive a killed process.
@@ -59,7 +59,7 @@ public final class CatalogueTree implements AutoCloseable {
     }
 
     /// A cursor would hold on to pages that the file may give up while other maps are written for hours.
-    static <K> Iterable<K> keys(MVMap<K, ?> map) {
+    public static <K> Iterable<K> keys(MVMap<K, ?> map) {
         return () -> Stream.iterate(map.firstKey(), Objects::nonNull, map::higherKey).iterator();
     }
 
@@ -77,7 +77,7 @@ public final class CatalogueTree implements AutoCloseable {
     }
 
     /// All of them, also those that are gone.
-    Iterator<CatalogueInode> inodes() {
+    public Iterator<CatalogueInode> inodes() {
         return Stream.iterate(inodes.firstKey(), Objects::nonNull, inodes::higherKey).map(inodes::get).map(CatalogueTree::parse).iterator();
     }
 

@@ -11,7 +11,9 @@ import java.lang.foreign.MemorySegment;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.function.Consumer;
 import java.util.stream.LongStream;
@@ -32,7 +34,7 @@ final class CompressedStore implements ObjectStore {
     private final StreamingStore inner;
     private final Settings settings;
     /// Empty for an object that is not compressed. No key is used twice, so this never changes.
-    private final Recent<Optional<SeekTable>> tables = new Recent<>(OBJECTS_REMEMBERED);
+    private final Map<String, Optional<SeekTable>> tables = Collections.synchronizedMap(new RecentMap<>(OBJECTS_REMEMBERED));
 
     CompressedStore(StreamingStore inner, Settings settings) {
         this.inner = inner;

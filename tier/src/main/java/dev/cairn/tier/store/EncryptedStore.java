@@ -14,7 +14,9 @@ import java.nio.file.Path;
 import java.security.GeneralSecurityException;
 import java.time.Instant;
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.List;
+import java.util.Map;
 import java.util.function.Consumer;
 
 /// Encrypts every object with Tink's streaming AEAD. The associated data is the object's key, so objects cannot be swapped.
@@ -37,7 +39,7 @@ final class EncryptedStore implements StreamingStore {
     private final Settings settings;
     private final Keyrings keyrings;
     private final boolean mendsKeyring;
-    private final Recent<Head> heads = new Recent<>(OBJECTS_REMEMBERED);
+    private final Map<String, Head> heads = Collections.synchronizedMap(new RecentMap<>(OBJECTS_REMEMBERED));
     private volatile Checked checked;
     private volatile KeyringLock keyringLock;
 

@@ -15,6 +15,7 @@ import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierContext;
 import dev.cairn.tier.TierState;
 import dev.cairn.tier.Volume;
+import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.StoreException;
 import dev.cairn.tier.store.StoreException.Kind;
 import dev.cairn.tier.verify.VerifyPlan.Item;
@@ -36,7 +37,7 @@ import org.slf4j.LoggerFactory;
 /// holds the [#lock].
 ///
 /// It looks for every object that a file needs, and reads those that the [VerifyPlan] selects. A live file keeps the result in its
-/// notes, and a damaged copy is replaced because of that note.
+/// notes, and a damaged copy is replaced because of that note. The last step is the [CatalogueCheck].
 public final class Verifier {
     private static final Logger LOG = LoggerFactory.getLogger(Verifier.class);
     private static final String CURRENT = "verify";
@@ -75,6 +76,12 @@ public final class Verifier {
         return load(context.state(), CURRENT);
     }
 
+    /// Null unless the verification could not check or mend the catalogue.
+    public static String catalogueProblem(VerifyPass pass) {
+        return pass.getCatalogueTrouble().isEmpty() ? null
+                : "the catalogue may not restore the volume: " + pass.getCatalogueTrouble() + "; then verify again";
+    }
+
     public static boolean isUnderWay(VerifyPass pass) {
         return pass.getStartedSec() != 0 && pass.getFinishedSec() == 0;
     }
@@ -100,14 +107,15 @@ public final class Verifier {
         return line.isEmpty() ? VerifyPass.getDefaultInstance() : Json.read(line, VerifyPass.newBuilder()).build();
     }
 
-    /// Finds out what a new verification would read. It asks only the volume, and changes nothing.
+    /// Finds out what a new verification would read. It lists the catalogue, and changes nothing.
     public VerifyPass plan(int readPercent) throws IOException {
         var plan = new VerifyPlan(tier, load(context.state(), LAST), readPercent, context.nowSeconds());
         copies.walk(VerifyPass.Place.getDefaultInstance(), item -> {
             plan.add(item);
             return true;
         });
-        return plan.finish();
+        var catalogue = new Catalogue(context.store(), context.volume().id());
+        return plan.finish().toBuilder().setCatalogueBytes(catalogue.sizes().getSum()).build();
     }
 
     public void save(VerifyPass pass) throws IOException {
@@ -122,6 +130,9 @@ public final class Verifier {
         var step = new Step(pass.toBuilder(), settings);
         boolean more = copies.walk(pass.getPlace(), step::visit);
         step.readRun();
+        if (!more) {
+            CatalogueCheck.run(context, step.pass, settings, bytes -> step.pace(Math.max(bytes, LOOKUP_BYTES)));
+        }
         var now = step.pass.setFinishedSec(more ? 0 : context.nowSeconds()).build();
         save(now);
         return now;

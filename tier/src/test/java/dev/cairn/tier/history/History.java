@@ -45,12 +45,12 @@ final class History implements ModelVolume.Judge {
     /// A rule can be taken out: the code that applies it then always gets the answer that lets it go on.
     enum Rule {
         NONE(1, ""),
-        BATCH_IS_OPEN(9, "was deleted"),
+        BATCH_IS_OPEN(1, "was deleted"),
         FILE_NEEDS(2, "a file needs it"),
         SNAPSHOT_NEEDS(1, "a snapshot needs it"),
         CATALOGUE_NEEDS(22, "the catalogue needs it"),
         OTHER_VOLUME_NEEDS(8, "a restored volume needs it"),
-        BATCH_STILL_EXISTS(524, "was deleted"),
+        BATCH_STILL_EXISTS(500, "was deleted"),
         COPY_IS_CONFIRMED(8, "was lost"),
         COPIES_IN_TWO_TIERS(1, "tiers with the released inode");
 
@@ -322,7 +322,12 @@ final class History implements ModelVolume.Judge {
     /// Wraps what an agent uses, so that other things can happen before each call, and the call can fail.
     private <T> T exposed(Class<T> type, T real) {
         return type.cast(Proxy.newProxyInstance(type.getClassLoader(), new Class<?>[] {type}, (_, method, args) -> {
-            boolean fallible = method.getExceptionTypes().length > 0;
+            // The many reads of a catalogue would use up the steps, and its objects never change.
+            boolean fallible = method.getExceptionTypes().length > 0
+                    && !(method.getName().equals("read") && ((String) args[0]).startsWith("catalogue/"));
+            if (type == TierState.class && method.getName().equals("replace")) {
+                assertThat((String) args[1]).as("a verification of a sound catalogue").doesNotContain("catalogue_wrong", "catalogue_dam");
+            }
             turns.requireAlive();
             if (turns.current != null && fallible && faults) {
                 if (random.nextInt(3) == 0) {

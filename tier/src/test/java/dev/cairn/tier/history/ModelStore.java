@@ -120,8 +120,7 @@ final class ModelStore implements ObjectStore {
     @Override
     public void list(String prefix, Consumer<StoredObject> each) throws StoreException {
         answer("");
-        // The catalogue's keys are random, and would make runs differ.
-        for (var key : prefix.startsWith("catalogue/") ? List.<String>of() : List.copyOf(objects.keySet())) {
+        for (var key : List.copyOf(objects.keySet())) {
             if (key.startsWith(prefix) && objects.containsKey(key)) {
                 each.accept(new StoredObject(key, objects.get(key).length, stored.getOrDefault(key, Instant.EPOCH)));
             }

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.proto.BlockRange;
 import dev.cairn.proto.ContentsWait;
+import dev.cairn.tier.TierCopy;
 import java.time.Duration;
 import java.util.List;
 import java.util.Set;
@@ -21,6 +22,24 @@ class StageCoreTest {
 
     private static ContentsWait waitFor(long ino) {
         return ContentsWait.newBuilder().setNr(ino).setDataVersion(1).setRange(BlockRange.newBuilder().setIno(ino).setCount(1)).build();
+    }
+
+    private List<StageCore.Fetch> fetches(StageCore.Event event) {
+        return after(event, 0).stream().filter(StageCore.Fetch.class::isInstance).map(StageCore.Fetch.class::cast).toList();
+    }
+
+    @Test
+    void a_reader_who_waits_for_a_pack_gets_another_attempt_when_that_has_ended() {
+        List<StageCore.Fetch> rest = List.of();
+        for (long ino = 1; ino <= 2; ino++) {
+            var part = fetches(new StageCore.Taken(List.of(waitFor(ino)))).getFirst().part();
+            rest = fetches(new StageCore.Fetched(part, StageCore.Outcome.STAGED, new TierCopy(1, 1, "packs/1.1", ino, "")));
+        }
+        var third = fetches(new StageCore.Taken(List.of(waitFor(3)))).getFirst();
+        var waits = new StageCore.Fetched(third.part(), StageCore.Outcome.WITH_PACK, null);
+        assertThat(fetches(waits)).isEmpty();
+        assertThat(fetches(new StageCore.Fetched(rest.getFirst().part(), StageCore.Outcome.DONE, null))).containsExactly(third);
+        assertThat(fetches(waits)).as("when the pack has ended first").containsExactly(third);
     }
 
     @Test

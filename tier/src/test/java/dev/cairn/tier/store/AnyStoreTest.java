@@ -278,10 +278,11 @@ class AnyStoreTest {
         Stores.prepare(bucket, found -> assertThat(found.works()).contains("write", "read").doesNotContain("delete"));
         var catalogue = new Catalogue(store, "1");
         catalogue.write(List.of(CatalogueInode.newBuilder().setIno(1).setMode(0100600).build()));
-        var object = server.objects.get(catalogue.objects().getFirst().key());
+        var object = server.objects.get(
+                server.objects.keySet().stream().filter(key -> key.startsWith(Catalogue.PREFIX)).toList().getFirst());
         IntStream.range(0, 200).forEach(number -> server.objects.put("catalogue/1/" + number, object));
         catalogue.compactIfMany(dir);
-        assertThat(catalogue.objects()).hasSize(201);
+        assertThat(catalogue.sizes().getCount()).isEqualTo(201);
     }
 
     @Test

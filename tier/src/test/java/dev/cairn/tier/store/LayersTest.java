@@ -222,7 +222,7 @@ class LayersTest {
             var away = Files.move(file, dir.resolve("away"));
             assertThatThrownBy(() -> CatalogueTree.read(catalogue, dir, (_, _) -> {})).hasMessageStartingWith(file + " is missing");
             var missed = new ArrayList<IOException>();
-            try (var rest = CatalogueTree.read(catalogue, dir, (_, _) -> {}, missed::add)) {
+            try (var rest = CatalogueTree.read(catalogue, dir, (_, _) -> {}, (_, why) -> missed.add(why))) {
                 assertThat(rest.size()).isBetween(1L, 2L);
                 assertThat(missed).hasSize(1);
             }

@@ -57,7 +57,7 @@ final class TierExtractCommand extends Cairn.Subcommand implements Extraction.Li
             }
             try (var tree = CatalogueTree.read(catalogue, environment().absolute(source.scratch),
                     (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)),
-                    why -> fail(why.getMessage() + "; files may be missing or outdated"))) {
+                    (_, why) -> fail(why.getMessage() + "; files may be missing or outdated"))) {
                 progress().now("");
                 if (list) {
                     list(tree);

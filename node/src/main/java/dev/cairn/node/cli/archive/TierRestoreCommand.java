@@ -47,7 +47,7 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
             }
             tier.sharedWith(List.copyOf(living));
             try (var tree = CatalogueTree.read(new Catalogue(store, lost), environment().absolute(source.scratch),
-                    (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)), this::unreadable);
+                    (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)), (_, why) -> unreadable(why));
                     var writer = new TreeWriter(tier, tree, done -> progress().now("%d of %d files and directories".formatted(done.made() + done.alreadyThere(), tree.size())))) {
                 writer.write();
                 progress().now("");

@@ -18,9 +18,9 @@ import picocli.CommandLine.Option;
         description = {"Checks the copies in a tier, and replaces bad ones.", "",
             "Looks for every object that a file, a deleted file or a snapshot needs. Reads a share of them and compares them with their "
                 + "sums, those first that were read longest ago. It says beforehand how much it will transfer. If it is interrupted, "
-                + "run it again: it resumes.", "",
-            "A bad copy is made anew from the volume, or through the agent of another tier. Exits with 1 when a bad copy is left, or "
-                + "the store refuses to show one. 'cairn audit FILE' shows the results for a file."})
+                + "run it again: it resumes. At the end it compares the catalogue with the volume, and mends it.", "",
+            "A bad copy is made anew from the volume, or through the agent of another tier. Exits with 1 when a bad copy or catalogue "
+                + "is left, or the store refuses to show one. 'cairn audit FILE' shows the results for a file."})
 final class TierVerifyCommand extends TierCommand.OfOneTier {
     @Option(names = "--read", paramLabel = "PERCENT", description = "The share of the bytes to read, from 0%% to 100%%. "
             + "Default: verify.read of the policy.")
@@ -88,6 +88,7 @@ final class TierVerifyCommand extends TierCommand.OfOneTier {
         if (pass.getReadPercent() % 100 != 0) {
             say("           the last file is read to its end, which adds up to %s", Bytes.human(pass.getLargestBytes()));
         }
+        say("           then read the catalogue, %s, and compare it with the volume", Bytes.human(pass.getCatalogueBytes()));
         return pass;
     }
 
@@ -107,6 +108,17 @@ final class TierVerifyCommand extends TierCommand.OfOneTier {
         }
         if (pass.getRefusedFiles() > 0) {
             say("refused    the store does not show the copies of %d files: check its permissions", pass.getRefusedFiles());
+        }
+        if (Verifier.catalogueProblem(pass) != null) {
+            say("damaged    %s", Verifier.catalogueProblem(pass));
+            failIf(true);
+        } else if (pass.getCatalogueCold()) {
+            say("catalogue  is cold, and was not read: %s", thaw ? "it is thawing" : "--thaw has it thawed");
+        } else if (pass.getCatalogueDamagedObjects() + pass.getCatalogueWrongInodes() > 0) {
+            say("catalogue  is mended: it had %d bad objects, and %d files and directories were missing or outdated",
+                    pass.getCatalogueDamagedObjects(), pass.getCatalogueWrongInodes());
+        } else {
+            say("catalogue  matches the volume");
         }
         return pass;
     }

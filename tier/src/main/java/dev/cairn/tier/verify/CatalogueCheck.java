@@ -1,0 +1,179 @@
+package dev.cairn.tier.verify;
+
+import dev.cairn.proto.CatalogueInode;
+import dev.cairn.proto.VerifyPass;
+import dev.cairn.text.Reason;
+import dev.cairn.tier.Batches;
+import dev.cairn.tier.TierContext;
+import dev.cairn.tier.Volume;
+import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.CatalogueTree;
+import dev.cairn.tier.store.StoreException;
+import dev.cairn.tier.store.StoreException.Kind;
+import java.io.IOException;
+import java.util.ArrayList;
+import java.util.Objects;
+import java.util.function.LongConsumer;
+import org.h2.mvstore.MVMap;
+import org.h2.mvstore.MVStoreException;
+
+/// Reads the catalogue as a restore would, compares it with the volume, and writes again what is wrong. Nothing refers to the objects
+/// of a catalogue, so only the comparison shows that a bucket in the clear has lost one.
+///
+/// Agents and users go on meanwhile. A line that differs is wrong only if no change of its inode is unfinished after the comparison, and
+/// no newer line has come after that. In another order, a batch that ends in between would look like a loss.
+final class CatalogueCheck {
+    private static final long NO_LINE = -1;
+
+    private final TierContext context;
+    private final Volume volume;
+    private final VerifyPass.Builder pass;
+    private final Verifier.Settings settings;
+    private final LongConsumer pace;
+    private final Catalogue catalogue;
+    private final CatalogueTree tree;
+    /// By key, what is wrong with an object.
+    private final MVMap<String, String> damaged;
+    /// By inode, the seq of a line that differs from the volume.
+    private final MVMap<Long, Long> differing;
+    private final MVMap<Long, Boolean> unfinished;
+
+    private CatalogueCheck(TierContext context, VerifyPass.Builder pass, Verifier.Settings settings, LongConsumer pace, CatalogueTree tree)
+            throws IOException {
+        this.context = context;
+        this.pass = pass;
+        this.settings = settings;
+        this.pace = pace;
+        this.tree = tree;
+        volume = context.volume();
+        catalogue = new Catalogue(context.store(), volume.id());
+        damaged = tree.scratchMap("damaged");
+        differing = tree.scratchMap("differing");
+        unfinished = tree.scratchMap("unfinished");
+    }
+
+    /// Puts the result into `pass`. It throws only if the store or the mount is away.
+    ///
+    /// @param pace hears the bytes of each object before it is read
+    static void run(TierContext context, VerifyPass.Builder pass, Verifier.Settings settings, LongConsumer pace) throws IOException {
+        try (var tree = new CatalogueTree(Catalogue.SCRATCH)) {
+            new CatalogueCheck(context, pass, settings, pace, tree).run();
+        } catch (StoreException e) {
+            if (e.kind() == Kind.UNREACHABLE) {
+                throw e;
+            }
+            pass.setCatalogueCold(e.kind() == Kind.COLD).setCatalogueTrouble(e.kind() == Kind.COLD ? "" : e.getMessage());
+        } catch (IOException e) {
+            context.volume().file(Volume.ROOT);
+            pass.setCatalogueTrouble(Reason.of(e));
+        } catch (MVStoreException e) {
+            pass.setCatalogueTrouble("its scratch file in %s fails: make room there (%s)".formatted(Catalogue.SCRATCH, e.getMessage()));
+        }
+    }
+
+    private void run() throws IOException {
+        read();
+        for (var lines = tree.inodes(); lines.hasNext(); ) {
+            var line = lines.next();
+            if (line.getMode() != 0) {
+                compare(line.getIno());
+            }
+        }
+        // No policy has this fingerprint, so every inode counts as unfinished.
+        Batches.unfinished(volume, context.state(), "all", row -> {
+            if (tree.inode(row.getIno()) == null) {
+                compare(row.getIno());
+            }
+        });
+        if (!differing.isEmpty()) {
+            Batches.unfinished(volume, context.state(), null, row -> unfinished.put(row.getIno(), true));
+            read();
+        }
+        report();
+        if (pass.getCatalogueDamagedObjects() + pass.getCatalogueWrongInodes() > 0) {
+            mend();
+        }
+    }
+
+    private void read() throws IOException {
+        catalogue.readAll(tree, settings.thaw(), (_, objects) -> pace.accept(pass.getCatalogueBytes() / objects), (key, why) -> {
+            if (why instanceof Catalogue.Unsupported) {
+                throw why;
+            }
+            // An agent that puts objects together deletes them with good reason.
+            if (!(why instanceof StoreException trouble && trouble.kind() == Kind.GONE) || catalogue.isLost(key)) {
+                damaged.put(key, why.getMessage());
+            }
+        });
+    }
+
+    private long seqOfLine(long ino) {
+        var line = tree.inode(ino);
+        return line == null ? NO_LINE : line.getSeq();
+    }
+
+    private void compare(long ino) throws IOException {
+        var now = describe(ino, 0);
+        if (now != null && !Objects.equals(comparable(now), comparable(tree.inode(ino)))) {
+            differing.put(ino, seqOfLine(ino));
+        }
+    }
+
+    /// Null for an inode that is gone. Reading a file is no change, so the catalogue does not follow access times.
+    private static CatalogueInode comparable(CatalogueInode line) {
+        return line == null || line.getMode() == 0 ? null : line.toBuilder().clearSeq().clearAtimeSec().clearAtimeNsec().build();
+    }
+
+    /// Null if the volume cannot read this inode, which holds up no other.
+    private CatalogueInode describe(long ino, long seq) throws IOException {
+        try {
+            return volume.describe(ino, seq, context.tier());
+        } catch (IOException e) {
+            volume.file(Volume.ROOT);
+            pass.setCatalogueTrouble(Reason.of(e));
+            return null;
+        }
+    }
+
+    private void report() throws IOException {
+        damaged.values().forEach(why -> settings.found().accept("the catalogue", why));
+        long wrong = 0;
+        long example = 0;
+        for (long ino : CatalogueTree.keys(differing)) {
+            if (!unfinished.containsKey(ino) && differing.get(ino) == seqOfLine(ino)) {
+                wrong++;
+                example = ino;
+            }
+        }
+        pass.setCatalogueDamagedObjects(damaged.sizeAsLong()).setCatalogueWrongInodes(wrong);
+        if (wrong > 0) {
+            var path = volume.path(example);
+            settings.found().accept("the catalogue", "its lines about %d files and directories are missing or outdated, such as %s"
+                    .formatted(wrong, path == null ? "inode " + example : path));
+        }
+    }
+
+    /// The lines come first, so that a restore fails until the catalogue is whole. Unfinished inodes get one too, because a busy
+    /// directory may not be in a batch for a long time.
+    private void mend() throws IOException {
+        var lines = new ArrayList<CatalogueInode>();
+        long seq = volume.commit();
+        for (long ino : CatalogueTree.keys(differing)) {
+            if (differing.get(ino) > seq) {
+                throw new IOException("it is newer than the volume, which may be an old image: restore the tier to a new volume");
+            }
+            var line = describe(ino, seq);
+            if (line != null) {
+                lines.add(line);
+            }
+            if (lines.size() == Batches.ROWS || ino == differing.lastKey()) {
+                catalogue.write(lines);
+                lines.clear();
+                seq = volume.commit();
+            }
+        }
+        for (var key : CatalogueTree.keys(damaged)) {
+            catalogue.empty(key);
+        }
+    }
+}
