@@ -113,10 +113,14 @@ final class CatalogueCheck {
     }
 
     private void compare(long ino) throws IOException {
-        var now = describe(ino, 0);
-        if (now != null && !Objects.equals(comparable(now), comparable(tree.inode(ino)))) {
+        if (differs(ino)) {
             differing.put(ino, seqOfLine(ino));
         }
+    }
+
+    private boolean differs(long ino) throws IOException {
+        var now = describe(ino, 0);
+        return now != null && !Objects.equals(comparable(now), comparable(tree.inode(ino)));
     }
 
     /// Null for an inode that is gone. Reading a file is no change, so the catalogue does not follow access times.
@@ -140,7 +144,8 @@ final class CatalogueCheck {
         long wrong = 0;
         long example = 0;
         for (long ino : CatalogueTree.keys(differing)) {
-            if (!unfinished.containsKey(ino) && differing.get(ino) == seqOfLine(ino)) {
+            // A new file that has been deleted since has no line, as before.
+            if (!unfinished.containsKey(ino) && differing.get(ino) == seqOfLine(ino) && differs(ino)) {
                 wrong++;
                 example = ino;
             }

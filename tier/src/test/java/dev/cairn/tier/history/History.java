@@ -45,13 +45,13 @@ final class History implements ModelVolume.Judge {
     /// A rule can be taken out: the code that applies it then always gets the answer that lets it go on.
     enum Rule {
         NONE(1, ""),
-        BATCH_IS_OPEN(1, "was deleted"),
+        BATCH_IS_OPEN(67, "was deleted"),
         FILE_NEEDS(2, "a file needs it"),
         SNAPSHOT_NEEDS(1, "a snapshot needs it"),
-        CATALOGUE_NEEDS(22, "the catalogue needs it"),
-        OTHER_VOLUME_NEEDS(8, "a restored volume needs it"),
-        BATCH_STILL_EXISTS(500, "was deleted"),
-        COPY_IS_CONFIRMED(8, "was lost"),
+        CATALOGUE_NEEDS(29, "the catalogue needs it"),
+        OTHER_VOLUME_NEEDS(10, "a restored volume needs it"),
+        BATCH_STILL_EXISTS(507, "was deleted"),
+        COPY_IS_CONFIRMED(39, "was lost"),
         COPIES_IN_TWO_TIERS(1, "tiers with the released inode");
 
         /// The search for a history that notices the missing rule begins here. That only saves time.
