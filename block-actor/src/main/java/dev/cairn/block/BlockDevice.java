@@ -50,6 +50,12 @@ public interface BlockDevice extends AutoCloseable {
 
     void write(long byteOffset, MemorySegment from) throws DeviceException;
 
+    /// As [#write], but the bytes may still be on their way when it returns, and a failure may be left to the next flush. Only for
+    /// blocks that nobody else can get before that flush.
+    default void writeBehind(long byteOffset, MemorySegment from) throws DeviceException {
+        write(byteOffset, from);
+    }
+
     void flush() throws DeviceException;
 
     /// Has earlier writes begin their way from a cache of this machine to the device, so that a later flush finds less to do.

@@ -96,17 +96,23 @@ public final class DataIo {
                 var edge = plan.edge(block);
                 if (edge != null) {
                     piece.sums[index] = piece.target == DataPlan.Target.TAIL ? append(plan, edge, from)
-                            : merge(plan, edge, from, blocks.physicalAt(block));
+                            : merge(plan, edge, from, piece, blocks.physicalAt(block));
                     block++;
                     continue;
                 }
                 long count = Math.min(blocks.end(), plan.end() / BLOCK) - block;
                 var whole = from.asSlice(block * BLOCK - plan.offset, count * BLOCK);
                 sum(whole, piece.sums, index);
-                plan.device().write(blocks.physicalAt(block) * BLOCK, whole);
+                store(plan, piece, blocks.physicalAt(block), whole);
                 block += count;
             }
         }
+    }
+
+    /// Reserved blocks leave the mount only with a commit. Those that the file has already can go with its lock, without a flush.
+    private static void store(DataPlan plan, DataPlan.Piece piece, long place, MemorySegment blocks) throws DeviceException {
+        if (piece.isReserved()) plan.device().writeBehind(place * BLOCK, blocks);
+        else plan.device().write(place * BLOCK, blocks);
     }
 
     /// Computes the sums of fully written blocks.
@@ -116,13 +122,13 @@ public final class DataIo {
     }
 
     /// Writes a block of old and new bytes to `place`, and returns its sum. The old ones are verified, or damage would get a valid sum.
-    private static long merge(DataPlan plan, DataPlan.Edge edge, MemorySegment from, long place) throws DeviceException {
+    private static long merge(DataPlan plan, DataPlan.Edge edge, MemorySegment from, DataPlan.Piece piece, long place) throws DeviceException {
         var block = SCRATCH.get();
         long start = edge.block() * BLOCK;
         if (edge.keptBytes() > 0 && (plan.offset > start || plan.end() < start + edge.keptBytes())) readEdge(plan, edge, block);
         zero(block, edge.keptBytes(), BLOCK);
         int written = Math.max(edge.keptBytes(), overlay(plan, start, from, block));
-        plan.device().write(place * BLOCK, block);
+        store(plan, piece, place, block);
         return Checksums.sum(written, crc(block.asByteBuffer(), 0));
     }
 

@@ -158,6 +158,11 @@ final class Coordinator {
                 case MountEffect.Copy(var job, long term) -> copying.execute(
                         () -> later(new MountEvent.CopyEnded(CopyWorker.run(settings.chunkIo(), job, term, LockSupport::parkNanos))));
                 case MountEffect.Settle(var then) -> CommitWriter.settle(settings, () -> later(then));
+                // The farewell follows, and gives the mount's blocks to others.
+                case MountEffect.ToAllocator(AllocatorEvent.Stop stop) -> settings.io().execute(() -> {
+                    settings.data().close();
+                    allocator.tell(stop);
+                });
                 case MountEffect.ToAllocator(var event) -> allocator.tell(event);
                 case MountEffect.MountAgain(var operations, var leaseLeft) -> {
                     context.stop(allocator);

@@ -69,6 +69,7 @@ public final class MountClient implements Submitter {
         background = Executors.newSingleThreadExecutor(Thread.ofPlatform().name("cairn-merge").daemon(true).priority(Thread.MIN_PRIORITY)
                 .factory());
         copying = Executors.newSingleThreadExecutor(Thread.ofPlatform().name("cairn-copy").daemon(true).factory());
+        var writing = Executors.newCachedThreadPool(Thread.ofPlatform().name("cairn-write-", 0).daemon(true).factory());
         soon = new ScheduledThreadPoolExecutor(1, Thread.ofPlatform().name("cairn-soon").daemon(true).factory());
         soon.setRemoveOnCancelPolicy(true);
         var reader = ChunkIo.reading(() -> chunks, options.devices(), READER, io::isShutdown).device(Role.METADATA);
@@ -78,8 +79,9 @@ public final class MountClient implements Submitter {
             var lease = new Lease();
             chunks = new MountChunks();
             var chunkIo = new ChunkIo(chunks, options.devices(), new DeviceUser(rid, EPOCH), lease::await);
+            var data = new TrackedDevice(new WriteBehind(lease.guard(chunkIo.device(Role.DATA)), writing), io);
             return new MountSettings(options.fsid(), rid, options.nodeId(), options.nodeIncarnation(), chunkIo, lease.guard(chunkIo.device(Role.METADATA)),
-                    new TrackedDevice(lease.guard(chunkIo.device(Role.DATA)), io), lease::until, lease::end, cache, options.summaryRule(),
+                    data, lease::until, lease::end, cache, options.summaryRule(),
                     io, background, options.dirtyBytesMax(), options.commitInterval(), LOCKS_AT_ONCE,
                     meters, options.listener());
         }, soon, copying, s -> status = s), "mount-" + UUID.randomUUID(), DispatcherSelector.fromConfig("cairn.calling-thread-dispatcher"));

@@ -41,6 +41,15 @@ public final class TrackedDevice extends ForwardingDevice {
         }
     }
 
+    @Override
+    public void writeBehind(long byteOffset, MemorySegment from) throws DeviceException {
+        try {
+            device.writeBehind(byteOffset, from);
+        } finally {
+            written(from.byteSize());
+        }
+    }
+
     private void written(long bytes) {
         if (!written.get()) written.set(true);
         if (notSentOn.addAndGet(bytes) >= WRITE_BACK_BYTES && sending.compareAndSet(false, true)) {
@@ -75,5 +84,11 @@ public final class TrackedDevice extends ForwardingDevice {
     public void flush() throws DeviceException {
         notSentOn.set(0);
         super.flush();
+    }
+
+    /// Ends the writes that are still on their way.
+    @Override
+    public void close() {
+        device.close();
     }
 }

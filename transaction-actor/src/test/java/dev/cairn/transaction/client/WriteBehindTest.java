@@ -1,0 +1,209 @@
+package dev.cairn.transaction.client;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import dev.cairn.block.BlockDevice;
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.Extent;
+import dev.cairn.block.ForwardingDevice;
+import dev.cairn.block.UnreachableException;
+import dev.cairn.block.simulated.SimulatedDevice;
+import java.lang.foreign.MemorySegment;
+import java.util.ArrayDeque;
+import java.util.ArrayList;
+import java.util.Arrays;
+import java.util.Random;
+import java.util.concurrent.Callable;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executors;
+import org.junit.jupiter.api.Test;
+
+class WriteBehindTest {
+    private static final int BLOCK = 4096;
+    private static final int BLOCKS = 8192;
+
+    private final SimulatedDevice disk = SimulatedDevice.create("disk", BLOCK, BLOCKS);
+    /// The writers run when a test says so.
+    private final ArrayDeque<Runnable> writers = new ArrayDeque<>();
+    private final WriteBehind behind = new WriteBehind(new Remote(disk), writers::add);
+
+    private static class Remote extends ForwardingDevice {
+        Remote(BlockDevice device) {
+            super(device);
+        }
+
+        @Override
+        public boolean isRemote() {
+            return true;
+        }
+    }
+
+    /// Keeps no history, so it takes gigabytes.
+    private static final class Memory extends Remote {
+        final MemorySegment bytes = MemorySegment.ofArray(new byte[BLOCKS * BLOCK]);
+
+        Memory(BlockDevice device) {
+            super(device);
+        }
+
+        @Override
+        public void write(long byteOffset, MemorySegment from) {
+            Thread.yield();
+            bytes.asSlice(byteOffset).copyFrom(from);
+        }
+
+        @Override
+        public void read(long byteOffset, MemorySegment into) {
+            into.copyFrom(bytes.asSlice(byteOffset, into.byteSize()));
+        }
+    }
+
+    private static MemorySegment blocks(int count, int stamp) {
+        return MemorySegment.ofArray(new byte[count * BLOCK]).fill((byte) stamp);
+    }
+
+    private static long firstDifference(BlockDevice device, long block, MemorySegment expected) throws DeviceException {
+        var found = MemorySegment.ofArray(new byte[(int) expected.byteSize()]);
+        device.read(block * BLOCK, found);
+        return found.mismatch(expected);
+    }
+
+    private static void assertHas(BlockDevice device, long block, int count, int stamp) throws DeviceException {
+        assertThat(firstDifference(device, block, blocks(count, stamp))).as("first wrong byte from block %d", block).isEqualTo(-1);
+    }
+
+    private void runWriters() {
+        while (!writers.isEmpty()) {
+            writers.poll().run();
+        }
+    }
+
+    @Test
+    void adjacent_writes_reach_the_device_as_one_before_the_flush() throws Exception {
+        for (int block = 0; block < 10; block++) {
+            behind.writeBehind((long) block * BLOCK, blocks(1, 7));
+        }
+        assertThat(disk.history()).isEmpty();
+        behind.flush();
+        assertThat(disk.history()).hasExactlyElementsOfTypes(SimulatedDevice.Write.class, SimulatedDevice.Flush.class);
+        assertHas(disk, 0, 10, 7);
+    }
+
+    @Test
+    void a_local_device_is_written_at_once() throws Exception {
+        new WriteBehind(disk, writers::add).writeBehind(0, blocks(1, 7));
+        assertHas(disk, 0, 1, 7);
+    }
+
+    @Test
+    void a_read_that_may_not_wait_never_gets_the_former_bytes() throws Exception {
+        behind.writeBehind(BLOCK, blocks(1, 7));
+        assertThat(behind.readWithoutWaiting(0, blocks(2, 0))).isFalse();
+        assertThat(behind.readWithoutWaiting(0, blocks(1, 0))).isTrue();
+    }
+
+    @Test
+    void a_failed_write_fails_each_flush_until_it_has_reached_the_device_and_new_writes_fail_at_once() throws Exception {
+        disk.failWrites(new Extent(0, BLOCKS));
+        behind.writeBehind(0, blocks(1, 7));
+        runWriters();
+        assertThatThrownBy(() -> behind.writeBehind(BLOCK, blocks(1, 8))).isInstanceOf(DeviceException.class);
+        for (int i = 0; i < 2; i++) {
+            assertThatThrownBy(behind::flush).as("the commit is tried again").isInstanceOf(UnreachableException.class);
+        }
+        disk.heal();
+        behind.flush();
+        assertHas(disk, 0, 1, 7);
+    }
+
+    @Test
+    void a_full_buffer_makes_the_writer_wait_for_the_device() throws Exception {
+        int buffered = WriteBehind.BUFFER_BYTES / BLOCK;
+        for (int block = 0; block <= buffered; block += 256) {
+            behind.writeBehind((long) block * BLOCK, blocks(256, 7));
+        }
+        assertThat(disk.history()).hasSize(1);
+        assertHas(disk, buffered, 256, 7);
+    }
+
+    @Test
+    void nothing_is_written_after_the_end_and_no_flush_succeeds_without_it() throws Exception {
+        behind.writeBehind(0, blocks(1, 7));
+        behind.close();
+        runWriters();
+        assertThatThrownBy(behind::flush).isInstanceOf(DeviceException.class);
+        assertThat(disk.history()).isEmpty();
+    }
+
+    @Test
+    void a_stalled_write_holds_up_no_call_for_other_blocks() throws Exception {
+        var stalled = new CompletableFuture<Void>();
+        var goesOn = new CompletableFuture<Void>();
+        try (var threads = Executors.newCachedThreadPool()) {
+            var device = new WriteBehind(new Remote(disk) {
+                @Override
+                public void write(long byteOffset, MemorySegment from) throws DeviceException {
+                    if (byteOffset == 0) {
+                        stalled.complete(null);
+                        goesOn.join();
+                    }
+                    super.write(byteOffset, from);
+                }
+            }, threads);
+            try {
+                device.writeBehind(0, blocks(1, 7));
+                stalled.join();
+                device.writeBehind(BLOCK, blocks(1, 8));
+                assertHas(device, 1, 1, 8);
+            } finally {
+                goesOn.complete(null);
+            }
+            assertHas(device, 0, 1, 7);
+        }
+    }
+
+    @Test
+    void reads_and_flushes_see_every_earlier_write_of_several_programs() throws Exception {
+        int programs = 3;
+        var memory = new Memory(disk);
+        try (var threads = Executors.newCachedThreadPool()) {
+            var device = new WriteBehind(memory, threads);
+            var all = new ArrayList<Callable<Void>>();
+            for (int nr = 0; nr < programs; nr++) {
+                var random = new Random(Long.getLong("cairn.seed", 1) * programs + nr);
+                int first = nr * (BLOCKS / programs);
+                all.add(() -> play(device, memory, random, first, BLOCKS / programs));
+            }
+            for (var program : threads.invokeAll(all)) {
+                program.get();
+            }
+        }
+    }
+
+    /// Each program has blocks of its own, as the gate of a file sees to.
+    private static Void play(WriteBehind device, Memory memory, Random random, int first, int size) throws DeviceException {
+        var model = new byte[size * BLOCK];
+        for (int step = 0, next = 0; step < 1500; step++) {
+            int count = 1 + random.nextInt(random.nextInt(4) == 0 ? 256 : 3);
+            int at = random.nextBoolean() && next + count <= size ? next : random.nextInt(size - count);
+            int kind = random.nextInt(100);
+            if (kind == 0) {
+                device.flush();
+                assertThat(firstDifference(memory, first, MemorySegment.ofArray(model))).isEqualTo(-1);
+            } else if (kind < 15) {
+                var expected = MemorySegment.ofArray(model).asSlice((long) at * BLOCK, (long) count * BLOCK);
+                assertThat(firstDifference(device, first + at, expected)).isEqualTo(-1);
+            } else {
+                Arrays.fill(model, at * BLOCK, (at + count) * BLOCK, (byte) step);
+                if (kind < 20) {
+                    device.write((long) (first + at) * BLOCK, blocks(count, step));
+                } else {
+                    device.writeBehind((long) (first + at) * BLOCK, blocks(count, step));
+                }
+                next = at + count;
+            }
+        }
+        return null;
+    }
+}
