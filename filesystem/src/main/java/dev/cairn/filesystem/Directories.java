@@ -169,13 +169,18 @@ public final class Directories {
             batch.clear();
             for (Entry entry; batch.size() < batchMax && (entry = names.next()) != null; ) batch.add(entry);
             more = batch.size() == batchMax;
-            for (var entry : batch) {
-                tx.lockToRead(entry.ino());
-                tx.want(Keys.inode(entry.ino()));
+            var wanted = new boolean[batch.size()];
+            for (int i = 0; i < wanted.length; i++) {
+                long ino = batch.get(i).ino();
+                wanted[i] = sink.wantsInode(ino);
+                if (!wanted[i]) continue;
+                tx.lockToRead(ino);
+                tx.want(Keys.inode(ino));
             }
-            for (var entry : batch) {
+            for (int i = 0; i < wanted.length; i++) {
+                var entry = batch.get(i);
                 // A name without an inode would be damage; the listing goes on, and using the name tells.
-                var inode = unlessLost(() -> Inodes.loadOrNull(tx, entry.ino()));
+                var inode = wanted[i] ? unlessLost(() -> Inodes.loadOrNull(tx, entry.ino())) : null;
                 if (!sink.entry(entry.ino(), entry.type(), entry.pos(), entry.name(), inode)) return;
             }
         }

@@ -12,6 +12,11 @@ public interface DirectorySink {
     /// @return false when there is no room for this entry; it is delivered again by the next readdir
     boolean entry(long ino, int type, long cookie, byte[] name, Inode inode);
 
+    /// Whether readdirplus is to load this inode.
+    default boolean wantsInode(long ino) {
+        return true;
+    }
+
     /// Damage may have cost names in the part of the directory that was passed.
     default void namesLost() {}
 }

@@ -5,7 +5,9 @@ import static dev.cairn.fuse.cache.InodeTable.INO;
 
 import dev.cairn.filesystem.Inode;
 import dev.cairn.transaction.Tx;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
+import java.util.function.IntSupplier;
 import java.util.function.LongConsumer;
 import java.util.stream.LongStream;
 import org.agrona.collections.LongArrayList;
@@ -21,6 +23,7 @@ import org.agrona.collections.LongArrayList;
 public final class KnownInodes {
     private static final int STRIPES = 16;      // readers are as many as cores
     /// Columns: flags and nlookup; the size that the kernel was last told, of regular files; open files that can read, and so map.
+    /// The upper half of the last one is the [#age] at which the kernel was given the inode's name.
     private static final int STATE = 1, SIZE = 2, READERS = 3;
     private static final long ATTRIBUTES = 1, NAMES = 2, PAGES = 4, LISTED = 8;
     /// Pages were read that have no blocks.
@@ -35,6 +38,9 @@ public final class KnownInodes {
     private static final long ONE = 1024;
 
     private final InodeTable[] tables = new InodeTable[STRIPES];
+    private final IntSupplier period;
+    /// How often the kernel was told to forget names, which it does for the whole mount.
+    private final AtomicInteger namesDropped = new AtomicInteger();
 
     /// Inodes of which the kernel may have something cached.
     static final class Cached {
@@ -59,7 +65,9 @@ public final class KnownInodes {
         }
     }
 
-    public KnownInodes() {
+    /// @param period changes before what the kernel is told now expires
+    public KnownInodes(IntSupplier period) {
+        this.period = period;
         for (int i = 0; i < STRIPES; i++) tables[i] = new InodeTable();
     }
 
@@ -79,6 +87,21 @@ public final class KnownInodes {
         synchronized (table) {
             long row = table.add(ino);
             table.set(row, STATE, table.get(row, STATE) + ONE | ATTRIBUTES | (created ? PRIVATE : 0) | resized(table, row, size));
+            table.set(row, READERS, (long) age() << Integer.SIZE | (int) table.get(row, READERS));
+        }
+    }
+
+    private int age() {
+        return period.getAsInt() + namesDropped.get();
+    }
+
+    /// Whether the kernel probably has a valid name and valid attributes of this inode. A wrong guess costs only a request.
+    public boolean isLikelyCached(long ino) {
+        var table = table(ino);
+        synchronized (table) {
+            long row = table.find(ino);
+            // Reading and writing end the kernel's trust in the attributes.
+            return row != ABSENT && (table.get(row, STATE) & CACHED) == ATTRIBUTES && (int) (table.get(row, READERS) >> Integer.SIZE) == age();
         }
     }
 
@@ -173,7 +196,7 @@ public final class KnownInodes {
     }
 
     boolean hasReaders(long ino) {
-        return get(ino, READERS) > 0;
+        return (int) get(ino, READERS) > 0;
     }
 
     /// The files in the group of `ino` that are open for reading.
@@ -230,11 +253,13 @@ public final class KnownInodes {
                 table.set(row, STATE, table.get(row, STATE) & ~(CACHED | PRIVATE));
             }
         }
+        if (cached.names) namesDropped.incrementAndGet();
         return cached;
     }
 
     /// Other mounts may get every lock. Delivers what may be cached of any inode, in parts to keep the heap small.
     void allShared(Consumer<Cached> each) {
+        namesDropped.incrementAndGet();
         for (var table : tables) {
             var cached = new Cached();
             synchronized (table) {

@@ -74,8 +74,8 @@ public final class Calls implements RequestHandler {
     public final Durability durability;
     public final KernelCache kernelCache;
     final FuseMetrics metrics;
-    public final KnownInodes known = new KnownInodes();
-    public final FileHandles handles = new FileHandles(known);
+    public final KnownInodes known;
+    public final FileHandles handles;
     final Listings listings = new Listings(Libc.pageBytes());
     /// Guarded by itself.
     final LockOwners lockOwners = new LockOwners();
@@ -101,8 +101,9 @@ public final class Calls implements RequestHandler {
     final Function<Request, Call> admin;
     /// The data device is on another machine: the first write finds out.
     volatile boolean dataIsRemote;
-    /// A permit for each reader that may write to the device itself. One reader of /dev/fuse stays free in case the device stalls.
-    final Semaphore writingReaders;
+    /// A permit for each reader of /dev/fuse that may wait for the device itself. One stays free in case the device stalls: a killed
+    /// program cannot end until its FLUSH has been read.
+    final Semaphore waitingReaders;
     /// A thread for each call that waits. They are not virtual threads: one that waits for a disk in a native call keeps its carrier,
     /// so a stalled disk would stop every other call.
     private final ExecutorService waiters = Executors.newCachedThreadPool(Thread.ofPlatform().daemon().name("cairn-fuse-call-", 0).factory());
@@ -118,7 +119,9 @@ public final class Calls implements RequestHandler {
         this.settings = settings;
         client = new VolumeClient(submitter);
         this.admin = admin;
-        writingReaders = new Semaphore(settings.transport() == Transport.IO_URING ? Integer.MAX_VALUE : DeviceReaders.COUNT - 1);
+        known = new KnownInodes(settings.cache()::period);
+        handles = new FileHandles(known);
+        waitingReaders = new Semaphore(settings.transport() == Transport.IO_URING ? 0 : DeviceReaders.COUNT - 1);
         accessTimes = new AccessTimes(settings.mount(), settings.options(), mounted);
         readOnlyMounts = new ReadOnlyMounts(settings);
         durability = Durability.of(settings.options());

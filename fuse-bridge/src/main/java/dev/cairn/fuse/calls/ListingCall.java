@@ -113,6 +113,12 @@ final class ListingCall implements Call, DirectorySink {
         return true;
     }
 
+    /// An entry with attributes costs the kernel ten times as much as one without.
+    @Override
+    public boolean wantsInode(long ino) {
+        return request.isInSnapshot() || !calls.settings.cache().names() || !calls.known.isLikelyCached(ino);
+    }
+
     @Override
     public void namesLost() {
         listing.lacksNames = true;

@@ -65,7 +65,7 @@ final class ReadCall implements Call {
         try {
             var payload = request.buffer.payload();
             if (plan.bytes() > 0 && !(request.isOnReader() && DataIo.tryReadNow(plan, payload))) {
-                request.mayWait();
+                request.mayWaitForDevice();
                 DataIo.read(plan, payload);
             }
         } catch (DeviceException e) {

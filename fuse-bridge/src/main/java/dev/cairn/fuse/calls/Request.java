@@ -58,6 +58,8 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
 
     private long beganAt;
     private boolean onReader;
+    /// It has one of [Calls#waitingReaders].
+    private boolean keepsReader;
     private Call call;
     /// Not null: operations look at this snapshot instead of the live volume.
     private ReadTx snapshot;
@@ -161,6 +163,8 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
             return Errno.EIO;
         } catch (RuntimeException | Error e) {
             return unexpected(e);
+        } finally {
+            freeReader();
         }
     }
 
@@ -267,6 +271,17 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     /// Returns only on a thread that may wait. Inside an attempt it undoes the attempt.
     public void mayWait() {
         if (onReader) throw new WouldBlock();
+    }
+
+    /// As [#mayWait], for a transfer of file data. It stays on a reader while another one is free, which saves a wake-up.
+    void mayWaitForDevice() {
+        if (onReader && !keepsReader) keepsReader = calls.waitingReaders.tryAcquire();
+        if (!keepsReader) mayWait();
+    }
+
+    private void freeReader() {
+        if (keepsReader) calls.waitingReaders.release();
+        keepsReader = false;
     }
 
     boolean isOnReader() {

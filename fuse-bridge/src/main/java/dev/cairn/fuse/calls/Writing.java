@@ -10,6 +10,7 @@ import dev.cairn.filesystem.data.Writes;
 import dev.cairn.filesystem.values.KillPriv;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.fuse.transport.Transport;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
 import java.lang.foreign.MemorySegment;
@@ -46,17 +47,8 @@ final class Writing implements WriteCaller {
     }
 
     void write() {
-        // A reader must not wait for the network: a killed program cannot end until its FLUSH has been read.
-        boolean onReader = request.isOnReader();
-        if (onReader && (calls.dataIsRemote || !calls.writingReaders.tryAcquire())) throw new WouldBlock();
-        try {
-            writeRest();
-        } finally {
-            if (onReader) calls.writingReaders.release();
-        }
-    }
-
-    private void writeRest() {
+        // A ring has no other thread, and hands over only what may wait for minutes.
+        if (calls.dataIsRemote || calls.settings.transport() != Transport.IO_URING) request.mayWaitForDevice();
         while (written < bytes) {
             try {
                 if (!step(this::plan)) return;
@@ -108,7 +100,7 @@ final class Writing implements WriteCaller {
         if (mode == Mode.AT_END) holdLockForRest(plan);
         if (plan.pin().device().isRemote()) {
             calls.dataIsRemote = true;
-            request.mayWait();
+            request.mayWaitForDevice();
         }
         return zeros ? null : request.buffer.payload().asSlice(written, plan.bytes());
     }

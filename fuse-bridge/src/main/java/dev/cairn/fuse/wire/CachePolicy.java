@@ -38,6 +38,11 @@ public record CachePolicy(LongSupplier nanos, boolean names, boolean shared) {
         return !shared || negotiated.minor() >= FuseProtocol.MINOR_EPOCH ? this : new CachePolicy(nanos, false, true);
     }
 
+    /// A number that changes well before what is told now expires: on a shared volume about every two seconds.
+    public int period() {
+        return shared ? (int) (System.nanoTime() >> 31) : 0;
+    }
+
     long attributeNanos() {
         return nanos.getAsLong();
     }

@@ -13,7 +13,7 @@ import net.jqwik.api.constraints.Size;
 import org.junit.jupiter.api.Test;
 
 final class KnownInodesTest {
-    private final KnownInodes known = new KnownInodes();
+    private final KnownInodes known = new KnownInodes(() -> 0);
 
     @Test
     void an_unlinked_inode_is_deleted_with_its_last_forget() {
@@ -48,6 +48,25 @@ final class KnownInodesTest {
         assertThat(known.drainUnlinked()).hasSize(999).contains(3, 2997);
         assertThat(known.drainUnlinked()).isEmpty();
         assertThat(known.size()).isZero();
+    }
+
+    @Test
+    void a_listing_brings_the_attributes_that_the_kernel_may_have_lost() {
+        var period = new int[1];
+        var aging = new KnownInodes(() -> period[0]);
+        for (long ino : new long[] {7, 8, 2000, 3000}) aging.given(ino, 0, false);
+        aging.addReaders(7, 1);
+        aging.pagesGiven(8);
+        aging.takeCached(2000, 2000);
+        assertThat(LongStream.of(7, 8, 9, 2000).filter(aging::isLikelyCached)).containsExactly(7L);
+
+        aging.namesGiven(3000);
+        aging.takeCached(3000, 3000);
+        assertThat(aging.isLikelyCached(7)).as("after the kernel has dropped all names").isFalse();
+        aging.given(7, 0, false);
+        assertThat(aging.isLikelyCached(7) && aging.hasReaders(7) && !aging.hasReaders(8)).isTrue();
+        period[0]++;
+        assertThat(aging.isLikelyCached(7)).as("when the name has expired").isFalse();
     }
 
     @Test
@@ -92,7 +111,7 @@ final class KnownInodesTest {
     @Property
     void each_unlinked_inode_is_deleted_exactly_when_unknown(
             @ForAll @Size(max = 200) List<@IntRange(min = 0, max = 23) Integer> history) {
-        var known = new KnownInodes();
+        var known = new KnownInodes(() -> 0);
         var counts = new HashMap<Long, Long>();
         var unlinked = new HashSet<Long>();
         for (int step : history) {
