@@ -1,12 +1,14 @@
 #!/usr/bin/env bash
 # Runs fsbench and views on Cairn and on other file systems, and prints one table of medians.
 #
-#   it-tests/bench/compare.sh [-n FILES] [-p PROCS] [-m MIB] [-t TURNS] [-r ROUNDS] [-w WORK] [KIND[:NAME=LAUNCHER] ...]
+#   it-tests/bench/compare.sh [-n FILES] [-p PROCS] [-m MIB] [-t TURNS] [-u WARM_UPS] [-r ROUNDS] [-w WORK] [KIND[:NAME=LAUNCHER] ...]
 #
 #   one       a volume of 'cairn up'
 #   slots     three slots with shared devices, and a fourth node that they serve; no measured mount is on the server's node
 #   copies    three machines with a disk each and two copies; no measured mount is on the server's node
 #   copy      the same with one copy of data
+#   witness   two such machines and a witness, so the measured mount has a local copy of everything
+#   repair    as 'copies', while the server's disk is replaced: in turns with that repair throttled to nothing, and at its default rate
 #   moosefs   MooseFS with two copies (see moosefs.sh)
 #   ceiling   a FUSE file system in memory, written in C++
 #   plain     a directory of the disk itself
@@ -14,14 +16,15 @@
 # The default is 'one slots', and 'moosefs' if that is installed. 'slots:old=/opt/cairn-0.2/cairn' measures another build.
 # WORK is a directory on the disk to measure (default: /tmp). Needs root and a C compiler. Leaves nothing behind.
 #
-# One kind runs at a time, because idle nodes cost CPU time. Its first round warms up caches and compilers, and is not counted.
+# One kind runs at a time, because idle nodes cost CPU time. Its first rounds warm up caches and compilers, and are not counted.
 # A further kind is a function start_KIND, which mounts below $at and names each thing to measure with 'column'.
 set -euo pipefail
 
-files=1000 procs=1 mib=128 turns=20 rounds=3 parent=/tmp
-while getopts n:p:m:t:r:w: option; do
+files=1000 procs=1 mib=128 turns=20 warm_ups=1 rounds=3 parent=/tmp
+while getopts n:p:m:t:u:r:w: option; do
     case $option in
         n) files=$OPTARG ;; p) procs=$OPTARG ;; m) mib=$OPTARG ;; t) turns=$OPTARG ;; r) rounds=$OPTARG ;; w) parent=$OPTARG ;;
+        u) warm_ups=$OPTARG ;;
         *) exit 2 ;;
     esac
 done
@@ -32,9 +35,10 @@ here=$(dirname "$(readlink -f "$0")")
 work=$(mktemp -d "$parent/cairn-bench.XXXXXX")
 at=$work/running
 
-# NAME DIR [OTHER]: fsbench runs in DIR. If another mount shows the same directory as OTHER, views runs between the two.
+# NAME DIR [OTHER [FIRST]]: fsbench runs in DIR, after the command FIRST. If another mount shows the same directory as OTHER, views runs
+# between the two.
 column() {
-    columns+=("$1${build:+/$build}") directories+=("$2") others+=("${3-}")
+    columns+=("$1${build:+/$build}") directories+=("$2") others+=("${3-}") firsts+=("${4-}")
 }
 
 # Runs a command, and shows its output only if it fails.
@@ -69,23 +73,57 @@ start_slots() {
     column served "$at/mount3"
 }
 
-start_copies() {
-    local nr clients=() join=()
+# COPIES [OPTION...]: the options are those of the third machine. Sets 'server' and 'clients' to the machines' numbers.
+cluster() {
+    local nr options join=()
     for nr in 0 1 2; do
-        quietly "$cairn" up "${join[@]}" --listen "127.0.47.$((nr + 1)):23470" --state "$at/state$nr" --data-size 4G "$at/mount$nr"
+        if [ $nr = 2 ] && [ $# -gt 1 ]; then options=("${@:2}"); else options=(--data-size 4G); fi
+        quietly "$cairn" up "${join[@]}" "${options[@]}" --listen "127.0.47.$((nr + 1)):23470" --state "$at/state$nr" "$at/mount$nr"
         join=(--join "$("$cairn" invite "$at/mount0")")
     done
     until [[ $("$cairn" status --state "$at/state0") == *'any one machine'* ]]; do sleep 1; done
-    [ -z "${1-}" ] || quietly "$cairn" copies --data "$1" "$at/mount0"
-    while [[ $("$cairn" status --state "$at/state0") == *$'\nrepair '* ]]; do sleep 1; done
+    quietly "$cairn" copies --data "$1" "$at/mount0"
+    while is_repairing; do sleep 1; done
+    clients=()
     for nr in 0 1 2; do
-        [[ $("$cairn" status --state "$at/state$nr") == *'server on this node'* ]] || clients+=("$nr")
+        if [[ $("$cairn" status --state "$at/state$nr") == *'server on this node'* ]]; then server=$nr; else clients+=("$nr"); fi
     done
-    column "${2:-copies}" "$at/mount${clients[0]}" "$at/mount${clients[1]}"
+}
+
+is_repairing() {
+    [[ $("$cairn" status --state "$at/state0") == *$'\nrepair '* ]]
+}
+
+start_copies() {
+    cluster 2
+    column copies "$at/mount${clients[0]}" "$at/mount${clients[1]}"
 }
 
 start_copy() {
-    start_copies 1 copy
+    cluster 1
+    column copy "$at/mount${clients[0]}"
+}
+
+start_witness() {
+    cluster 2 --witness
+    column witness "$at/mount${clients[0]}"
+}
+
+repair_at() {
+    is_repairing || { echo "the repair has ended too early: use fewer rounds" >&2; return 1; }
+    quietly "$cairn" copies --rate "$1" "$at/mount0"
+    # A job that has begun runs to its end.
+    [ "$1" != 1M ] || sleep 3
+}
+
+start_repair() {
+    cluster 2
+    quietly dd if=/dev/zero of="$at/mount$server/stored" bs=1M count=4096 conv=fsync
+    quietly "$cairn" copies --rate 1M "$at/mount0"
+    truncate -s 5G "$at/new-disk"
+    quietly "$cairn" device replace --no-wait "$at/state$server/disk.img" "$at/new-disk" "$at/mount$server"
+    column throttled "$at/mount${clients[0]}" '' 'repair_at 1M'
+    column repair "$at/mount${clients[0]}" '' 'repair_at 200M'
 }
 
 start_moosefs() {
@@ -106,9 +144,12 @@ start_plain() {
 }
 
 stop() {
-    local state
-    # A served node needs the slots for its last commit.
+    local mount state
+    # Each mount needs most slots for its last commit.
     if [ -d "$at/served" ]; then "$cairn" down --state "$at/served" >/dev/null 2>&1 || true; fi
+    for mount in "$at"/mount[012]; do
+        if [ -d "$mount" ]; then "$cairn" umount "$mount" >/dev/null 2>&1 || true; fi
+    done
     for state in "$at"/state*; do
         if [ -d "$state" ]; then "$cairn" down --state "$state" >/dev/null 2>&1 & fi
     done
@@ -123,7 +164,7 @@ measure() {
     # While a node's clients are busy, and some 30 ms longer, it asks the machine's CPUs to wake promptly.
     sleep 0.1
     "$work/fsbench" -n "$files" -p "$procs" -m "$mib" "$2" | awk -v column="$1" 'NR > 1 { print column, $1, $4 }'
-    if [ -n "$3" ]; then
+    if [ -n "$3" ] && [ "$turns" -gt 0 ]; then
         # The exit code 1 says that some look was stale, which the table shows. MooseFS sometimes fails the last kind of turn.
         { "$work/views" -n "$turns" "$2" "$3" || [ $? = 1 ] || echo "views has failed on $1; its last rows lack this round" >&2; } |
             awk -v column="$1" 'NR > 1 { print column, "turn:" $1, $4 / 1000; stale += $3 } END { print column, "stale", stale }'
@@ -137,14 +178,15 @@ cc -O2 -o "$work/fsbench" "$here/fsbench.c"
 cc -O2 -o "$work/views" "$here/views.c"
 
 for kind in "$@"; do
-    build='' cairn=$here/../../cairn columns=() directories=() others=()
+    build='' cairn=$here/../../cairn columns=() directories=() others=() firsts=()
     if [[ $kind == *:*=* ]]; then
         cairn=${kind#*=} build=${kind%%=*} build=${build#*:} kind=${kind%%:*}
     fi
     mkdir "$at"
     "start_$kind"
-    for ((round = 0; round <= rounds; round++)); do
+    for ((round = 1 - warm_ups; round <= rounds; round++)); do
         for i in "${!columns[@]}"; do
+            ${firsts[i]}
             measure "${columns[i]}" "${directories[i]}" "${others[i]}" >"$work/round"
             if [ $round -gt 0 ]; then cat "$work/round" >>"$work/results"; fi
         done
@@ -153,7 +195,7 @@ for kind in "$@"; do
     echo "$kind${build:+/$build} is done after $SECONDS s" >&2
 done
 
-echo "fsbench -n $files -p $procs -m $mib and views -n $turns, medians of $rounds rounds; $(uname -r), $(nproc) CPUs"
+echo "fsbench -n $files -p $procs -m $mib and views -n $turns, medians of $rounds rounds after $warm_ups; $(uname -r), $(nproc) CPUs"
 echo "operations/s; MiB/s for seq*; ms for a turn; stale looks in all rounds"
 python3 - "$work/results" <<'PYTHON'
 import statistics, sys
