@@ -1,11 +1,12 @@
 #!/bin/bash
 # Makes a test volume as kill -9 leaves it, and the manifest of its files. Run it as root, once for each new format.
 #
-#   make-volume.sh LAUNCHER NAME [everything|power-cut|cluster]      writes NAME.tar.zst and NAME.manifest.gz beside this script
+#   make-volume.sh LAUNCHER NAME [everything|power-cut|cluster|copies]      writes NAME.tar.zst and NAME.manifest.gz beside this script
 #
 #   everything  one of everything; needs format 2 or later, and includes snapshots and recorded sums from format 3 on
 #   power-cut   a file whose synced contents are in the journal only; for format 1
 #   cluster     three quorum slots, each with loop devices of its own (format 1 may give up on one of the mounts)
+#   copies      three machines with a disk each, and a directory tier that is encrypted and compressed; needs format 4 or later
 set -euo pipefail
 cairn=$(realpath "$1") name=$2 kind=${3:-everything} here=$(dirname "$(realpath "$0")")
 work=$(mktemp -d) loops=()
@@ -29,6 +30,14 @@ if [ "$kind" = cluster ]; then
         "$cairn" mount -o "quorum_slot_nr=$slot,metadev_path=${loops[-2]},state=$state/state$slot" "${loops[-1]}" "$work/m$slot" &
     done
     wait
+elif [ "$kind" = copies ]; then
+    mkdir "$state"
+    join=()
+    for nr in 0 1 2; do
+        "$cairn" up "${join[@]}" --listen "127.0.44.$((nr + 1)):23440" --state "$state/state$nr" --data-size 256M "$work/m$nr"
+        join=(--join "$("$cairn" invite "$mount")")
+    done
+    until [[ $("$cairn" status --state "$state/state0") == *'any one machine'* ]]; do sleep 1; done
 else
     "$cairn" up --state "$state" --meta-size 1G --data-size 1G "$mount"
 fi
@@ -63,6 +72,15 @@ if [ "$kind" = everything ]; then
     exec 3>orphan
     echo open >&3
     rm orphan
+elif [ "$kind" = copies ]; then
+    mkdir files
+    for nr in $(seq 600); do printf '%4095s\n' "block $nr"; done >files/large
+    echo small >"$work/m1/files/small"
+    echo sparse | dd of="$work/m2/files/sparse" bs=1M seek=9 status=none
+    "$cairn" tier key new "$state/tier.key"
+    "$cairn" tier add --key "$state/tier.key" --compress cold "$state/bucket" .
+    printf 'copy.after = 0s\n' >>.cairn/tiers/cold/policy.conf
+    "$cairn" tier run --once cold .
 else
     # Converted, some of these xattrs need one more item.
     mkdir -p a/b a/c

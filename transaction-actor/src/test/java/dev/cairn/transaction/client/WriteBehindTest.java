@@ -9,6 +9,7 @@ import dev.cairn.block.Extent;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.UnreachableException;
 import dev.cairn.block.simulated.SimulatedDevice;
+import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -60,11 +61,11 @@ class WriteBehindTest {
     }
 
     private static MemorySegment blocks(int count, int stamp) {
-        return MemorySegment.ofArray(new byte[count * BLOCK]).fill((byte) stamp);
+        return Arena.ofAuto().allocate((long) count * BLOCK).fill((byte) stamp);
     }
 
     private static long firstDifference(BlockDevice device, long block, MemorySegment expected) throws DeviceException {
-        var found = MemorySegment.ofArray(new byte[(int) expected.byteSize()]);
+        var found = Arena.ofAuto().allocate(expected.byteSize());
         device.read(block * BLOCK, found);
         return found.mismatch(expected);
     }
@@ -196,10 +197,11 @@ class WriteBehindTest {
                 assertThat(firstDifference(device, first + at, expected)).isEqualTo(-1);
             } else {
                 Arrays.fill(model, at * BLOCK, (at + count) * BLOCK, (byte) step);
+                var bytes = MemorySegment.ofArray(model).asSlice((long) at * BLOCK, (long) count * BLOCK);
                 if (kind < 20) {
-                    device.write((long) (first + at) * BLOCK, blocks(count, step));
+                    device.write((long) (first + at) * BLOCK, bytes);
                 } else {
-                    device.writeBehind((long) (first + at) * BLOCK, blocks(count, step));
+                    device.writeBehind((long) (first + at) * BLOCK, bytes);
                 }
                 next = at + count;
             }
