@@ -50,7 +50,6 @@ class WriteBehindTest {
 
         @Override
         public void write(long byteOffset, MemorySegment from) {
-            Thread.yield();
             bytes.asSlice(byteOffset).copyFrom(from);
         }
 
