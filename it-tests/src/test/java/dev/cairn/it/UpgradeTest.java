@@ -32,7 +32,7 @@ class UpgradeTest {
     }
 
     @ParameterizedTest
-    @ValueSource(ints = {1, 2, 3})
+    @ValueSource(ints = {1, 2, 3, 4})
     void a_volume_opens_whole_and_can_be_changed(int format) throws IOException {
         play("opens", format);
     }
@@ -77,6 +77,11 @@ class UpgradeTest {
             python(scratch, "scenarios.py", Map.of("AWS_ACCESS_KEY_ID", S3Server.ACCESS_KEY, "AWS_SECRET_ACCESS_KEY", S3Server.SECRET_KEY),
                     "old_tier", server.endpoint());
         }
+    }
+
+    @Test
+    void a_cluster_of_format_4_and_its_encrypted_tier_open_whole() throws IOException {
+        play("stored_copies");
     }
 
     /// `-Dcairn.previous=DIR` names a built tree of the previous release.

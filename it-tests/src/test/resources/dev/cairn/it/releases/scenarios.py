@@ -301,6 +301,22 @@ def old_cluster_at_new_addresses(port):
     consistent('m0')
 
 
+def stored_copies():
+    """Two of the three machines have everything, the third one returns, and the key alone opens the tier."""
+    unpack('format-4-copies', '.')
+    up = lambda nr: cairn('up', '--state', f'state{nr}', f'm{nr}')
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        list(pool.map(up, (1, 2)))
+    compare('format-4-copies', 'm1')
+    write('m2/added', 'after')
+    up(0)
+    until('the repair', lambda: 'any one machine' in cairn('copies', 'm0'))
+    same(read('m0/added'), 'after')
+    cairn('check', 'm0')
+    cairn('tier', 'extract', '--to', 'out', '--key', 'tier.key', os.path.abspath('bucket'))
+    run('diff', '-r', 'out/files', 'm0/files')
+
+
 class Writer(threading.Thread):
     """Makes and syncs files in a directory that all mounts share, and notes the longest time that one took."""
 
