@@ -11,8 +11,10 @@ import dev.cairn.proto.DeviceRequest;
 import dev.cairn.proto.Format1Entry;
 import dev.cairn.proto.Handshake;
 import dev.cairn.proto.JournalEntry;
+import dev.cairn.proto.Member;
 import dev.cairn.proto.NodeRequest;
 import dev.cairn.proto.ScrubReport;
+import dev.cairn.proto.SecretRequest;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.proto.SharedOut;
@@ -32,11 +34,12 @@ import static org.assertj.core.api.Assertions.assertThat;
 class FieldNumbersTest {
     private static final List<FileDescriptor> ROOTS = Stream.of(AdminRequest.getDescriptor(), CatalogueHead.getDescriptor(),
             DeviceRequest.getDescriptor(), Format1Entry.getDescriptor(), Handshake.getDescriptor(), JournalEntry.getDescriptor(),
-            NodeRequest.getDescriptor(), ScrubReport.getDescriptor(), ServerEvent.getDescriptor(), SharedOut.getDescriptor())
+            NodeRequest.getDescriptor(), ScrubReport.getDescriptor(), ServerEvent.getDescriptor(), SharedOut.getDescriptor(),
+            Member.getDescriptor(), SecretRequest.getDescriptor())
             .map(Descriptor::getFile).toList();
 
     @ParameterizedTest
-    @ValueSource(ints = {2, 3})
+    @ValueSource(ints = {2, 3, 4})
     void every_field_of_a_release_is_unchanged(int format) throws IOException {
         var changed = released(format).entrySet();
         changed.removeAll(present().entrySet());
