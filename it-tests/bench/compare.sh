@@ -144,14 +144,11 @@ start_plain() {
 }
 
 stop() {
-    local mount state
-    # Each mount needs most slots for its last commit.
-    if [ -d "$at/served" ]; then "$cairn" down --state "$at/served" >/dev/null 2>&1 || true; fi
-    for mount in "$at"/mount[012]; do
-        if [ -d "$mount" ]; then "$cairn" umount "$mount" >/dev/null 2>&1 || true; fi
-    done
-    for state in "$at"/state*; do
-        if [ -d "$state" ]; then "$cairn" down --state "$state" >/dev/null 2>&1 & fi
+    local mount
+    # The volume is thrown away, and the last slot would wait for the others if they stopped in order.
+    grep -sohP '"pid": ?\K\d+' "$at"/{state*,served}/running.json | xargs -r kill -9 || true
+    for mount in $(awk -v below="$at/" '$3 == "fuse.cairn" && index($2, below) == 1 { print $2 }' /proc/mounts); do
+        umount -c -i -l "$mount"
     done
     if [ -d "$at/moosefs" ]; then "$here/moosefs.sh" down "$at/moosefs" || true; fi
     if [ -d "$at/ceiling" ]; then umount "$at/ceiling" || true; fi
