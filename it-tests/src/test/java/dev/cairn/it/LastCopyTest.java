@@ -100,6 +100,8 @@ class LastCopyTest {
         }
         volume.agent.forget("2", false);
         volume.archive();
+        // Batches of both volumes may have the same number, and then the deletion is put off once.
+        volume.archive();
         var needed = new TreeSet<String>();
         for (var name : volume.names()) needed.addAll(volume.agent.copyOf(name).keys());
         assertThat(bucket.contents()).containsExactlyElementsOf(needed);

@@ -41,6 +41,9 @@ record UsedVolume(SimulatedDevice metadata, SimulatedDevice data, List<ServerEve
             life.change(files / 5);
             life.snapshot("second");
             life.change(files / 5);
+            // A small commit stays in the manifest, where no damage reaches it. This one puts the newest root on the device.
+            life.setXattr(Inode.ROOT_INO, "user.large", life.noise(40_000));
+            volume.commit();
             var overwritten = new HashMap<Long, byte[]>();
             var last = new HashMap<Long, byte[]>();
             List<ServerEvent> events = volume.journalAt(Long.MAX_VALUE);
