@@ -110,18 +110,29 @@ start_witness() {
 }
 
 repair_at() {
-    is_repairing || { echo "the repair has ended too early: use fewer rounds" >&2; return 1; }
+    kill -0 "$replacing"
     quietly "$cairn" copies --rate "$1" "$at/mount0"
     # A job that has begun runs to its end.
     [ "$1" != 1M ] || sleep 3
+}
+
+replace_again_and_again() {
+    local old=$at/state$server/disk.img nr
+    for ((nr = 1; ; nr++)); do
+        truncate -s 5G "$at/disk$nr"
+        quietly "$cairn" device replace "$old" "$at/disk$nr" "$at/mount$server"
+        echo "repair: replacement $nr has ended after $SECONDS s" >&2
+        rm "$old"
+        old=$at/disk$nr
+    done
 }
 
 start_repair() {
     cluster 2
     quietly dd if=/dev/zero of="$at/mount$server/stored" bs=1M count=4096 conv=fsync
     quietly "$cairn" copies --rate 1M "$at/mount0"
-    truncate -s 5G "$at/new-disk"
-    quietly "$cairn" device replace --no-wait "$at/state$server/disk.img" "$at/new-disk" "$at/mount$server"
+    replace_again_and_again &
+    replacing=$!
     column throttled "$at/mount${clients[0]}" '' 'repair_at 1M'
     column repair "$at/mount${clients[0]}" '' 'repair_at 200M'
 }
@@ -145,6 +156,7 @@ start_plain() {
 
 stop() {
     local mount
+    if [ -n "$replacing" ]; then kill "$replacing" $(pgrep -f "device replace $at/") || true; fi
     # The volume is thrown away, and the last slot would wait for the others if they stopped in order.
     grep -sohP '"pid": ?\K\d+' "$at"/{state*,served}/running.json | xargs -r kill -9 || true
     for mount in $(awk -v below="$at/" '$3 == "fuse.cairn" && index($2, below) == 1 { print $2 }' /proc/mounts); do
@@ -170,31 +182,10 @@ measure() {
     sync "$2"
 }
 
-trap '[ ! -d "$at" ] || stop; rm -rf --one-file-system "$work"' EXIT
-cc -O2 -o "$work/fsbench" "$here/fsbench.c"
-cc -O2 -o "$work/views" "$here/views.c"
-
-for kind in "$@"; do
-    build='' cairn=$here/../../cairn columns=() directories=() others=() firsts=()
-    if [[ $kind == *:*=* ]]; then
-        cairn=${kind#*=} build=${kind%%=*} build=${build#*:} kind=${kind%%:*}
-    fi
-    mkdir "$at"
-    "start_$kind"
-    for ((round = 1 - warm_ups; round <= rounds; round++)); do
-        for i in "${!columns[@]}"; do
-            ${firsts[i]}
-            measure "${columns[i]}" "${directories[i]}" "${others[i]}" >"$work/round"
-            if [ $round -gt 0 ]; then cat "$work/round" >>"$work/results"; fi
-        done
-    done
-    stop
-    echo "$kind${build:+/$build} is done after $SECONDS s" >&2
-done
-
-echo "fsbench -n $files -p $procs -m $mib and views -n $turns, medians of $rounds rounds after $warm_ups; $(uname -r), $(nproc) CPUs"
-echo "operations/s; MiB/s for seq*; ms for a turn; stale looks in all rounds"
-python3 - "$work/results" <<'PYTHON'
+print_table() {
+    echo "fsbench -n $files -p $procs -m $mib and views -n $turns, medians of $rounds rounds after $warm_ups; $(uname -r), $(nproc) CPUs"
+    echo "operations/s; MiB/s for seq*; ms for a turn; stale looks in all rounds"
+    python3 - "$work/results" <<'PYTHON'
 import statistics, sys
 
 rows, columns = {}, {}
@@ -212,3 +203,27 @@ print(' ' * 18 + ''.join(column.rjust(width) for column, width in columns.items(
 for row, values in rows.items():
     print(row.ljust(18) + ''.join(cell(row, values.get(column)).rjust(width) for column, width in columns.items()))
 PYTHON
+}
+
+# A kind that fails leaves the results of the earlier ones.
+trap '[ ! -d "$at" ] || stop; [ ! -s "$work/results" ] || print_table; rm -rf --one-file-system "$work"' EXIT
+cc -O2 -o "$work/fsbench" "$here/fsbench.c"
+cc -O2 -o "$work/views" "$here/views.c"
+
+for kind in "$@"; do
+    build='' cairn=$here/../../cairn columns=() directories=() others=() firsts=() replacing=''
+    if [[ $kind == *:*=* ]]; then
+        cairn=${kind#*=} build=${kind%%=*} build=${build#*:} kind=${kind%%:*}
+    fi
+    mkdir "$at"
+    "start_$kind"
+    for ((round = 1 - warm_ups; round <= rounds; round++)); do
+        for i in "${!columns[@]}"; do
+            ${firsts[i]}
+            measure "${columns[i]}" "${directories[i]}" "${others[i]}" >"$work/round"
+            if [ $round -gt 0 ]; then cat "$work/round" >>"$work/results"; fi
+        done
+    done
+    stop
+    echo "$kind${build:+/$build} is done after $SECONDS s" >&2
+done
