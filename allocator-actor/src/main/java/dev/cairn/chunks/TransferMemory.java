@@ -1,7 +1,7 @@
 package dev.cairn.chunks;
 
+import dev.cairn.block.DirectBuffers;
 import io.netty.buffer.ByteBuf;
-import io.netty.buffer.PooledByteBufAllocator;
 import io.netty.buffer.Unpooled;
 import java.lang.foreign.MemorySegment;
 
@@ -16,7 +16,7 @@ final class TransferMemory implements AutoCloseable {
     /// @param bytes 0 for flushes and discards
     TransferMemory(long bytes) {
         this.bytes = Math.toIntExact(bytes);
-        buffer = bytes == 0 ? Unpooled.EMPTY_BUFFER : PooledByteBufAllocator.DEFAULT.directBuffer(this.bytes + ALIGNMENT);
+        buffer = bytes == 0 ? Unpooled.EMPTY_BUFFER : DirectBuffers.POOL.directBuffer(this.bytes + ALIGNMENT);
     }
 
     MemorySegment segment() {

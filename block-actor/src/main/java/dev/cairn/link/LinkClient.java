@@ -1,5 +1,6 @@
 package dev.cairn.link;
 
+import dev.cairn.block.DirectBuffers;
 import io.netty.bootstrap.Bootstrap;
 import io.netty.channel.ChannelInitializer;
 import io.netty.channel.ChannelOption;
@@ -110,7 +111,7 @@ public final class LinkClient implements AutoCloseable {
         var met = new CompletableFuture<Link>();
         // Resolved anew each time: a name may come to mean another machine.
         var fresh = new InetSocketAddress(address.getHostString(), address.getPort());
-        new Bootstrap().group(threads).channel(NioSocketChannel.class).option(ChannelOption.ALLOCATOR, Wire.MEMORY)
+        new Bootstrap().group(threads).channel(NioSocketChannel.class).option(ChannelOption.ALLOCATOR, DirectBuffers.POOL)
                 .option(ChannelOption.WRITE_BUFFER_WATER_MARK, Wire.UNSENT_MAX)
                 .option(ChannelOption.CONNECT_TIMEOUT_MILLIS, (int) settings.silence().toMillis())
                 .handler(new ChannelInitializer<SocketChannel>() {

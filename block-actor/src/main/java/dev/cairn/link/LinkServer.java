@@ -1,5 +1,6 @@
 package dev.cairn.link;
 
+import dev.cairn.block.DirectBuffers;
 import io.netty.bootstrap.ServerBootstrap;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelInitializer;
@@ -40,7 +41,7 @@ public final class LinkServer implements AutoCloseable {
     private LinkServer(LinkSettings settings, InetSocketAddress address) throws IOException {
         this.settings = settings;
         var bound = new ServerBootstrap().group(threads).channel(NioServerSocketChannel.class).option(ChannelOption.SO_REUSEADDR, true)
-                .childOption(ChannelOption.ALLOCATOR, Wire.MEMORY).childOption(ChannelOption.WRITE_BUFFER_WATER_MARK, Wire.UNSENT_MAX)
+                .childOption(ChannelOption.ALLOCATOR, DirectBuffers.POOL).childOption(ChannelOption.WRITE_BUFFER_WATER_MARK, Wire.UNSENT_MAX)
                 .childHandler(new ChannelInitializer<SocketChannel>() {
                     @Override
                     protected void initChannel(SocketChannel channel) throws SSLException {

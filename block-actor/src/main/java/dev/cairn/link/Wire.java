@@ -2,8 +2,6 @@ package dev.cairn.link;
 
 import dev.cairn.link.Secret.Side;
 import dev.cairn.proto.Handshake;
-import io.netty.buffer.ByteBufAllocator;
-import io.netty.buffer.PooledByteBufAllocator;
 import io.netty.buffer.Unpooled;
 import io.netty.channel.Channel;
 import io.netty.channel.ChannelFutureListener;
@@ -45,8 +43,6 @@ final class Wire {
     static final List<String> CIPHERS = List.of("TLS_AES_128_GCM_SHA256", "TLS_AES_256_GCM_SHA384");
     /// More than this is sent to nobody who does not take it.
     static final WriteBufferWaterMark UNSENT_MAX = new WriteBufferWaterMark(32 << 20, 64 << 20);
-    /// Netty's default keeps no buffers of more than 1 MiB, and those of blocks are a little larger.
-    static final ByteBufAllocator MEMORY = PooledByteBufAllocator.DEFAULT;
     private static final int GREETING_MAX = 4096;
     private static final String GONE = "it closed the connection before the greeting was over";
 

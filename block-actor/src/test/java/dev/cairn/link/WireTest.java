@@ -3,6 +3,7 @@ package dev.cairn.link;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.catchThrowable;
 
+import dev.cairn.block.DirectBuffers;
 import io.netty.buffer.Unpooled;
 import io.netty.channel.embedded.EmbeddedChannel;
 import io.netty.handler.ssl.SslContextBuilder;
@@ -35,7 +36,7 @@ class WireTest {
     private static String reasonAfter(ByteBuffer received) throws Exception {
         var certificate = Certificate.make();
         var tls = SslContextBuilder.forServer(certificate.key(), certificate.certificate()).protocols(Wire.TLS).build();
-        var server = new EmbeddedChannel(tls.newHandler(Wire.MEMORY));
+        var server = new EmbeddedChannel(tls.newHandler(DirectBuffers.POOL));
         try {
             return Wire.reason(catchThrowable(() -> server.writeInbound(Unpooled.wrappedBuffer(received))));
         } finally {
