@@ -149,6 +149,12 @@ public final class ExtentSet {
         return found;
     }
 
+    /// The first extent that has at least `count` blocks from `from` on, without its blocks before `from`; null when there is none.
+    public Extent firstFit(long count, long from) {
+        if (tree.seek(from) && tree.end() >= from + count) return new Extent(from, tree.end() - from);
+        return tree.nextOf(count) ? new Extent(tree.start(), tree.end() - tree.start()) : null;
+    }
+
     /// What of the extent is not in the set, in address order.
     public List<Extent> outside(Extent extent) {
         var found = new ArrayList<Extent>();

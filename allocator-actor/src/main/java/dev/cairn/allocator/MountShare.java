@@ -29,7 +29,7 @@ public final class MountShare {
     private static final int FRAGMENT_BLOCKS = 16;
     private static final int EXTENTS_KEPT = 1024;
     /// A large file is made of extents of at least 1 MiB, as long as the volume has any.
-    static final int LONG_BLOCKS = 256;
+    public static final int LONG_BLOCKS = 256;
     /// The items of so many splits take a few metadata blocks.
     private static final int SPLITS_WHILE_SCARCE = 1024;
     private final ExtentSet metadata = new ExtentSet();

@@ -16,6 +16,7 @@ import java.util.NavigableMap;
 import java.util.NavigableSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
+import java.util.function.Predicate;
 
 /// Says on which devices each block has its copies, and which blocks each copy misses. Changed by deltas alone. One thread.
 ///
@@ -215,16 +216,24 @@ public final class ChunkMap {
         return entry != null && block < entry.getValue().blocks().end() ? entry.getValue() : null;
     }
 
-    /// Up to `count` of the free data blocks, from chunks whose devices are all in. It looks at no more than `extentsMax` pieces.
-    public List<Extent> fullyCopied(ExtentSet free, long count, int extentsMax) {
+    /// Up to `count` of the free data blocks, from chunks that have a copy on a wanted device and whose devices are all in. The lowest
+    /// blocks come first, so that other chunks stay wholly free for a rebuild.
+    ///
+    /// @param runBlocksMin shorter free extents are left alone
+    /// @param piecesMax    bounds how many pieces of free extents it looks at
+    public List<Extent> fullyCopied(ExtentSet free, long count, Predicate<VolumeDevice> wanted, long runBlocksMin, int piecesMax) {
         var found = new ArrayList<Extent>();
         long from = 0;
         long left = count;
-        for (int i = 0; i < extentsMax && left > 0 && from < free.end(); i++) {
-            var next = free.within(from, free.end(), 1).getFirst();
+        for (int i = 0; i < piecesMax && left > 0; i++) {
+            var next = free.firstFit(Math.min(left, runBlocksMin), from);
+            if (next == null) {
+                break;
+            }
             var chunk = chunkAt(Role.DATA, next.start());
             from = chunk.blocks().end();
-            if (chunk.copies().stream().allMatch(this::isIn)) {
+            var copies = chunk.copies();
+            if (copies.stream().allMatch(this::isIn) && copies.stream().anyMatch(copy -> wanted.test(device(copy.device())))) {
                 from = Math.min(from, Math.min(next.end(), next.start() + left));
                 found.add(new Extent(next.start(), from - next.start()));
                 left -= from - next.start();

@@ -1,6 +1,7 @@
 package dev.cairn.quorum.server;
 
 import dev.cairn.allocator.HolderId;
+import dev.cairn.allocator.MountShare;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.GiveBackSpace;
 import dev.cairn.proto.InodeGrant;
@@ -16,6 +17,7 @@ import dev.cairn.proto.VolumeGrew;
 import dev.cairn.quorum.state.ServerState;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.Predicate;
 
 /// The decision that [ServerCore] is making: each event is applied as it is decided, so what is decided after it stands on it.
 /// One draft serves a whole term.
@@ -121,7 +123,7 @@ final class DecisionDraft {
         var holder = HolderId.mount(rid);
         var grantedMetadata = new ArrayList<Extent>();
         List<Extent> grantedData = List.of();
-        if (data) grantedData = chooseData(holder);
+        if (data) grantedData = chooseData(rid);
         if (metadata) {
             long missing = pools.metadataRefill(holder);
             // A swap may be due before the grant, and another one when the grant has emptied the pool.
@@ -150,15 +152,23 @@ final class DecisionDraft {
                 .setReport(state.report());
     }
 
-    /// While a device is out, new data goes where it still gets all its copies, as long as there is such room.
-    private List<Extent> chooseData(HolderId holder) {
+    /// As long as there is such room, new data goes where it gets all its copies, and where one of them is on the writer's machine.
+    /// That copy needs no network, neither now nor when the machine reads it.
+    private List<Extent> chooseData(long rid) {
         var pools = state.pools();
-        long count = pools.dataRefill(holder);
-        if (state.chunks().devices().stream().anyMatch(VolumeDevice::getOut)) {
-            var safe = state.chunks().fullyCopied(pools.dataFree(), count, GRANT_EXTENTS_MAX);
+        var map = state.chunks();
+        var holder = HolderId.mount(rid);
+        long count = pools.dataRefill(holder), zoneBlocks = state.geometry().getDataZoneBlocks();
+        Predicate<VolumeDevice> isLocal = device -> device.getNodeId().equals(state.mounts().get(rid).nodeId) && !device.getOut();
+        if (zoneBlocks == 0 && map.hasOwnedDevices() && map.devices().stream().anyMatch(isLocal)) {
+            var local = map.fullyCopied(pools.dataFree(), count, isLocal, MountShare.LONG_BLOCKS, GRANT_EXTENTS_MAX);
+            if (Extent.blocks(local) == count) return local;
+        }
+        if (map.devices().stream().anyMatch(VolumeDevice::getOut)) {
+            var safe = map.fullyCopied(pools.dataFree(), count, _ -> true, 1, GRANT_EXTENTS_MAX);
             if (Extent.blocks(safe) == count) return safe;
         }
-        return pools.chooseData(holder, count, GRANT_EXTENTS_MAX, state.geometry().getDataZoneBlocks());
+        return pools.chooseData(holder, count, GRANT_EXTENTS_MAX, zoneBlocks);
     }
 
     private void grant(long rid, List<Extent> metadata, List<Extent> data) {

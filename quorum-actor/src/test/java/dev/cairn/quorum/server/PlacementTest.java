@@ -5,15 +5,19 @@ import static dev.cairn.quorum.server.PlacedVolume.MIB;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.withinPercentage;
 
+import dev.cairn.allocator.HolderId;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
+import dev.cairn.chunks.Chunk;
 import dev.cairn.chunks.Copy;
 import dev.cairn.chunks.Placement;
 import dev.cairn.chunks.Spread;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeDevice;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Random;
 import java.util.stream.Collectors;
@@ -121,6 +125,26 @@ class PlacementTest {
 
         assertThat(Extent.blocks(granted)).isEqualTo(volume.state.pools().policy().dataTarget());
         assertThat(granted.stream().flatMap(blocks -> volume.map.chunks(Role.DATA, blocks).stream())).noneMatch(chunk -> chunk.isOn(3));
+    }
+
+    @Test
+    void new_data_has_a_copy_on_the_machine_of_its_writer_until_that_machine_is_full() {
+        var volume = cluster("b", "c");
+        var pools = volume.state.pools();
+        var writer = HolderId.mount(8);
+        volume.draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(8).setNodeId("c")));
+        long localBytes = volume.bytesOf(Role.DATA, chunk -> chunk.isOn(3));
+        var written = new ArrayList<Chunk>();
+
+        while (!pools.dataFree().isEmpty()) {
+            for (var granted : Extent.of(volume.draft.refill(8, false, true).getDataList())) {
+                pools.useData(writer, granted);
+                written.addAll(volume.map.chunks(Role.DATA, granted));
+            }
+        }
+
+        assertThat(written.stream().takeWhile(chunk -> chunk.isOn(3)).mapToLong(Chunk::bytes).sum()).isGreaterThan(localBytes * 8 / 10);
+        assertThat(written.stream().mapToLong(Chunk::bytes).sum()).isEqualTo(volume.totalBytes(Role.DATA));
     }
 
     @Test
