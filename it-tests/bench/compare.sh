@@ -6,8 +6,8 @@
 #   one       a volume of 'cairn up'
 #   slots     three slots with shared devices, and a fourth node that they serve; no measured mount is on the server's node
 #   copies    three machines with a disk each and two copies; no measured mount is on the server's node
-#   copy      the same with one copy of data
 #   witness   two such machines and a witness, so the measured mount has a local copy of everything
+#   copy      the same with one copy of data, measured on the witness, so that copy is remote
 #   repair    as 'copies', while the server's disk is replaced: in turns with that repair throttled to nothing, and at its default rate
 #   moosefs   MooseFS with two copies (see moosefs.sh)
 #   ceiling   a FUSE file system in memory, written in C++
@@ -100,8 +100,8 @@ start_copies() {
 }
 
 start_copy() {
-    cluster 1
-    column copy "$at/mount${clients[0]}"
+    cluster 1 --witness
+    column copy "$at/mount2"
 }
 
 start_witness() {
