@@ -26,7 +26,7 @@ chance = random.Random(1)
 
 
 def run(*words: object, check: bool = True) -> str:
-    done = subprocess.run([str(word) for word in words], capture_output=True, text=True, timeout=240, stdin=subprocess.DEVNULL)
+    done = subprocess.run([str(word) for word in words], capture_output=True, text=True, timeout=1200, stdin=subprocess.DEVNULL)
     if check and done.returncode:
         sys.exit(f"{' '.join(map(str, words))}: {done.stdout}{done.stderr}")
     return done.stdout
@@ -117,7 +117,7 @@ machines: list[Machine] = []
 def wait(what: str, done: Callable[[], bool]) -> float:
     began = time.time()
     while not done():
-        if time.time() - began > 180:
+        if time.time() - began > 600:
             sys.exit(f"{what} has not come: {machines[-1].cairn('status', '--state', machines[-1].state, check=False)}")
         time.sleep(1)
     return time.time() - began

@@ -216,12 +216,12 @@ public final class ChunkMap {
         return entry != null && block < entry.getValue().blocks().end() ? entry.getValue() : null;
     }
 
-    /// Up to `count` of the free data blocks, from chunks that have a copy on a wanted device and whose devices are all in. The lowest
-    /// blocks come first, so that other chunks stay wholly free for a rebuild.
+    /// Up to `count` of the free data blocks, from the wanted chunks. The lowest blocks come first, so that other chunks stay wholly
+    /// free for a rebuild.
     ///
     /// @param runBlocksMin shorter free extents are left alone
     /// @param piecesMax    bounds how many pieces of free extents it looks at
-    public List<Extent> fullyCopied(ExtentSet free, long count, Predicate<VolumeDevice> wanted, long runBlocksMin, int piecesMax) {
+    public List<Extent> freeIn(Predicate<Chunk> wanted, ExtentSet free, long count, long runBlocksMin, int piecesMax) {
         var found = new ArrayList<Extent>();
         long from = 0;
         long left = count;
@@ -232,8 +232,7 @@ public final class ChunkMap {
             }
             var chunk = chunkAt(Role.DATA, next.start());
             from = chunk.blocks().end();
-            var copies = chunk.copies();
-            if (copies.stream().allMatch(this::isIn) && copies.stream().anyMatch(copy -> wanted.test(device(copy.device())))) {
+            if (wanted.test(chunk)) {
                 from = Math.min(from, Math.min(next.end(), next.start() + left));
                 found.add(new Extent(next.start(), from - next.start()));
                 left -= from - next.start();

@@ -22,6 +22,7 @@ import java.util.Random;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.LongPredicate;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
 /// Empties the missing sets by copy jobs, and drops the copies that are leaving. Soft state: a new server knows no job.
@@ -101,6 +102,7 @@ final class CopyDesk {
     void tick(DecisionDraft draft) {
         jobs.keySet().retainAll(state.mounts().keySet());
         troubles.keySet().retainAll(maps.map().missing().keySet());
+        draft.dataChoice.avoid(troubles.keySet().stream().map(Copy::device).collect(Collectors.toSet()));
         var change = ChunkMapDelta.newBuilder();
         queueAgeTicks++;
         var missing = maps.map().missing().navigableKeySet();

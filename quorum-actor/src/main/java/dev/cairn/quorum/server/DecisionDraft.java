@@ -1,7 +1,6 @@
 package dev.cairn.quorum.server;
 
 import dev.cairn.allocator.HolderId;
-import dev.cairn.allocator.MountShare;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.GiveBackSpace;
 import dev.cairn.proto.InodeGrant;
@@ -12,12 +11,10 @@ import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SpaceGrant;
-import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.VolumeGrew;
 import dev.cairn.quorum.state.ServerState;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.function.Predicate;
 
 /// The decision that [ServerCore] is making: each event is applied as it is decided, so what is decided after it stands on it.
 /// One draft serves a whole term.
@@ -29,6 +26,7 @@ final class DecisionDraft {
     /// Seqs are reserved many at a time, so that a lock can have one without a write to the journal.
     private static final long SEQS_RESERVED_AT_ONCE = 4096;
 
+    final DataChoice dataChoice;
     private final ServerState state;
     private final List<Fencing.Mount> fences = new ArrayList<>();
     private final List<ServerEvent> events = new ArrayList<>();
@@ -37,6 +35,7 @@ final class DecisionDraft {
 
     DecisionDraft(ServerState state) {
         this.state = state;
+        dataChoice = new DataChoice(state);
     }
 
     /// Ends this decision and begins the next.
@@ -123,7 +122,7 @@ final class DecisionDraft {
         var holder = HolderId.mount(rid);
         var grantedMetadata = new ArrayList<Extent>();
         List<Extent> grantedData = List.of();
-        if (data) grantedData = chooseData(rid);
+        if (data) grantedData = dataChoice.choose(rid, GRANT_EXTENTS_MAX);
         if (metadata) {
             long missing = pools.metadataRefill(holder);
             // A swap may be due before the grant, and another one when the grant has emptied the pool.
@@ -150,25 +149,6 @@ final class DecisionDraft {
         return SpaceGrant.newBuilder().addAllMetadata(Extent.messages(grantedMetadata)).addAllData(Extent.messages(grantedData))
                 .setMetadataLow(metadataLow).setDataLow(dataLow).setWhy(String.join("; ", why))
                 .setReport(state.report());
-    }
-
-    /// As long as there is such room, new data goes where it gets all its copies, and where one of them is on the writer's machine.
-    /// That copy needs no network, neither now nor when the machine reads it.
-    private List<Extent> chooseData(long rid) {
-        var pools = state.pools();
-        var map = state.chunks();
-        var holder = HolderId.mount(rid);
-        long count = pools.dataRefill(holder), zoneBlocks = state.geometry().getDataZoneBlocks();
-        Predicate<VolumeDevice> isLocal = device -> device.getNodeId().equals(state.mounts().get(rid).nodeId) && !device.getOut();
-        if (zoneBlocks == 0 && map.hasOwnedDevices() && map.devices().stream().anyMatch(isLocal)) {
-            var local = map.fullyCopied(pools.dataFree(), count, isLocal, MountShare.LONG_BLOCKS, GRANT_EXTENTS_MAX);
-            if (Extent.blocks(local) == count) return local;
-        }
-        if (map.devices().stream().anyMatch(VolumeDevice::getOut)) {
-            var safe = map.fullyCopied(pools.dataFree(), count, _ -> true, 1, GRANT_EXTENTS_MAX);
-            if (Extent.blocks(safe) == count) return safe;
-        }
-        return pools.chooseData(holder, count, GRANT_EXTENTS_MAX, zoneBlocks);
     }
 
     private void grant(long rid, List<Extent> metadata, List<Extent> data) {

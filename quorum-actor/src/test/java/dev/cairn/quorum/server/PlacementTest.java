@@ -9,9 +9,12 @@ import dev.cairn.allocator.HolderId;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.chunks.Chunk;
+import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Copy;
 import dev.cairn.chunks.Placement;
 import dev.cairn.chunks.Spread;
+import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.CopyJobEnded;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.ServerEvent;
@@ -128,19 +131,47 @@ class PlacementTest {
     }
 
     @Test
+    void new_data_avoids_a_disk_that_takes_no_writes_until_its_repair_has_worked() {
+        var volume = cluster("b", "c");
+        volume.fill(0.5);
+        var chunk = volume.map.chunks(Role.DATA).stream()
+                .filter(one -> one.isOn(3) && !volume.state.pools().dataFree().overlaps(one.blocks())).findFirst().orElseThrow();
+        var copy = chunk.copies().stream().filter(one -> one.device() == 3).findFirst().orElseThrow();
+        volume.maps.change(volume.draft, ChunkMapDelta.newBuilder().addMissed(ChunkMap.message(copy, List.of(chunk.blocks()))));
+        volume.draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(8).setNodeId("c")));
+        volume.maps.settled(8, volume.map.version());
+        volume.tick();
+        var job = volume.copies.claim(8, volume.nowNanos).orElseThrow();
+
+        volume.copies.ended(volume.draft, 8, CopyJobEnded.newBuilder().setId(job.getId()).setTrouble("no space").build(), volume.nowNanos);
+        volume.tick();
+        assertThat(chunksOfRefill(volume, 8)).isNotEmpty().noneMatch(one -> one.isOn(3));
+
+        volume.nowNanos += 60_000_000_000L;
+        job = volume.copies.claim(8, volume.nowNanos).orElseThrow();
+        volume.copies.ended(volume.draft, 8,
+                CopyJobEnded.newBuilder().setId(job.getId()).addAllCopied(job.getTarget().getBlocksList()).build(), volume.nowNanos);
+        volume.tick();
+        assertThat(chunksOfRefill(volume, 8)).isNotEmpty().allMatch(one -> one.isOn(3));
+    }
+
+    /// The mount uses all blocks that it gets.
+    private static List<Chunk> chunksOfRefill(PlacedVolume volume, long rid) {
+        var granted = Extent.of(volume.draft.refill(rid, false, true).getDataList());
+        granted.forEach(blocks -> volume.state.pools().useData(HolderId.mount(rid), blocks));
+        return granted.stream().flatMap(blocks -> volume.map.chunks(Role.DATA, blocks).stream()).toList();
+    }
+
+    @Test
     void new_data_has_a_copy_on_the_machine_of_its_writer_until_that_machine_is_full() {
         var volume = cluster("b", "c");
         var pools = volume.state.pools();
-        var writer = HolderId.mount(8);
         volume.draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(8).setNodeId("c")));
         long localBytes = volume.bytesOf(Role.DATA, chunk -> chunk.isOn(3));
         var written = new ArrayList<Chunk>();
 
         while (!pools.dataFree().isEmpty()) {
-            for (var granted : Extent.of(volume.draft.refill(8, false, true).getDataList())) {
-                pools.useData(writer, granted);
-                written.addAll(volume.map.chunks(Role.DATA, granted));
-            }
+            written.addAll(chunksOfRefill(volume, 8));
         }
 
         assertThat(written.stream().takeWhile(chunk -> chunk.isOn(3)).mapToLong(Chunk::bytes).sum()).isGreaterThan(localBytes * 8 / 10);

@@ -25,6 +25,8 @@ final class MapFollower {
     private static final Duration SLOW_AFTER = Duration.ofSeconds(5);
     /// Writes under an old map hold up repair, so they are flushed after this time, unless a commit has come first.
     private static final Duration SETTLE_AFTER = Duration.ofMillis(750);
+    /// A disk that takes no writes fails hundreds of jobs for one reason.
+    private static final Duration LOG_EVERY = Duration.ofMinutes(1);
 
     private final ChunkIo io;
     private final MountChunks chunks;
@@ -39,6 +41,7 @@ final class MapFollower {
     private long toldTerm;
     private long settledVersion;
     private long settledAtNanos;
+    private long logAgainAtNanos;
 
     MapFollower(ChunkIo io, CoordinatorMeters meters, Effects effects, ServerSession session) {
         this.meters = meters;
@@ -46,6 +49,7 @@ final class MapFollower {
         this.effects = effects;
         this.session = session;
         chunks = io.chunks();
+        logAgainAtNanos = effects.nowNanos;
     }
 
     /// Comes first for each message, because whatever else it says may build on its version of the map.
@@ -78,6 +82,10 @@ final class MapFollower {
     }
 
     void jobEnded(CopyJobEnded ended) {
+        if (!ended.getTrouble().isEmpty() && effects.nowNanos - logAgainAtNanos >= 0) {
+            logAgainAtNanos = effects.nowNanos + LOG_EVERY.toNanos();
+            LOG.warn("a copy job has failed, and is tried again later: {}", ended.getTrouble());
+        }
         copying = false;
         endedJob = ended;
         ask(false);
