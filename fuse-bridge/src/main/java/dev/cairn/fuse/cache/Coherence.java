@@ -13,13 +13,12 @@ import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.function.LongPredicate;
 import org.agrona.collections.LongArrayList;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /// Keeps what the kernel remembers true while other machines use the volume: what is cached under a lock is dropped before the lock
 /// goes. See [dev.cairn.transaction.mount.MountListener], whose calls arrive here on the mount's thread.
@@ -30,7 +29,6 @@ import org.slf4j.LoggerFactory;
 /// since the request. An inode that it gets to know by the reply cannot be invalidated yet (ENOENT): it is tried again, until the
 /// kernel knows the inode, or has forgotten it.
 public final class Coherence {
-    private static final Logger log = LoggerFactory.getLogger(Coherence.class);
     private static final long TRY_AGAIN_NANOS = 50_000;
     private static final Duration ARRIVES_WITHIN = Duration.ofSeconds(1), STILL_OPEN = Duration.ofSeconds(1),
             LISTING_READ_WITHIN = Duration.ofMillis(10);
@@ -48,6 +46,9 @@ public final class Coherence {
     private final KernelCache kernelCache;
     private final Reclaimer reclaimer;
     private final Set<Long> unlinkedElsewhere = ConcurrentHashMap.newKeySet();
+    /// The kernel had not got to the replies with these inodes when their locks went.
+    private final Set<Long> lateInodes = ConcurrentHashMap.newKeySet();
+    private final AtomicBoolean tellsLate = new AtomicBoolean();
     private final AtomicInteger threads = new AtomicInteger();
     private final ExecutorService tellers = Executors.newCachedThreadPool(
             task -> Thread.ofPlatform().daemon().name("cairn-fuse-drop-" + threads.getAndIncrement()).unstarted(task));
@@ -268,12 +269,30 @@ public final class Coherence {
         while (!tell.test(ino) && known.known(ino)) {
             if (until == 0) until = System.nanoTime() + ARRIVES_WITHIN.toNanos();
             if (System.nanoTime() - until > 0) {
-                log.warn("the kernel was told of inode {} and does not know it; if it still learns of it, its attributes may be old", ino);
+                tellLate(ino);
                 break;
             }
             LockSupport.parkNanos(TRY_AGAIN_NANOS);
         }
         return until;
+    }
+
+    /// The kernel may read the rest of a listing only after a lookup that waits for the very lock which is being given back. So the lock
+    /// goes, and the listing's attributes are dropped as soon as the kernel has them.
+    private void tellLate(long ino) {
+        lateInodes.add(ino);
+        if (tellsLate.compareAndSet(false, true)) later(LISTING_READ_WITHIN, this::tellLateInodes);
+    }
+
+    private void tellLateInodes() {
+        tellsLate.set(false);
+        boolean arrived = false;
+        for (long ino : List.copyOf(lateInodes)) {
+            lateInodes.remove(ino);
+            if (kernelCache.attributesChanged(ino)) arrived = true;
+            else if (known.known(ino)) tellLate(ino);
+        }
+        if (arrived) kernelCache.namesChanged();
     }
 
     /// The mount has gone: there is nobody to tell.
