@@ -75,6 +75,11 @@ final class Commits {
         if (due && (transactions.open.dirty() || transactions.share.hasSurplus())) soon();
     }
 
+    /// No server answers. A commit that only gives space back makes nothing durable, so it holds up neither an fsync nor the unmount.
+    void leaseIsOver() {
+        if (transactions.frozen != null && !transactions.frozen.dirty()) transactions.frozen.tellWaiters(null);
+    }
+
     // At the end of every so many ticks of a hurry.
     private boolean hurries() {
         if (transactions.share.terms().metadataLow()) hurryTicks = hurryTicks % HURRIED_COMMIT_TICKS + HURRY_TICKS;

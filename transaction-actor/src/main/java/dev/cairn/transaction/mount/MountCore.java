@@ -155,6 +155,7 @@ public final class MountCore {
         manifests.reportDamage();
         mapFollower.tick();
         commits.tick();
+        if (!registration.serving()) commits.leaseIsOver();
         if (settings.chunkIo().chunks().hasLostWrites()) mountAgain("every device that had some of its unflushed writes has failed or restarted");
     }
 

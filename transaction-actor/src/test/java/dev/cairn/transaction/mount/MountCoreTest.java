@@ -229,6 +229,29 @@ class MountCoreTest {
     }
 
     @Test
+    void without_a_server_nobody_waits_for_a_commit_that_only_gives_space_back() {
+        var metadata = SpaceGrant.newBuilder().setReport(FULL).addMetadata(Extent.newBuilder().setStart(100).setCount(1000));
+        var grew = ServerMessage.newBuilder().setRid(RID).setTerm(1).setVolumeGrew(VolumeGrew.getDefaultInstance()).build();
+        on(answer(sentOn(new MountEvent.Heard(grew)), ServerReply.newBuilder().setRefilled(metadata)));
+        on(new MountEvent.FromAllocator(new AllocatorEffect.Recall(500, 0, true)));
+        on(new MountEvent.Commit(error -> answers.add("sync " + error)));
+        on(new MountEvent.Tick());
+        assertThat(answers).isEmpty();
+
+        nowNanos = 5 * SECOND;
+        on(new MountEvent.Tick());
+        assertThat(answers).containsExactly("sync null");
+    }
+
+    @Test
+    void without_a_server_an_fsync_of_changes_goes_on_waiting() {
+        commitWithFullVolume();
+        nowNanos = 5 * SECOND;
+        on(new MountEvent.Tick());
+        assertThat(answers).isEmpty();
+    }
+
+    @Test
     void a_mount_that_fails_answers_all_who_wait() {
         var acquire = sentOn(stat(false));
         sentOn(read("walk", false, Tx::horizon));

@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.node.Condition;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
@@ -70,6 +71,17 @@ final class DownCommand extends StateCommand {
 
     private static CommandFailure notInTime(StateDirectory state) {
         var pid = state.running().map(node -> "kill -9 " + node.pid() + " is safe: nothing that was synced is lost").orElse("its log says why");
-        return new CommandFailure("the node is still stopping, see " + state.log() + "; wait with 'cairn down --state STATE', or " + pid);
+        return new CommandFailure("the node is still stopping" + obstacle(state) + ", see " + state.log() + "; wait with 'cairn down --state STATE', or " + pid);
+    }
+
+    /// Empty when the node does not say.
+    private static String obstacle(StateDirectory state) {
+        try {
+            var running = state.running();
+            boolean lacksSlots = running.isPresent() && new NodeClient(running.get()).status().has(Condition.Name.SLOTS_MISSING);
+            return lacksSlots ? " (its last changes can be committed only when most slots run, so start them)" : "";
+        } catch (IOException e) {
+            return " and does not answer (" + e.getMessage() + ")";
+        }
     }
 }
