@@ -447,8 +447,10 @@ class RemoteDeviceTest {
         var writes = new ArrayList<FutureTask<Void>>();
         for (int n = 0; n < 14; n++) {
             long at = (long) n << 20;
+            // Opening the device waits for the earlier writes of the same mount.
+            var mount = new DeviceUser(n + 1, 1);
             writes.add(new FutureTask<>(() -> {
-                open().write(at, filled(256, 7));
+                open(mount, Duration.ofSeconds(20)).write(at, filled(256, 7));
                 return null;
             }));
             Thread.ofPlatform().daemon().start(writes.getLast());
