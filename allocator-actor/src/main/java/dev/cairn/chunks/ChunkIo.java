@@ -146,11 +146,6 @@ public final class ChunkIo {
         }
     }
 
-    /// A hint, whose failure the next flush meets again.
-    void askAndForget(long version, Transfer transfer) {
-        var _ = directory.access(transfer.device).ask(call(version, transfer));
-    }
-
     /// Carries out the transfers, and returns their outcomes in the same order.
     ///
     /// @param memory null: the transfers run on this thread, one after the other. Otherwise they run side by side and can be abandoned,

@@ -219,18 +219,6 @@ public final class ChunkedDevice implements BlockDevice {
         }
     }
 
-    @Override
-    public void startWriteBack() throws DeviceException {
-        for (VolumeDevice device : io.chunks().dirtyDevices(space)) {
-            var transfer = new Transfer(device, new DeviceOperation.StartWriteBack());
-            if (!ChunkMap.isOwned(device)) {
-                io.open(device).startWriteBack();
-            } else {
-                io.askAndForget(io.chunks().version(), transfer);
-            }
-        }
-    }
-
     /// {@inheritDoc} A copy that is out or misses the blocks is left alone, and no discard is reported.
     @Override
     public void discard(Extent blocks) throws DeviceException {

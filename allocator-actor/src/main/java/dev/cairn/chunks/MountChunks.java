@@ -224,9 +224,4 @@ public final class MountChunks {
     public synchronized void flushed(Flush flush, VolumeDevice device, boolean succeeded) {
         writes.flushed(flush.left, device.getNr(), device.getOpening(), succeeded);
     }
-
-    /// The devices that are in, and have unflushed writes of this space.
-    public synchronized List<VolumeDevice> dirtyDevices(Role space) {
-        return writes.unflushedDevices(writes.unresolved(space)).stream().map(map::device).filter(device -> !device.getOut()).toList();
-    }
 }

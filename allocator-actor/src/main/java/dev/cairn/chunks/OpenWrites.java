@@ -142,7 +142,7 @@ final class OpenWrites {
     /// Returns the batches that a flush of the space has to cover.
     List<Batch> seal(Role space) {
         unsealed.values().removeIf(batch -> batch.space == space);
-        return unresolved(space);
+        return batches.stream().filter(batch -> batch.space == space && !batch.resolved).toList();
     }
 
     /// The devices that have writes of these batches in their caches.
@@ -152,10 +152,6 @@ final class OpenWrites {
             batch.holders.stream().filter(holder -> !batch.isFlushed(holder)).forEach(holder -> devices.add(holder.device().getNr()));
         }
         return devices;
-    }
-
-    List<Batch> unresolved(Role space) {
-        return batches.stream().filter(batch -> batch.space == space && !batch.resolved).toList();
     }
 
     /// A flush that began after these batches were sealed has been answered.

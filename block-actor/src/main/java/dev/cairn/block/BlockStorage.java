@@ -59,21 +59,25 @@ final class BlockStorage {
     private final Discards discards;
     private final Function<DeviceUser, BlockDevice> media;
     private final Status status;
+    private final Executor writeBackThreads;
 
     private BlockStorage(ActorRef<Command> self, TimerScheduler<Command> timers, DeviceQueue queue, Discards discards,
-            Function<DeviceUser, BlockDevice> media, Status status) {
+            Function<DeviceUser, BlockDevice> media, Status status, Executor writeBackThreads) {
         this.self = self;
         this.timers = timers;
         this.queue = queue;
         this.discards = discards;
         this.media = media;
         this.status = status;
+        this.writeBackThreads = writeBackThreads;
     }
 
-    /// @param media the device itself, for each user; only transfers call it
-    static Behavior<Command> create(DeviceQueue queue, Discards discards, Function<DeviceUser, BlockDevice> media, Status status) {
+    /// @param media            the device itself, for each user; only transfers call it
+    /// @param writeBackThreads null for a device of another node, whose own actor starts its write-back
+    static Behavior<Command> create(DeviceQueue queue, Discards discards, Function<DeviceUser, BlockDevice> media, Status status,
+            Executor writeBackThreads) {
         return Behaviors.setup(context -> Behaviors.withTimers(timers -> {
-            var storage = new BlockStorage(context.getSelf(), timers, queue, discards, media, status);
+            var storage = new BlockStorage(context.getSelf(), timers, queue, discards, media, status, writeBackThreads);
             return Behaviors.receiveMessage(command -> {
                 storage.on(command);
                 return Behaviors.same();
@@ -92,6 +96,11 @@ final class BlockStorage {
             case Ended(var transfer, var failure) -> {
                 queue.ended(transfer, failure, failure == null ? 0 : System.nanoTime());
                 status.failures = queue.failures();
+                if (writeBackThreads != null && queue.wantsWriteBack()) {
+                    // Nobody needs the reply, because the next flush meets a failure again.
+                    var start = new DeviceCall(transfer.call().user(), new DeviceOperation.StartWriteBack(), Duration.ZERO);
+                    queue.submit(new Transfer(new Ask(start, writeBackThreads, new CompletableFuture<>())));
+                }
             }
             case Fence(long rid, long epoch, var then) -> {
                 queue.fence(rid, epoch, then);

@@ -37,7 +37,7 @@ public final class DeviceGate implements DeviceAccess {
     private final DiscardPace pace;
     private final ActorRef<BlockStorage.Command> storage;
 
-    private DeviceGate(ActorSystem<?> system, String name, int blockBytes, long runningBytesMax, Function<DeviceUser, BlockDevice> media,
+    private DeviceGate(ActorSystem<?> system, String name, int blockBytes, boolean isLocal, Function<DeviceUser, BlockDevice> media,
             Executor threads) {
         this.name = name;
         this.blockBytes = blockBytes;
@@ -45,7 +45,8 @@ public final class DeviceGate implements DeviceAccess {
         this.threads = threads;
         var discards = new Discards(this, threads);
         pace = discards.pace;
-        storage = system.systemActorOf(BlockStorage.create(new DeviceQueue(name, blockBytes, runningBytesMax), discards, media, status),
+        var queue = new DeviceQueue(name, blockBytes, isLocal ? Long.MAX_VALUE : REMOTE_BYTES_MAX);
+        storage = system.systemActorOf(BlockStorage.create(queue, discards, media, status, isLocal ? threads : null),
                 "storage-" + UUID.randomUUID(), DispatcherSelector.fromConfig("cairn.calling-thread-dispatcher"));
         stopped = system.getWhenTerminated().toCompletableFuture();
     }
@@ -59,13 +60,13 @@ public final class DeviceGate implements DeviceAccess {
 
     /// @param threads run the transfers of [#ask]
     public static DeviceGate start(ActorSystem<?> system, BlockDevice device, Executor threads) {
-        return new DeviceGate(system, device.name(), device.blockBytes(), Long.MAX_VALUE, _ -> device, threads);
+        return new DeviceGate(system, device.name(), device.blockBytes(), true, _ -> device, threads);
     }
 
     /// Starts the actor of a device of another node, which has to know who calls: `opener` is asked once for each user.
     public static DeviceGate start(ActorSystem<?> system, String name, int blockBytes, Function<DeviceUser, BlockDevice> opener) {
         var opened = new ConcurrentHashMap<DeviceUser, BlockDevice>();
-        return new DeviceGate(system, name, blockBytes, REMOTE_BYTES_MAX, user -> opened.computeIfAbsent(user, opener), newThreads());
+        return new DeviceGate(system, name, blockBytes, false, user -> opened.computeIfAbsent(user, opener), newThreads());
     }
 
     private static Executor newThreads() {

@@ -24,6 +24,8 @@ final class DeviceQueue {
     static final int RUNNING_MAX = 64;
     /// A waiting call has a blocked thread or a share of a link's budget, so only a fault reaches this bound.
     static final int WAITING_MAX = 4096;
+    /// A fast disk writes this in a millisecond, for which a commit elsewhere waits.
+    static final long WRITE_BACK_BYTES = 1 << 20;
 
     /// A call, and the way to its caller. The queue starts it or fails it; it fails a started one only by abandoning it.
     interface Entry {
@@ -50,6 +52,8 @@ final class DeviceQueue {
     private final Map<Long, Long> fenced = new HashMap<>();
     private long runningBytes;
     private long mapVersionMin;
+    /// Written since the last flush or write-back began.
+    private long cachedBytes;
     private DeviceHealth.Failures failures = DeviceHealth.Failures.NONE;
 
     /// @param runningBytesMax a larger call runs alone
@@ -99,7 +103,11 @@ final class DeviceQueue {
                 && (runningBytes == 0 || runningBytes + waiting.peek().call().operation().bytes() <= runningBytesMax)) {
             var entry = waiting.poll();
             running.add(entry);
-            runningBytes += entry.call().operation().bytes();
+            var operation = entry.call().operation();
+            runningBytes += operation.bytes();
+            if (operation instanceof DeviceOperation.Flush || operation instanceof DeviceOperation.StartWriteBack) {
+                cachedBytes = 0;
+            }
             entry.start();
         }
     }
@@ -111,12 +119,22 @@ final class DeviceQueue {
         running.remove(entry);
         abandoned.remove(entry);
         runningBytes -= entry.call().operation().bytes();
+        if (failure == null && entry.call().operation() instanceof DeviceOperation.Write write) {
+            cachedBytes += write.bytes();
+        }
         // After a fence or a restart of the serving node the device is sound, and the mount reports what it has lost.
         if (failure instanceof DeviceException && !(failure instanceof FencedException || failure instanceof WritesLostException)) {
             failures = new DeviceHealth.Failures(failures.count() + 1, failure.getMessage(), nowNanos);
         }
         left(entry);
         startWhatFits();
+    }
+
+    /// Whether the device should begin to write its cache back. A flush that had to write gigabytes of one program's stream would
+    /// keep another program's fsync waiting for seconds.
+    boolean wantsWriteBack() {
+        return cachedBytes >= WRITE_BACK_BYTES
+                && calls().noneMatch(entry -> entry.call().operation() instanceof DeviceOperation.StartWriteBack);
     }
 
     /// Fails the calls that are past their deadlines.

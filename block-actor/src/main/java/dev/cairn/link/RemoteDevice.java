@@ -17,7 +17,6 @@ import dev.cairn.proto.DeviceRequest;
 import dev.cairn.proto.FlushDevice;
 import dev.cairn.proto.OpenDevice;
 import dev.cairn.proto.ReadBytes;
-import dev.cairn.proto.StartWriteBack;
 import dev.cairn.proto.VerifyWrites;
 import dev.cairn.proto.WriteBytes;
 import java.lang.foreign.MemorySegment;
@@ -173,14 +172,6 @@ public final class RemoteDevice implements BlockDevice {
         } finally {
             verifying.writeLock().unlock();
         }
-    }
-
-    @Override
-    public void startWriteBack() throws DeviceException {
-        // Nodes that share a device bypass their page caches.
-        var open = session;
-        if (open != null && open.opened.getIncarnation() == UnflushedWrites.SHARED) return;
-        call(DeviceRequest.newBuilder().setStartWriteBack(StartWriteBack.getDefaultInstance()));
     }
 
     /// {@inheritDoc} Each call is a round trip, so only its duration limits the size.

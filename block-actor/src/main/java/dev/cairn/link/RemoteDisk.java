@@ -10,7 +10,6 @@ import dev.cairn.block.DeviceUser;
 import dev.cairn.proto.DeviceRequest;
 import dev.cairn.proto.FlushDevice;
 import dev.cairn.proto.ReadBytes;
-import dev.cairn.proto.StartWriteBack;
 import dev.cairn.proto.WriteBytes;
 import java.lang.foreign.MemorySegment;
 import java.time.Duration;
@@ -68,9 +67,9 @@ public final class RemoteDisk extends DeviceLayer {
                     from = write.from().asSlice(at, bytes);
                 }
                 case DeviceOperation.Flush _ -> request.setFlush(FlushDevice.getDefaultInstance());
-                case DeviceOperation.StartWriteBack _ -> request.setStartWriteBack(StartWriteBack.getDefaultInstance());
                 case DeviceOperation.Discard discard -> request.setDiscard(discard.blocks().toMessage());
-                case DeviceOperation.Verify _ -> throw new IllegalArgumentException("nobody verifies writes at an owned device");
+                case DeviceOperation.StartWriteBack _, DeviceOperation.Verify _ ->
+                        throw new IllegalArgumentException("no mount asks an owned device for a " + operation.describe(blockBytes()));
             }
             remote.call(request, from, into);
             at += bytes;

@@ -37,6 +37,19 @@ class DeviceGateTest {
         KIT.shutdownTestKit();
     }
 
+    @Test
+    void a_stream_is_written_back_before_anybody_flushes() throws Exception {
+        var writeBacks = new AtomicLong();
+        var opened = DeviceGate.start(KIT.system(), new ForwardingDevice(device) {
+            @Override
+            public void startWriteBack() {
+                writeBacks.incrementAndGet();
+            }
+        }).open(new DeviceUser(1, 1));
+        opened.write(0, Arena.ofAuto().allocate(DeviceQueue.WRITE_BACK_BYTES, 4096));
+        await().until(() -> writeBacks.get() == 1);
+    }
+
     /// Each mount has a block of its own, by which the device knows whose write it is. Threads write for all mounts while
     /// one mount after the other is fenced, comes back with its next epoch, and is fenced again.
     @RepeatedTest(20)

@@ -69,6 +69,25 @@ class DeviceQueueTest {
     }
 
     @Test
+    void write_back_is_due_after_a_mebibyte_that_no_flush_has_covered_and_one_runs_at_a_time() {
+        var half = new DeviceOperation.Write(0, MemorySegment.ofArray(new byte[(int) DeviceQueue.WRITE_BACK_BYTES / 2]));
+        queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE);
+        new Call(1, half, 0).submit().end();
+        new Call(1, new DeviceOperation.Flush(), 0).submit().end();
+        new Call(1, half, 0).submit().end();
+        assertThat(queue.wantsWriteBack()).isFalse();
+        new Call(2, half, 0).submit().end();
+        assertThat(queue.wantsWriteBack()).isTrue();
+
+        var first = new Call(2, new DeviceOperation.StartWriteBack(), 0).submit();
+        new Call(1, half, 0).submit().end();
+        new Call(1, half, 0).submit().end();
+        assertThat(queue.wantsWriteBack()).isFalse();
+        first.end();
+        assertThat(queue.wantsWriteBack()).isTrue();
+    }
+
+    @Test
     void a_write_past_its_deadline_keeps_its_user_from_writing_until_it_has_ended() {
         var late = new Call(1, write(10), 100).submit();
         assertThat(queue.tick(99)).isTrue();

@@ -133,7 +133,7 @@ final class Machine extends Cluster.Process implements MountListener {
         var unfenced = DeviceDirectory.ofPair(DeviceAccess.direct(new Fenced(cluster.metadata, 0)), null);
         var reader = new ChunkIo(chunkIo.chunks(), unfenced, new DeviceUser(0, 1), () -> {}, new NoWaiting());
         mount = new Mount(new MountSettings(Cluster.FSID, rid, "node" + nr, incarnation(), chunkIo, chunkIo.device(Role.METADATA),
-                new TrackedDevice(chunkIo.device(Role.DATA), task -> onIo(of, task)), until -> leaseEndNanos = until, () -> {},
+                new TrackedDevice(chunkIo.device(Role.DATA)), until -> leaseEndNanos = until, () -> {},
                 new BlockCache(reader.device(Role.METADATA), Cluster.FSID, 1 << 20, new SimpleMeterRegistry(), Tags.empty()), SummaryRule.INSTANCE,
                 task -> onIo(of, task), task -> onIo(of, task), 1 << 20, Duration.ofSeconds(5), 3, new CoordinatorMeters(meters), this));
     }

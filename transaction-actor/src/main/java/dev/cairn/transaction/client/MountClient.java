@@ -79,7 +79,7 @@ public final class MountClient implements Submitter {
             var lease = new Lease();
             chunks = new MountChunks();
             var chunkIo = new ChunkIo(chunks, options.devices(), new DeviceUser(rid, EPOCH), lease::await);
-            var data = new TrackedDevice(new WriteBehind(lease.guard(chunkIo.device(Role.DATA)), writing), io);
+            var data = new TrackedDevice(new WriteBehind(lease.guard(chunkIo.device(Role.DATA)), writing));
             return new MountSettings(options.fsid(), rid, options.nodeId(), options.nodeIncarnation(), chunkIo, lease.guard(chunkIo.device(Role.METADATA)),
                     data, lease::until, lease::end, cache, options.summaryRule(),
                     io, background, options.dirtyBytesMax(), options.commitInterval(), LOCKS_AT_ONCE,

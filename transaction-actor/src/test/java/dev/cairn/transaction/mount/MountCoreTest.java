@@ -59,7 +59,7 @@ class MountCoreTest {
         var deaf = (MountListener) Proxy.newProxyInstance(Tx.class.getClassLoader(), new Class<?>[] {MountListener.class},
                 (_, _, _) -> null);
         return new MountSettings(1, RID, "node", 1, ChunkIo.of(new ChunkMap(), device, device), device,
-                new TrackedDevice(device, Runnable::run), _ -> {}, () -> {},
+                new TrackedDevice(device), _ -> {}, () -> {},
                 new BlockCache(device, 1, 1 << 20, meters, Tags.empty()), null,
                 Runnable::run, Runnable::run, 1 << 20, Duration.ofHours(1), 100,
                 new CoordinatorMeters(meters), deaf);

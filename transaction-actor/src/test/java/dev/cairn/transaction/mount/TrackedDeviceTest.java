@@ -23,16 +23,15 @@ class TrackedDeviceTest {
                 if (!method.getName().startsWith("write")) calls.add(method.getName());
                 return null;
             });
-    private final TrackedDevice tracked = new TrackedDevice(device, Runnable::run);
+    private final TrackedDevice tracked = new TrackedDevice(device);
 
     @Test
-    void a_stream_is_sent_on_its_way_before_anybody_flushes() throws Exception {
+    void a_commit_flushes_only_after_a_write() throws Exception {
         write(8, 128 << 10);
-        assertThat(calls).isEqualTo(List.of("startWriteBack"));
         tracked.flushIfWritten();
         tracked.flushIfWritten();
         write(1, 128 << 10);
-        assertThat(calls).isEqualTo(List.of("startWriteBack", "flush"));
+        assertThat(calls).isEqualTo(List.of("flush"));
     }
 
     @Test
@@ -48,7 +47,7 @@ class TrackedDeviceTest {
             public void flush() throws DeviceException {
                 throw refusal;
             }
-        }, Runnable::run);
+        });
         shutOut.write(0, MemorySegment.NULL);
         var outcomes = new ArrayList<MountEvent.CommitWritten>();
         var settings = new MountSettings(1, 1, "node", 1, null, device, shutOut, null, null, null, null, Runnable::run, null, 1 << 20, Duration.ofSeconds(5), 1, null, null);
