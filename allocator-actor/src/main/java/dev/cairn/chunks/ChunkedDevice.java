@@ -108,6 +108,10 @@ public final class ChunkedDevice implements BlockDevice {
 
     @Override
     public CheckedRead.Findings readChecked(CheckedRead read) throws DeviceException {
+        // A scrub does not slow a repair down.
+        if (!read.everyCopy()) {
+            io.chunks().used(space);
+        }
         return reader.readChecked(read);
     }
 
@@ -118,11 +122,13 @@ public final class ChunkedDevice implements BlockDevice {
 
     @Override
     public boolean readWithoutWaiting(long byteOffset, MemorySegment into) throws DeviceException {
+        io.chunks().used(space);
         return reader.readWithoutWaiting(byteOffset, into);
     }
 
     @Override
     public void write(long byteOffset, MemorySegment from) throws DeviceException {
+        io.chunks().used(space);
         try {
             for (long done = 0; done < from.byteSize(); ) {
                 done += writePiece(byteOffset + done, from.asSlice(done));

@@ -41,6 +41,7 @@ public final class MountChunks {
     private long requiredVersion = -1;
     private long term;
     private boolean ended;
+    private volatile boolean inUse;
 
     /// The view of a program that has a stopped volume for itself.
     public static MountChunks of(ChunkMap map) {
@@ -106,6 +107,20 @@ public final class MountChunks {
         var taken = damaged.entrySet().stream().map(entry -> ChunkMap.message(entry.getKey(), entry.getValue().toList())).toList();
         damaged.clear();
         return taken;
+    }
+
+    /// A program reads or writes. Metadata does not count, because merges use it in the background.
+    void used(Role space) {
+        if (space == Role.DATA && !inUse) {
+            inUse = true;
+        }
+    }
+
+    /// Whether programs have read or written file data since the last call.
+    public boolean takeInUse() {
+        boolean was = inUse;
+        inUse = false;
+        return was;
     }
 
     /// Whether a write that has returned is on no copy any more. The mount has to begin anew then.

@@ -57,7 +57,7 @@ final class ChunkDesks {
 
     void committed(long nowNanos) {
         devices.written();
-        copies.committed(nowNanos);
+        copies.inUse(nowNanos);
     }
 
     void follow(DecisionDraft draft, ServerRequest request, FollowMap follow, long nowNanos) {
@@ -69,6 +69,9 @@ final class ChunkDesks {
         copies.ended(draft, rid, follow.getEnded(), nowNanos);
         if (follow.getEnded().getCopiedCount() > 0) {
             devices.written();
+        }
+        if (follow.getInUse()) {
+            copies.inUse(nowNanos);
         }
         if (follow.getClaimsJob()) {
             copies.claim(rid, nowNanos).ifPresent(answer::setJob);

@@ -38,7 +38,7 @@ final class CopyDesk {
     /// A mount that finds no job asks again at its next tick, so the rate holds only over this time.
     private static final Duration BURST = Duration.ofSeconds(1);
     private static final Duration RETRY_AFTER = Duration.ofSeconds(10);
-    /// Jobs yield for so long after a commit.
+    /// Jobs yield for so long after a commit, or a transfer of file data.
     private static final Duration BUSY_FOR = Duration.ofSeconds(6);
 
     /// @param opening   of the target's device. The next one may be that of an old image, which lacks what the job has copied
@@ -81,7 +81,7 @@ final class CopyDesk {
         busyUntilNanos = nowNanos;
     }
 
-    void committed(long nowNanos) {
+    void inUse(long nowNanos) {
         busyUntilNanos = nowNanos + BUSY_FOR.toNanos();
     }
 
@@ -150,12 +150,22 @@ final class CopyDesk {
         if (!jobs.containsKey(rid) && nowNanos - nextJobAtNanos >= 0) {
             var node = state.mounts().get(rid).nodeId;
             repairable(queue()).filter(copy -> !troubles.containsKey(copy) || nowNanos - troubles.get(copy).retryAtNanos >= 0)
+                    .filter(copy -> !yields(nowNanos) || !hasJob(copy.device()))
                     .flatMap(copy -> candidate(copy, node).stream()).limit(CANDIDATES_MAX)
                     .min(Comparator.comparingLong(Candidate::sources).thenComparing(one -> one.copy.space())
                             .thenComparingInt(Candidate::distance))
                     .ifPresent(best -> give(rid, best, nowNanos));
         }
         return Optional.ofNullable(jobs.get(rid)).map(Job::message);
+    }
+
+    private boolean yields(long nowNanos) {
+        return nowNanos - busyUntilNanos < 0;
+    }
+
+    /// Each job rests by itself, so a few of them would leave programs nothing of one device.
+    private boolean hasJob(int deviceNr) {
+        return jobs.entrySet().stream().anyMatch(job -> job.getValue().copy.device() == deviceNr && works.test(job.getKey()));
     }
 
     /// The copies that miss blocks, by the number of sources for their first ones. Equals are mixed, so that jobs go to many devices.
@@ -238,7 +248,7 @@ final class CopyDesk {
 
     private void give(long rid, Candidate best, long nowNanos) {
         var job = CopyJob.newBuilder().setId((state.term() << 32) | ++jobsGiven).setTarget(ChunkMap.message(best.copy, best.blocks))
-                .setYields(nowNanos - busyUntilNanos < 0);
+                .setYields(yields(nowNanos));
         jobs.put(rid, new Job(job.build(), best.copy, maps.map().device(best.copy.device()).getOpening(), new ExtentSet(best.blocks)));
         long bytes = Extent.blocks(best.blocks) * best.copy.space().blockBytes();
         long lateNanos = Math.min(nowNanos - nextJobAtNanos, BURST.toNanos());

@@ -155,6 +155,25 @@ class PlacementTest {
         assertThat(chunksOfRefill(volume, 8)).isNotEmpty().allMatch(one -> one.isOn(3));
     }
 
+    @Test
+    void while_programs_use_the_volume_a_disk_gets_one_job_at_a_time_and_that_job_yields() {
+        var volume = cluster("b", "c");
+        volume.fill(0.5);
+        volume.map.chunks(Role.DATA).stream().filter(chunk -> !volume.state.pools().dataFree().overlaps(chunk.blocks())).toList()
+                .forEach(chunk -> chunk.copies().stream().filter(copy -> copy.device() == 3).forEach(copy -> volume.maps
+                        .change(volume.draft, ChunkMapDelta.newBuilder().addMissed(ChunkMap.message(copy, List.of(chunk.blocks()))))));
+        for (long rid : new long[] {8, 9}) {
+            volume.draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(rid).setNodeId("c")));
+            volume.maps.settled(rid, volume.map.version());
+        }
+        volume.tick();
+
+        volume.copies.inUse(volume.nowNanos);
+        assertThat(volume.copies.claim(8, volume.nowNanos).orElseThrow().getYields()).isTrue();
+        assertThat(volume.copies.claim(9, volume.nowNanos + 2_000_000_000L)).isEmpty();
+        assertThat(volume.copies.claim(9, volume.nowNanos + 60_000_000_000L).orElseThrow().getYields()).isFalse();
+    }
+
     /// The mount uses all blocks that it gets.
     private static List<Chunk> chunksOfRefill(PlacedVolume volume, long rid) {
         var granted = Extent.of(volume.draft.refill(rid, false, true).getDataList());
