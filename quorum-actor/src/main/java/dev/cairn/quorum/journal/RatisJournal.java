@@ -10,8 +10,8 @@ import dev.cairn.proto.JournalImage;
 import dev.cairn.proto.JournalReply;
 import dev.cairn.proto.JournalReply.Outcome;
 import dev.cairn.proto.JournalSaveSnapshot;
+import io.netty.util.NetUtil;
 import java.io.IOException;
-import java.net.InetSocketAddress;
 import java.net.Socket;
 import java.time.Duration;
 import java.util.HashMap;
@@ -142,8 +142,9 @@ final class RatisJournal extends Journal {
         return RaftPeerId.valueOf("slot-" + slot.nr() + (slot.since() == 0 ? "" : "-" + slot.since()));
     }
 
+    /// Given a socket address, Ratis would ask the DNS for its name at each call, and store a name that other machines may not know.
     private static RaftPeer peer(QuorumSlot slot) {
-        return RaftPeer.newBuilder().setId(peerId(slot)).setAddress(new InetSocketAddress(slot.address(), slot.journalPort())).build();
+        return RaftPeer.newBuilder().setId(peerId(slot)).setAddress(NetUtil.toSocketAddressString(slot.address(), slot.journalPort())).build();
     }
 
     static List<RaftPeer> peers(SlotTable slots) {

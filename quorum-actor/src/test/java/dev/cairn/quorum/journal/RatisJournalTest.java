@@ -55,6 +55,12 @@ class RatisJournalTest {
     }
 
     @Test
+    void a_peer_has_its_numeric_address_whatever_name_the_resolver_knows() {
+        var two = SlotTable.of(List.of(new QuorumSlot(0, "127.0.0.1", 5000), new QuorumSlot(1, "::1", 5000)));
+        assertThat(RatisJournal.peers(two)).extracting(RaftPeer::getAddress).containsExactly("127.0.0.1:5001", "[0:0:0:0:0:0:0:1]:5001");
+    }
+
+    @Test
     void any_majority_goes_on_and_a_slot_that_comes_back_with_nothing_is_told_everything() throws Exception {
         start(1, 2);
         long epoch = claim(slots[1]).getEpoch();
