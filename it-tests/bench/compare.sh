@@ -111,6 +111,7 @@ start_witness() {
 
 repair_at() {
     kill -0 "$replacing"
+    "$cairn" status --state "$at/state0" | grep '^repair ' >&2 || true
     quietly "$cairn" copies --rate "$1" "$at/mount0"
     # A job that has begun runs to its end.
     [ "$1" != 1M ] || sleep 3

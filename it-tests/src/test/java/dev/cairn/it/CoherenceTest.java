@@ -12,7 +12,8 @@ class CoherenceTest extends OnTwoMounts {
     private static final boolean LONG = System.getProperty("cairn.long") != null;
 
     static Stream<String> cases() {
-        return Stream.of("removed_names", "lock_files", "open_file_locks", "copies_of_mappings", "growing_mappings", "rewritten_files");
+        return Stream.of("removed_names", "lock_files", "open_file_locks", "copies_of_mappings", "growing_mappings", "rewritten_files",
+                "listings_beside_lookups");
     }
 
     @ParameterizedTest

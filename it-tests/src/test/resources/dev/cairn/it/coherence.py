@@ -8,6 +8,7 @@ import struct
 import subprocess
 import sys
 import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
 A, B = sys.argv[2] + "/f", sys.argv[3] + "/f"
@@ -128,6 +129,32 @@ def rewritten_files():
         os.close(there)
     writer.result()
     assert not wrong, f"{len(wrong)} of {reads} reads had zeros (length, first, count): {wrong[:12]}"
+
+
+def listings_beside_lookups():
+    # The kernel stops in the middle of a listing's reply while another program looks up one of its names.
+    names, stalls = 120, 0
+    os.mkdir(A)
+    for nr in range(names):
+        os.close(os.open(f"{A}/{nr}", CREATE))
+    listers = [subprocess.Popen(["sh", "-c", f'while :; do ls {option} "$0"; done', B], stdout=subprocess.DEVNULL,
+                                stderr=subprocess.DEVNULL, start_new_session=True) for option in ("-l", "-f")]
+    try:
+        for turn in range(1, 2 * ROUNDS):
+            name, began = turn * 37 % names, time.monotonic()
+            if turn % 3:
+                os.truncate(f"{A}/{name}", turn)
+            else:
+                with open(f"{A}/new", "w") as new:
+                    new.write("x" * turn)
+                os.rename(f"{A}/new", f"{A}/{name}")
+            stalls += time.monotonic() - began > 1
+            assert os.stat(f"{B}/{name}").st_size == turn, turn
+    finally:
+        for lister in listers:
+            os.killpg(lister.pid, signal.SIGKILL)
+            lister.wait()
+    assert stalls <= ROUNDS // 50, f"{stalls} changes have waited for a second"
 
 
 globals()[sys.argv[1]]()

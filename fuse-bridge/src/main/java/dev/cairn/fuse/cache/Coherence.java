@@ -27,11 +27,11 @@ import org.agrona.collections.LongArrayList;
 ///
 /// **Replies on their way.** What a reply says of an inode that the kernel knows does not count when the inode has been invalidated
 /// since the request. An inode that it gets to know by the reply cannot be invalidated yet (ENOENT): it is tried again, until the
-/// kernel knows the inode, or has forgotten it.
+/// kernel knows the inode, or has forgotten it. The names of a listing count from when the kernel reads them: see [ListingReplies].
 public final class Coherence {
     private static final long TRY_AGAIN_NANOS = 50_000;
     private static final Duration ARRIVES_WITHIN = Duration.ofSeconds(1), STILL_OPEN = Duration.ofSeconds(1),
-            LISTING_READ_WITHIN = Duration.ofMillis(10);
+            LISTING_READ_WITHIN = Duration.ofMillis(50), TELL_LATE_EVERY = Duration.ofMillis(10);
     private static final Duration WRITTEN_BACK_WITHIN = Duration.ofSeconds(10),
             SIZE_TAKEN_WITHIN = Duration.ofMillis(100), PRUNE_EVERY = Duration.ofSeconds(1);
     /// 256 MiB in [KnownInodes], and some GiB in the kernel.
@@ -40,6 +40,7 @@ public final class Coherence {
 
     public final Growth growth;
     public final MappedFiles mappedFiles;
+    public final ListingReplies listingReplies = new ListingReplies();
     private final FileHandles handles;
     private int prunePart;
     private final KnownInodes known;
@@ -49,6 +50,8 @@ public final class Coherence {
     /// The kernel had not got to the replies with these inodes when their locks went.
     private final Set<Long> lateInodes = ConcurrentHashMap.newKeySet();
     private final AtomicBoolean tellsLate = new AtomicBoolean();
+    /// Threads that wait for the kernel to read a reply.
+    private final AtomicInteger awaitingReplies = new AtomicInteger();
     private final AtomicInteger threads = new AtomicInteger();
     private final ExecutorService tellers = Executors.newCachedThreadPool(
             task -> Thread.ofPlatform().daemon().name("cairn-fuse-drop-" + threads.getAndIncrement()).unstarted(task));
@@ -74,13 +77,27 @@ public final class Coherence {
         growth.revoked(first);
         if (keepsReading) known.shared(first, last);
         var cached = keepsReading ? null : known.takeCached(first, last);
+        var listingsRead = cached == null ? null : listingReplies.take(first, last);
         if (cached == null || cached.isEmpty() || !tell(() -> {
+            if (!listingsRead.isDone()) awaitListings(listingsRead);
             if (cached.names) kernelCache.namesChanged();
-            // Names of a listing count from when the kernel has got to the reply, which it may be doing just now.
-            if (cached.listed) later(LISTING_READ_WITHIN, kernelCache::namesChanged);
             told(cached.attributes, kernelCache::attributesChanged);
             new PageDrop(cached.pages, then).run();
         })) then.run();
+    }
+
+    /// A program that pauses between two parts of a listing cannot be told from a kernel that has not read the reply. So the wait is
+    /// short, and the names are dropped again when the listing goes on.
+    private void awaitListings(CompletableFuture<Void> read) {
+        awaitingReplies.incrementAndGet();
+        read.copy().completeOnTimeout(null, LISTING_READ_WITHIN.toMillis(), TimeUnit.MILLISECONDS).join();
+        awaitingReplies.decrementAndGet();
+        if (!read.isDone()) read.thenRun(kernelCache::namesChanged);
+    }
+
+    /// Whether a lock cannot go before the kernel has read some reply.
+    public boolean awaitsReplies() {
+        return awaitingReplies.get() > 0;
     }
 
     public void leaseOver() {
@@ -272,16 +289,18 @@ public final class Coherence {
                 tellLate(ino);
                 break;
             }
+            awaitingReplies.incrementAndGet();
             LockSupport.parkNanos(TRY_AGAIN_NANOS);
+            awaitingReplies.decrementAndGet();
         }
         return until;
     }
 
-    /// The kernel may read the rest of a listing only after a lookup that waits for the very lock which is being given back. So the lock
+    /// The kernel may read the rest of a listing only after a lookup that waits for a machine which needs this lock. So the lock
     /// goes, and the listing's attributes are dropped as soon as the kernel has them.
     private void tellLate(long ino) {
         lateInodes.add(ino);
-        if (tellsLate.compareAndSet(false, true)) later(LISTING_READ_WITHIN, this::tellLateInodes);
+        if (tellsLate.compareAndSet(false, true)) later(TELL_LATE_EVERY, this::tellLateInodes);
     }
 
     private void tellLateInodes() {

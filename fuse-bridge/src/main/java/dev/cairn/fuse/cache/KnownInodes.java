@@ -25,10 +25,10 @@ public final class KnownInodes {
     /// Columns: flags and nlookup; the size that the kernel was last told, of regular files; open files that can read, and so map.
     /// The upper half of the last one is the [#age] at which the kernel was given the inode's name.
     private static final int STATE = 1, SIZE = 2, READERS = 3;
-    private static final long ATTRIBUTES = 1, NAMES = 2, PAGES = 4, LISTED = 8;
+    private static final long ATTRIBUTES = 1, NAMES = 2, PAGES = 4;
     /// Pages were read that have no blocks.
     private static final long HOLE_PAGES = 16;
-    private static final long CACHED = ATTRIBUTES | NAMES | PAGES | LISTED | HOLE_PAGES;
+    private static final long CACHED = ATTRIBUTES | NAMES | PAGES | HOLE_PAGES;
     private static final long UNLINKED = 32;
     /// Created here, and no other mount has had its lock since.
     private static final long PRIVATE = 64;
@@ -48,16 +48,15 @@ public final class KnownInodes {
         final LongArrayList attributes = new LongArrayList();
         /// Contents or listings, and perhaps the rest.
         final LongArrayList pages = new LongArrayList();
-        /// There are names, or it is known of some that they are not there; and some were brought by a listing.
-        boolean names, listed;
+        /// There are names, or it is known of some that they are not there.
+        boolean names;
 
         private void add(InodeTable table, long row) {
             long ino = table.get(row, INO), state = table.get(row, STATE);
             if ((state & CACHED) == 0) return;
             // A file's first READ may be on its way. Dropping pages waits for it, so it is served under the old lock.
             ((state & (PAGES | CUT)) != 0 || table.get(row, SIZE) > 0 ? pages : attributes).addLong(ino);
-            names |= (state & (NAMES | LISTED)) != 0;
-            listed |= (state & LISTED) != 0;
+            names |= (state & NAMES) != 0;
         }
 
         boolean isEmpty() {
@@ -124,7 +123,7 @@ public final class KnownInodes {
 
     /// The kernel is told of names in a directory by a listing.
     public void listingGiven(long dir) {
-        cached(dir, PAGES | LISTED, -1);
+        cached(dir, PAGES | NAMES, -1);
     }
 
     /// The kernel keeps what it reads of a file or a directory, or writes.

@@ -51,6 +51,7 @@ final class ListingCall implements Call, DirectorySink {
         if (!buffer.has(IO_BYTES)) throw request.malformed(Errno.EINVAL).failure();
         plus = buffer.opcode() == READDIRPLUS;
         handle = buffer.argU64(IO_HANDLE);
+        calls.coherence.listingReplies.read(handle);
         afterCookie = buffer.argU64(IO_OFFSET);
         bytesMax = Math.min(buffer.argU32(IO_SIZE), RequestBuffer.BODY_BYTES_MAX);
         if (bytesMax < 0) throw Errno.EINVAL.failure();
@@ -75,6 +76,7 @@ final class ListingCall implements Call, DirectorySink {
         request.buffer.need(CLOSE_BYTES);
         long handle = request.buffer.argU64(CLOSE_HANDLE);
         request.calls.losses.released(handle);
+        request.calls.coherence.listingReplies.read(handle);
         if (!request.calls.listings.isUnfinished(handle)) return;
         request.mayWait();
         request.calls.kernelCache.listingChanged(request.buffer.node());
@@ -129,6 +131,7 @@ final class ListingCall implements Call, DirectorySink {
         for (int i = 0; i < buffer.given().size(); i++) calls.known.given(buffer.given().getLong(i), buffer.sizeGiven(i), false);
         if (plus) calls.known.listingGiven(buffer.node());
         else calls.known.pagesGiven(buffer.node());
+        if (!buffer.given().isEmpty()) calls.coherence.listingReplies.sent(handle, buffer.node(), buffer.pid());
         calls.listings.replied(handle, listing);
     }
 

@@ -114,8 +114,17 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         }
     }
 
+    /// Whether the thread that has made this request cannot be in a listing meanwhile.
+    private boolean blocksCallerOutsideListing() {
+        return switch (buffer.opcode()) {
+            case READ, WRITE, FuseProtocol.READDIRPLUS, FuseProtocol.RELEASE, FuseProtocol.RELEASEDIR -> false;
+            default -> !isOneWay(buffer.opcode());
+        };
+    }
+
     private boolean handOver() {
         onReader = false;
+        if (blocksCallerOutsideListing()) calls.coherence.listingReplies.threadWaits(buffer.pid());
         try {
             calls.away(() -> {
                 if (serveAndAnswer()) line.ended(this);

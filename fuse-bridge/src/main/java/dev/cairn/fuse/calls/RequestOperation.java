@@ -119,6 +119,11 @@ final class RequestOperation extends AwaitedOperation {
     }
 
     @Override
+    public boolean holdsUpListing() {
+        return request.buffer.opcode() == FuseProtocol.LOOKUP && request.calls.coherence.awaitsReplies();
+    }
+
+    @Override
     public boolean passesPause() {
         return kind == OperationKind.NOTE_ACCESS || request.isWriteBack();
     }

@@ -47,6 +47,12 @@ public abstract non-sealed class Operation implements MountEvent {
         return false;
     }
 
+    /// Whether a lock may be waiting for the kernel to read a listing, and the kernel for this lookup of one of its names. It is let in
+    /// as one that [#locksPages].
+    public boolean holdsUpListing() {
+        return false;
+    }
+
     /// Whether it goes on while a snapshot pauses other changes: the write-back of a mapping, which the snapshot waits for, and what
     /// a page fault needs.
     public boolean passesPause() {

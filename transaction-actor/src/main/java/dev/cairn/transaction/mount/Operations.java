@@ -24,6 +24,7 @@ import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -374,10 +375,9 @@ final class Operations {
         waiters.forEach(this::resume);
     }
 
-    /// Those who wait for the lock while the kernel has pages locked for them.
-    List<Parked> pagesWaitingFor(Lock lock) {
+    List<Parked> waitingFor(Lock lock, Predicate<Operation> which) {
         var waiters = waitingForLock.get(lock);
-        return waiters == null ? List.of() : waiters.stream().filter(waiter -> waiter.operation().locksPages()).toList();
+        return waiters == null ? List.of() : waiters.stream().filter(waiter -> which.test(waiter.operation())).toList();
     }
 
     /// One of them gets on under the lock, although that is being given back.

@@ -24,7 +24,8 @@ import java.util.function.Consumer;
 ///
 /// **Locked pages.** The kernel cannot drop a page that somebody is just reading or writing, and that operation may have come too late
 /// for the lock. So when the kernel takes long, operations of that kind are let in under the old lock. What comes after
-/// the kernel was told may leave pages behind that it has passed already: then it is told again.
+/// the kernel was told may leave pages behind that it has passed already: then it is told again. The same goes for a lookup that
+/// keeps the kernel from reading a listing.
 final class Revocations {
     private static final Duration LOOK_AGAIN = Duration.ofNanos(500_000), PAGES_DROPPED_WITHIN = Duration.ofNanos(500_000);
 
@@ -130,7 +131,7 @@ final class Revocations {
 
     private void tellKernel(Lock lock, long first) {
         lock.tellingKernel = true;
-        var telling = new Telling(lock, operations.pagesWaitingFor(lock));
+        var telling = new Telling(lock, operations.waitingFor(lock, Operation::locksPages));
         effects.after(PAGES_DROPPED_WITHIN, telling::takesLong);
         settings.listener().revoked(first, first + InodeGroups.INODES - 1, lock.keep != null, () -> effects.later(telling::ended));
     }
@@ -151,7 +152,7 @@ final class Revocations {
 
         void takesLong() {
             if (over) return;
-            for (var waiter : operations.pagesWaitingFor(lock)) {
+            for (var waiter : operations.waitingFor(lock, operation -> operation.locksPages() || operation.holdsUpListing())) {
                 // It needs more than this mount has, which only comes after the release.
                 if (!lock.covers(waiter.lacking().lockMode)) {
                     ended();
