@@ -10,7 +10,6 @@ import dev.cairn.block.WritesLostException;
 import dev.cairn.chunks.ChunkIo.Outcome;
 import dev.cairn.chunks.ChunkIo.Transfer;
 import dev.cairn.chunks.Route.Target;
-import dev.cairn.proto.VolumeDevice;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;
 import java.util.List;
