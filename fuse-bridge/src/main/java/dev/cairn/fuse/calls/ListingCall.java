@@ -138,5 +138,6 @@ final class ListingCall implements Call, DirectorySink {
     @Override
     public void takeBack() {
         if (counted) request.takeBackInodes();
+        calls.coherence.listingReplies.read(handle);
     }
 }

@@ -114,7 +114,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         }
     }
 
-    /// Whether the thread that has made this request cannot be in a listing meanwhile.
+    /// Whether this request proves that its thread has left getdents(2). The kernel sends the others during that call, or in the background.
     private boolean blocksCallerOutsideListing() {
         return switch (buffer.opcode()) {
             case READ, WRITE, FuseProtocol.READDIRPLUS, FuseProtocol.RELEASE, FuseProtocol.RELEASEDIR -> false;

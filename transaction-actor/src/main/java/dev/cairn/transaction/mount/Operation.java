@@ -47,8 +47,8 @@ public abstract non-sealed class Operation implements MountEvent {
         return false;
     }
 
-    /// Whether a lock may be waiting for the kernel to read a listing, and the kernel for this lookup of one of its names. It is let in
-    /// as one that [#locksPages].
+    /// Whether it is a lookup that may keep the kernel from reading a listing. It is then let in under a lock that is being given back:
+    /// see [Revocations].
     public boolean holdsUpListing() {
         return false;
     }
