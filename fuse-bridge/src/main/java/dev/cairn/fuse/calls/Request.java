@@ -114,7 +114,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         }
     }
 
-    /// Whether this request proves that its thread has left getdents(2). The kernel sends the others during that call, or in the background.
+    /// Whether this request proves that its thread has left getdents(2). The others can come during that call.
     private boolean blocksCallerOutsideListing() {
         return switch (buffer.opcode()) {
             case READ, WRITE, FuseProtocol.READDIRPLUS, FuseProtocol.RELEASE, FuseProtocol.RELEASEDIR -> false;
