@@ -88,6 +88,12 @@ public final class AllocatorCore {
         return flags.getMetadataLow() || flags.getDataLow();
     }
 
+    /// The server counts undiscarded blocks as this mount's. With many of them a refill would bring only the few blocks that the last
+    /// commit has used, and each fsync would cost a second write to the journal.
+    private long dataLowMark() {
+        return Math.clamp(policy.dataTarget() - policy.dataLowMark() - discarding.blocks(), 0, policy.dataLowMark());
+    }
+
     private void tick(AllocatorEvent.Tick tick, long nowNanos) {
         level = tick.level();
         // Space comes back by merging and by what other mounts delete, and only a refill takes a flag back. With a report alone,
@@ -117,7 +123,7 @@ public final class AllocatorCore {
             refillAskedAtNanos = nowNanos;
             ask(ServerRequest.newBuilder().setRefill(Refill.newBuilder()
                     .setMetadata(needsMetadata || flags.getMetadataLow() || level.metadataBlocks() < policy.metadataLowMark())
-                    .setData(flags.getDataLow() || level.dataBlocks() < policy.dataLowMark())));
+                    .setData(flags.getDataLow() || level.dataBlocks() < dataLowMark())));
         }
     }
 
@@ -168,7 +174,7 @@ public final class AllocatorCore {
         long scratchBlocks = report.getSnapshotCount() == 0 ? 0 : Math.min(SCRATCH_BLOCKS_MAX, policy.overwriteReserve() / 4);
         boolean offersLong = serverHasLong && !flags.getDataLow() && report.getData().getFree() >= MountShare.LONG_BLOCKS;
         effects.add(new AllocatorEffect.Supply(metadata, data, new SpaceTerms(report, flags.getMetadataLow(), scarce, flags.getDataLow(),
-                whenEmpty(), policy.metadataLowMark(), policy.dataLowMark(), policy.overwriteReserve(), scratchBlocks, offersLong,
+                whenEmpty(), policy.metadataLowMark(), dataLowMark(), policy.overwriteReserve(), scratchBlocks, offersLong,
                 discarding.blocks(), discarding.longestRun()), answersCommit));
     }
 

@@ -99,6 +99,18 @@ class AllocatorCoreTest {
     }
 
     @Test
+    void a_share_that_is_mostly_being_discarded_is_not_refilled_after_each_commit() {
+        register(POLICY.dataLowMark() - 1);
+        commit(grant(ROOMY), new Extent(500_000, POLICY.dataTarget() - POLICY.dataLowMark()));
+        change();
+        assertThat(asked).isEmpty();
+
+        share.takeMetadata(17);
+        change();
+        assertThat(asked).hasSize(1);
+    }
+
+    @Test
     void a_refill_that_brings_nothing_is_asked_for_again_only_after_a_commit() {
         register(1);
         change();
