@@ -22,6 +22,7 @@ import java.util.TreeSet;
 final class OpenWrites {
     /// Writes of one map version that the same copies have taken.
     static final class Batch {
+        private final Key key;
         final Role space;
         final long version;
         final ExtentSet blocks = new ExtentSet();
@@ -35,6 +36,7 @@ final class OpenWrites {
         boolean resolved;
 
         Batch(Key key) {
+            this.key = key;
             space = key.holders.getFirst().copy().space();
             version = key.version;
             holders = new ArrayList<>(key.holders);
@@ -55,13 +57,15 @@ final class OpenWrites {
     private final List<Batch> batches = new ArrayList<>();
     private final Map<Key, Batch> unsealed = new HashMap<>();
     private final List<Batch> partial = new ArrayList<>();
+    /// The unsealed batch of the last write, or null. Most writes belong to it, and need no hash of their key.
+    private Batch latest;
     private long lastReportNr;
     private boolean lost;
 
     /// @param version that is not settled before the write is
     void add(Route route, long version, List<Target> holders, ChunkMap map) {
         var key = new Key(version, holders, !route.complete() || holders.size() < route.targets().size());
-        var batch = unsealed.get(key);
+        var batch = latest != null && latest.key.equals(key) ? latest : unsealed.get(key);
         if (batch == null) {
             batch = new Batch(key);
             batches.add(batch);
@@ -70,6 +74,7 @@ final class OpenWrites {
                 partial.add(batch);
             }
         }
+        latest = batch;
         batch.blocks.include(route.blocks());
         if (route.version() != map.version()) {
             follow(batch, map);
@@ -141,6 +146,7 @@ final class OpenWrites {
 
     /// Returns the batches that a flush of the space has to cover.
     List<Batch> seal(Role space) {
+        latest = null;
         unsealed.values().removeIf(batch -> batch.space == space);
         return batches.stream().filter(batch -> batch.space == space && !batch.resolved).toList();
     }

@@ -118,12 +118,15 @@ public final class Extents {
     /// Maps reserved blocks in place of whatever the file has there, and frees that. The caller sets the checksums.
     public static void replace(Tx tx, Inode inode, Mapping fresh) {
         boolean overwrites = false;
+        long extentsBefore = inode.extents;
         for (var old : take(tx, inode, fresh.first(), fresh.end(), Integer.MAX_VALUE, _ -> true).parts) {
             if (old.mapped()) tx.freeData(old.blocks());
             overwrites |= old.online();
         }
         tx.referData(fresh.blocks());
-        insert(tx, inode, fresh, overwrites && fresh.online() ? OVERWRITE_JOIN_BLOCKS : BLOCKS_MAX);
+        // Fresh blocks cannot continue either half of an extent that they have split.
+        boolean split = inode.extents > extentsBefore;
+        insert(tx, inode, fresh, split ? 0 : overwrites && fresh.online() ? OVERWRITE_JOIN_BLOCKS : BLOCKS_MAX);
     }
 
     /// @param joinBelowBlocks only shorter neighbours are joined
@@ -131,8 +134,8 @@ public final class Extents {
         count(inode, mapping, 1);
         inode.extentsEnd = Math.max(inode.extentsEnd, mapping.end());
         long first = mapping.first(), count = mapping.count(), place = mapping.place();
-        var walk = new Walk(tx, inode, Math.max(0, first - 1));
-        var before = walk.next();
+        var walk = joinBelowBlocks == 0 ? null : new Walk(tx, inode, Math.max(0, first - 1));
+        var before = walk == null ? null : walk.next();
         var after = before != null && before.end() <= first ? walk.next() : before;
         if (before != after && before.end() == first && before.count() < joinBelowBlocks && goesOn(before, mapping)) {
             tx.delete(Keys.extent(inode.ino, first - 1));
