@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs fsbench and views on Cairn and on other file systems, and prints one table of medians.
 #
-#   it-tests/bench/compare.sh [-n FILES] [-p PROCS] [-m MIB] [-t TURNS] [-u WARM_UPS] [-r ROUNDS] [-w WORK] [KIND[:NAME=LAUNCHER] ...]
+#   it-tests/bench/compare.sh [-a] [-n FILES] [-p PROCS] [-m MIB] [-t TURNS] [-u WARM_UPS] [-r ROUNDS] [-w WORK] [KIND[:NAME=LAUNCHER] ...]
 #
 #   one       a volume of 'cairn up'
 #   slots     three slots with shared devices, and a fourth node that they serve; no measured mount is on the server's node
@@ -17,14 +17,15 @@
 # WORK is a directory on the disk to measure (default: /tmp). Needs root and a C compiler. Leaves nothing behind.
 #
 # One kind runs at a time, because idle nodes cost CPU time. Its first rounds warm up caches and compilers, and are not counted.
+# With -a all kinds run at once and take turns, so that a change in the machine's speed hits them alike. A cluster comes last.
 # A further kind is a function start_KIND, which mounts below $at and names each thing to measure with 'column'.
 set -euo pipefail
 
-files=1000 procs=1 mib=128 turns=20 warm_ups=1 rounds=3 parent=/tmp
-while getopts n:p:m:t:u:r:w: option; do
+files=1000 procs=1 mib=128 turns=20 warm_ups=1 rounds=3 parent=/tmp at_once=false
+while getopts an:p:m:t:u:r:w: option; do
     case $option in
         n) files=$OPTARG ;; p) procs=$OPTARG ;; m) mib=$OPTARG ;; t) turns=$OPTARG ;; r) rounds=$OPTARG ;; w) parent=$OPTARG ;;
-        u) warm_ups=$OPTARG ;;
+        u) warm_ups=$OPTARG ;; a) at_once=true ;;
         *) exit 2 ;;
     esac
 done
@@ -33,7 +34,7 @@ shift $((OPTIND - 1))
 
 here=$(dirname "$(readlink -f "$0")")
 work=$(mktemp -d "$parent/cairn-bench.XXXXXX")
-at=$work/running
+running=$work/running
 
 # NAME DIR [OTHER [FIRST]]: fsbench runs in DIR, after the command FIRST. If another mount shows the same directory as OTHER, views runs
 # between the two.
@@ -157,16 +158,18 @@ start_plain() {
 
 stop() {
     local mount
-    if [ -n "$replacing" ]; then kill "$replacing" $(pgrep -f "device replace $at/") || true; fi
+    if [ -n "$replacing" ]; then kill "$replacing" $(pgrep -f "device replace $running/") || true; fi
     # The volume is thrown away, and the last slot would wait for the others if they stopped in order.
-    grep -sohP '"pid": ?\K\d+' "$at"/{state*,served}/running.json | xargs -r kill -9 || true
-    for mount in $(awk -v below="$at/" '$3 == "fuse.cairn" && index($2, below) == 1 { print $2 }' /proc/mounts); do
+    grep -sohP '"pid": ?\K\d+' "$running"/*/{state*,served}/running.json | xargs -r kill -9 || true
+    for mount in $(awk -v below="$running/" '$3 == "fuse.cairn" && index($2, below) == 1 { print $2 }' /proc/mounts); do
         umount -c -i -l "$mount"
     done
-    if [ -d "$at/moosefs" ]; then "$here/moosefs.sh" down "$at/moosefs" || true; fi
-    if [ -d "$at/ceiling" ]; then umount "$at/ceiling" || true; fi
+    for at in "$running"/*; do
+        if [ -d "$at/moosefs" ]; then "$here/moosefs.sh" down "$at/moosefs" || true; fi
+        if [ -d "$at/ceiling" ]; then umount "$at/ceiling" || true; fi
+    done
     wait
-    rm -rf --one-file-system "$at"
+    rm -rf --one-file-system "$running"
 }
 
 # COLUMN DIR OTHER: prints lines of column, row and value.
@@ -207,17 +210,20 @@ PYTHON
 }
 
 # A kind that fails leaves the results of the earlier ones.
-trap '[ ! -d "$at" ] || stop; [ ! -s "$work/results" ] || print_table; rm -rf --one-file-system "$work"' EXIT
+trap '[ ! -d "$running" ] || stop; [ ! -s "$work/results" ] || print_table; rm -rf --one-file-system "$work"' EXIT
 cc -O2 -o "$work/fsbench" "$here/fsbench.c"
 cc -O2 -o "$work/views" "$here/views.c"
 
 for kind in "$@"; do
-    build='' cairn=$here/../../cairn columns=() directories=() others=() firsts=() replacing=''
+    shift
+    [ -d "$running" ] || columns=() directories=() others=() firsts=() replacing=''
+    build='' cairn=$here/../../cairn at=$running/$#
     if [[ $kind == *:*=* ]]; then
         cairn=${kind#*=} build=${kind%%=*} build=${build#*:} kind=${kind%%:*}
     fi
-    mkdir "$at"
+    mkdir -p "$at"
     "start_$kind"
+    if $at_once && [ $# -gt 0 ]; then continue; fi
     for ((round = 1 - warm_ups; round <= rounds; round++)); do
         for i in "${!columns[@]}"; do
             ${firsts[i]}
