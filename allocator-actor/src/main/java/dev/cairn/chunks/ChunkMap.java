@@ -17,6 +17,7 @@ import java.util.NavigableSet;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Predicate;
+import java.util.stream.Stream;
 
 /// Says on which devices each block has its copies, and which blocks each copy misses. Changed by deltas alone. One thread.
 ///
@@ -179,6 +180,12 @@ public final class ChunkMap {
     /// Whether each device is opened by one node alone. That is so for all devices of a volume, or for none.
     public boolean hasOwnedDevices() {
         return !devices.isEmpty() && isOwned(devices.firstEntry().getValue());
+    }
+
+    /// Whether some chunk on the device has no complete copy on another device that is in.
+    public boolean isNeeded(int deviceNr) {
+        return Stream.of(Role.values()).flatMap(space -> chunks(space).stream()).anyMatch(chunk -> chunk.isOn(deviceNr)
+                && chunk.copies().stream().noneMatch(copy -> copy.device() != deviceNr && isIn(copy) && !missesAny(copy, chunk.blocks())));
     }
 
     public boolean isIn(Copy copy) {

@@ -33,6 +33,7 @@ public final class CopyWorker {
     private final List<Extent> copied = new ArrayList<>();
     private String trouble = "";
     private int failedBlocks;
+    private boolean targetFailed;
 
     private CopyWorker(ChunkIo io, CopyJob job, long term) {
         this.io = io;
@@ -60,7 +61,7 @@ public final class CopyWorker {
             }
             return ended.setTrouble(worker.trouble).build();
         } catch (DeviceException | RuntimeException e) {
-            return ended.setTrouble(String.valueOf(e.getMessage())).build();
+            return ended.setTrouble(String.valueOf(e.getMessage())).setTargetFailed(worker.targetFailed).build();
         } finally {
             io.endWait();
         }
@@ -118,6 +119,7 @@ public final class CopyWorker {
         try (memory) {
             var outcome = io.run(version, List.of(new Transfer(device, operation)), ChunkMap.isOwned(device) ? memory : null).getFirst();
             if (outcome instanceof Outcome.Failed(var why)) {
+                targetFailed = true;
                 throw why;
             }
             return outcome == Outcome.Plain.DONE && !io.chunks().hasGoneOut(device);

@@ -26,8 +26,8 @@ final class ChunkDesks {
         maps = new MapDesk(state, leases::lives);
         mirror = new MirrorDesk(state, maps);
         healing = new HealingDesk(state, maps, unixSeconds);
-        devices = new DeviceDesk(maps, settings, unixSeconds);
-        copies = new CopyDesk(state, maps, rid -> leases.lives(rid) && leases.isHeard(rid));
+        devices = new DeviceDesk(state, maps, settings, unixSeconds);
+        copies = new CopyDesk(state, maps, devices, rid -> leases.lives(rid) && leases.isHeard(rid));
         placement = new PlacementDesk(state, maps, unixSeconds);
         protection = new ProtectionDesk(state, copies, placement, settings, unixSeconds);
         operators = new OperatorDesk(state, maps, mirror, protection, unixSeconds);

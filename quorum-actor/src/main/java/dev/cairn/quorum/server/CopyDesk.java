@@ -54,6 +54,7 @@ final class CopyDesk {
 
     private final ServerState state;
     private final MapDesk maps;
+    private final DeviceDesk devices;
     private final LongPredicate works;
     /// By rid.
     private final Map<Long, Job> jobs = new TreeMap<>();
@@ -68,9 +69,10 @@ final class CopyDesk {
     private long busyUntilNanos;
 
     /// @param works whether a mount is heard and not given up
-    CopyDesk(ServerState state, MapDesk maps, LongPredicate works) {
+    CopyDesk(ServerState state, MapDesk maps, DeviceDesk devices, LongPredicate works) {
         this.state = state;
         this.maps = maps;
+        this.devices = devices;
         this.works = works;
         maps.onTouched((copy, blocks) -> jobs.values().stream().filter(job -> job.copy.space() == copy.space())
                 .forEach(job -> job.unspoiled.exclude(blocks)));
@@ -278,6 +280,9 @@ final class CopyDesk {
         } else {
             long end = Extent.of(job.message.getTarget().getBlocksList().getLast()).end();
             troubles.put(job.copy, new Trouble(ended.getTrouble(), nowNanos + RETRY_AFTER.toNanos(), end));
+        }
+        if (ended.getTargetFailed()) {
+            devices.refusedWrite(draft, job.copy.device(), ended.getTrouble());
         }
     }
 

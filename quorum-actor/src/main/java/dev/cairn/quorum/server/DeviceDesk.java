@@ -7,6 +7,7 @@ import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.GatesWanted;
 import dev.cairn.proto.ProcessEnded;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
@@ -49,6 +50,7 @@ final class DeviceDesk {
     private record Fence(long version, long sinceTick) {}
 
     private final MapDesk maps;
+    private final DeviceFaults faults;
     private final Duration tick;
     private final LongSupplier unixSeconds;
     private final Map<Integer, Watch> watches = new HashMap<>();
@@ -59,10 +61,11 @@ final class DeviceDesk {
     /// Begins at 1, for the last commits of the former term.
     private long writes = 1;
 
-    DeviceDesk(MapDesk maps, ServerSettings settings, LongSupplier unixSeconds) {
+    DeviceDesk(ServerState state, MapDesk maps, ServerSettings settings, LongSupplier unixSeconds) {
         this.maps = maps;
         this.unixSeconds = unixSeconds;
         tick = settings.tick();
+        faults = new DeviceFaults(state, tick);
     }
 
     private Watch watch(VolumeDevice device) {
@@ -88,6 +91,7 @@ final class DeviceDesk {
 
     void tick(DecisionDraft draft) {
         ticks++;
+        faults.tick(unixSeconds.getAsLong());
         for (var device : ownedAndIn()) {
             if (ticks - watch(device).heardAtTick > SILENCE.dividedBy(tick)) {
                 putOut(draft, device.toBuilder(), "its node is silent");
@@ -110,23 +114,31 @@ final class DeviceDesk {
     /// A mount has waited too long for these. A device that has the only copy of something stays in, because all would wait for it then.
     void slow(DecisionDraft draft, List<Integer> numbers) {
         for (var device : ownedAndIn()) {
-            if (numbers.contains(device.getNr()) && !isNeeded(device)) {
+            if (numbers.contains(device.getNr()) && !maps.map().isNeeded(device.getNr())) {
                 var watch = watch(device);
                 boolean again = watch.holdTicks > 0 && ticks - watch.heldUntilTick < HOLD_MAX.dividedBy(tick);
                 watch.holdTicks = again ? Math.min(2 * watch.holdTicks, HOLD_MAX.dividedBy(tick)) : HOLD_MIN.dividedBy(tick);
                 watch.heldUntilTick = ticks + watch.holdTicks;
-                putOut(draft, device.toBuilder(), "it has not answered a mount");
+                failed(draft, device, "it has not answered a mount");
             }
         }
     }
 
-    /// Whether some chunk on the device has no complete copy on another device that is in.
-    private boolean isNeeded(VolumeDevice device) {
-        var map = maps.map();
-        return Stream.of(Role.values()).flatMap(space -> map.chunks(space).stream())
-                .anyMatch(chunk -> chunk.copies().stream().anyMatch(copy -> copy.device() == device.getNr())
-                        && chunk.copies().stream().noneMatch(copy -> copy.device() != device.getNr() && map.isIn(copy)
-                                && !map.missesAny(copy, chunk.blocks())));
+    /// A copy job could not write to the device. The device stays in unless it is faulted, because it can still be read.
+    void refusedWrite(DecisionDraft draft, int nr, String why) {
+        var device = maps.map().device(nr);
+        if (ChunkMap.isOwned(device) && !device.getOut()) {
+            faults.failed(device, unixSeconds.getAsLong()).ifPresent(lost -> putOutFaulted(draft, lost, why));
+        }
+    }
+
+    private void failed(DecisionDraft draft, VolumeDevice device, String why) {
+        faults.failed(device, unixSeconds.getAsLong())
+                .ifPresentOrElse(lost -> putOutFaulted(draft, lost, why), () -> putOut(draft, device.toBuilder(), why));
+    }
+
+    private void putOutFaulted(DecisionDraft draft, VolumeDevice lost, String why) {
+        putOut(draft, lost.toBuilder(), "it keeps failing: " + why);
     }
 
     private void putOut(DecisionDraft draft, VolumeDevice.Builder device, String why) {
@@ -173,11 +185,12 @@ final class DeviceDesk {
         watch.gateVersion = Math.max(watch.gateVersion, heard.getGateVersion());
         if (!heard.getFailure().isEmpty()) {
             if (!device.getOut()) {
-                putOut(draft, device.toBuilder(), heard.getFailure());
+                failed(draft, device, heard.getFailure());
             }
         } else if (device.getOut()) {
             boolean risen = watch.gateVersion >= Math.max(gateVersion, device.getSinceVersion());
-            if (risen && (ticks >= watch.heldUntilTick || isNeeded(device))) {
+            boolean held = ticks < watch.heldUntilTick || faults.isFaulted(device);
+            if (risen && (!held || maps.map().isNeeded(device.getNr()))) {
                 // A machine that was taken for dead has only been away.
                 var kept = device.getReplaced() ? device.toBuilder().clearReplaced().clearRemoving() : device.toBuilder();
                 maps.change(draft, ChunkMapDelta.newBuilder().addDevices(kept.setOut(false).clearWhyOut()
@@ -196,7 +209,7 @@ final class DeviceDesk {
         putOut(draft, device.toBuilder().setOpening(reported.getOpening()).setGeneration(reported.getGeneration())
                 .setNodeId(reported.getNodeId()).setNodeIncarnation(reported.getNodeIncarnation()).setHost(reported.getHost())
                 .setLinkAddress(reported.getLinkAddress()).setLinkPort(reported.getLinkPort()).setPath(reported.getPath()),
-                oldImage ? "it is older than it was" : "its node has just opened it");
+                oldImage ? "it is older than it was" : faults.isFaulted(device) ? device.getWhyOut() : "its node has just opened it");
         if (oldImage) {
             outdated(draft, device.getNr());
         }

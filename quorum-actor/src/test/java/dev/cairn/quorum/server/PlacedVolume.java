@@ -37,7 +37,8 @@ final class PlacedVolume {
     final ChunkMap map = state.chunks();
     final DecisionDraft draft = new DecisionDraft(state);
     final MapDesk maps = new MapDesk(state, _ -> true);
-    final CopyDesk copies = new CopyDesk(state, maps, _ -> true);
+    final DeviceDesk devices = new DeviceDesk(state, maps, ServerSettings.DEFAULT, this::seconds);
+    final CopyDesk copies = new CopyDesk(state, maps, devices, _ -> true);
     long nowNanos;
     private final PlacementDesk placement = new PlacementDesk(state, maps, this::seconds);
     private final ProtectionDesk protection = new ProtectionDesk(state, copies, placement, ServerSettings.DEFAULT, this::seconds);
@@ -90,7 +91,7 @@ final class PlacedVolume {
 
     /// The device's node reports it, with its gate risen.
     void returns(int nr) {
-        new DeviceDesk(maps, ServerSettings.DEFAULT, this::seconds).heard(draft, DevicesHeard.newBuilder()
+        devices.heard(draft, DevicesHeard.newBuilder()
                 .addDevices(DevicesHeard.Device.newBuilder().setDevice(map.device(nr)).setGateVersion(map.version())).build());
     }
 
