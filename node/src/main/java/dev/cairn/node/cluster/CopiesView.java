@@ -169,10 +169,12 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
                     : new Condition(Name.TOO_FEW_COPIES, what + ", and no room for more",
                             "add a device with 'cairn device add PATH DIR' on another machine than the copies have, or delete files"));
         }
-        if (report.getRepairStalledSeconds() >= STALLED_AFTER.toSeconds()) {
-            var troubled = report.getDevicesList().stream().filter(device -> !device.getTrouble().isEmpty()).toList();
-            found.add(new Condition(Name.REPAIR_STALLED, "repair has copied nothing for %s, with %s left".formatted(
-                    Ages.text(Duration.ofSeconds(report.getRepairStalledSeconds())), Bytes.human(report.getRepairBytesLeft()))
+        var troubled = report.getDevicesList().stream()
+                .filter(device -> !device.getTrouble().isEmpty() && !device.getDevice().getOut()).toList();
+        var stalled = Duration.ofSeconds(report.getRepairStalledSeconds());
+        if (stalled.compareTo(STALLED_AFTER) >= 0 || !troubled.isEmpty()) {
+            var what = stalled.compareTo(STALLED_AFTER) >= 0 ? "repair has copied nothing for " + Ages.text(stalled) : "repair fails";
+            found.add(new Condition(Name.REPAIR_STALLED, "%s, with %s left".formatted(what, Bytes.human(report.getRepairBytesLeft()))
                     + (troubled.isEmpty() ? "" : ": " + named(troubled, device -> " (" + device.getTrouble() + ")"))));
         }
         var bad = report.getDevicesList().stream().filter(device -> device.getDevice().getBadBlocks() > 0

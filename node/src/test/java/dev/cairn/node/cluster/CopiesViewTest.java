@@ -63,7 +63,9 @@ class CopiesViewTest {
         assertThat(view.conditions()).extracting(Condition::name).containsExactly(Name.DEVICE_OUT, Name.TOO_FEW_COPIES);
         assertThat(view.conditions().getFirst().what()).contains("device 1 on b", "16 min", "its node is silent");
 
-        report.setRepairStalledSeconds(60).getDevicesBuilder(2).setTrouble("no copy can be read");
+        report.getDevicesBuilder(2).setTrouble("no copy can be read");
+        assertThat(view(report, 2, 3).conditions().getLast().what()).contains("repair fails", "no copy can be read");
+        report.setRepairStalledSeconds(60);
         assertThat(view(report, 2, 3).conditions().getLast().what()).contains("nothing for 1 min", "no copy can be read");
     }
 

@@ -1,0 +1,63 @@
+package dev.cairn.it.copies;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.block.simulated.SimulatedDevice;
+import dev.cairn.chunks.Chunk;
+import dev.cairn.chunks.ChunkIo;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Copy;
+import dev.cairn.chunks.CopyWorker;
+import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.CopyJob;
+import dev.cairn.proto.CopyJobEnded;
+import java.lang.foreign.Arena;
+import java.util.List;
+import org.junit.jupiter.api.Test;
+
+class CopyWorkerTest {
+    private static final Extent BLOCKS = new Extent(0, 4);
+    private static final Copy TARGET = new Copy(Role.DATA, ChunkMap.METADATA_DEVICE, 0);
+
+    private final SimulatedDevice source = SimulatedDevice.create("source", 4096, 16);
+    private final SimulatedDevice target = SimulatedDevice.create("target", 4096, 16);
+    private final ChunkIo io;
+
+    CopyWorkerTest() {
+        var map = new ChunkMap();
+        var chunk = new Chunk(Role.DATA, BLOCKS, List.of(new Copy(Role.DATA, ChunkMap.DATA_DEVICE, 0), TARGET), List.of());
+        map.apply(ChunkMapDelta.newBuilder().setVersion(1).addChunks(chunk.toMessage())
+                .addMissed(ChunkMap.message(TARGET, List.of(BLOCKS))).build());
+        io = ChunkIo.of(map, target, source);
+    }
+
+    private CopyJobEnded runJob() {
+        return CopyWorker.run(io, CopyJob.newBuilder().setTarget(ChunkMap.message(TARGET, List.of(BLOCKS))).build(), 0, _ -> {});
+    }
+
+    @Test
+    void a_target_that_refuses_a_write_is_blamed() {
+        target.failWrites(BLOCKS);
+        assertThat(runJob().getTargetFailed()).isTrue();
+    }
+
+    @Test
+    void a_target_is_not_blamed_for_a_source_that_cannot_be_read() {
+        source.failReads(BLOCKS);
+        var ended = runJob();
+        assertThat(ended.getTrouble()).contains("source");
+        assertThat(ended.getTargetFailed()).isFalse();
+    }
+
+    @Test
+    void repair_yields_to_a_reader_and_not_to_its_own_jobs() throws DeviceException {
+        assertThat(Extent.of(runJob().getCopiedList())).containsExactly(BLOCKS);
+        assertThat(io.chunks().takeInUse()).isFalse();
+
+        io.device(Role.DATA).readWithoutWaiting(0, Arena.ofAuto().allocate(4096));
+        assertThat(io.chunks().takeInUse()).isTrue();
+    }
+}
