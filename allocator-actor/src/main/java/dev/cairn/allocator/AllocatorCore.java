@@ -5,6 +5,7 @@ import dev.cairn.allocator.AllocatorEvent.Signal;
 import dev.cairn.allocator.SpaceTerms.Shortage;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.GetSpaceReport;
+import dev.cairn.proto.GiveBackSpace;
 import dev.cairn.proto.Refill;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.SpaceGrant;
@@ -44,6 +45,8 @@ public final class AllocatorCore {
     /// The server counts uncommitted and undiscarded blocks as this mount's, so it may find the share full while little is in hand.
     /// Only a commit changes that answer.
     private boolean askedInVain;
+    /// Other mounts wait for the blocks of so many discards.
+    private long discardsOwed;
 
     public List<AllocatorEffect> on(AllocatorEvent event, long nowNanos) {
         effects.clear();
@@ -58,8 +61,7 @@ public final class AllocatorCore {
                 follow(newest);
                 supply(List.of(), List.of(), false);
             }
-            case AllocatorEvent.OthersShort(var wanted) -> effects.add(new AllocatorEffect.Recall(
-                    wanted.getMetadata() ? policy.metadataLowMark() : ALL, wanted.getData() ? policy.dataLowMark() : ALL, true));
+            case AllocatorEvent.OthersShort(var wanted) -> giveBack(wanted);
             case AllocatorEvent.RunningLow(var told) -> {
                 level = told;
                 if (!askedInVain) {
@@ -70,6 +72,10 @@ public final class AllocatorCore {
             case AllocatorEvent.Discarded(var blocks) -> {
                 blocks.forEach(discarding::remove);
                 supply(List.of(), blocks, false);
+                if (discardsOwed > 0) {
+                    discardsOwed = discarding.isEmpty() ? 0 : discardsOwed - 1;
+                    effects.add(new AllocatorEffect.Recall(ALL, policy.dataLowMark(), true));
+                }
             }
             case AllocatorEvent.Stop(var then) -> effects.add(new AllocatorEffect.EndDiscards(then));
             case Signal.VOLUME_GREW -> {
@@ -82,6 +88,18 @@ public final class AllocatorCore {
             case Signal.OPERATION_NEEDS_FREED_BLOCKS -> effects.add(new AllocatorEffect.ForgoDiscard());
         }
         return List.copyOf(effects);
+    }
+
+    /// Discards can take hours after a large deletion, so enough blocks for one refill go without theirs.
+    private void giveBack(GiveBackSpace wanted) {
+        effects.add(new AllocatorEffect.Recall(wanted.getMetadata() ? policy.metadataLowMark() : ALL,
+                wanted.getData() ? policy.dataLowMark() : ALL, true));
+        if (wanted.getData()) {
+            discardsOwed = Math.ceilDiv(Math.min(discarding.blocks(), policy.dataTarget()), DISCARD_BLOCKS);
+            for (long i = 0; i < discardsOwed; i++) {
+                effects.add(new AllocatorEffect.ForgoDiscard());
+            }
+        }
     }
 
     private boolean low() {
@@ -184,6 +202,6 @@ public final class AllocatorCore {
         if (!flags.getDataLow() || report.getData().getFree() > 0) {
             return Shortage.AWAIT_COMMIT;
         }
-        return flags.getDataComes() ? Shortage.AWAIT_AGENT : Shortage.ENOSPC;
+        return flags.getDataComes() ? Shortage.AWAIT_FREEING : Shortage.ENOSPC;
     }
 }

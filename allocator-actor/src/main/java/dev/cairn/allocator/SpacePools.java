@@ -239,6 +239,11 @@ public final class SpacePools {
         return share(holder).data.blocks() < policy.dataLowMark();
     }
 
+    /// Whether the mount would be low after a refill, too. An idle one is also low when the volume has grown, and the low mark with it.
+    public boolean dataExhausted(HolderId holder) {
+        return dataLow(holder) && share(holder).data.blocks() + dataRefill(holder) < policy.dataLowMark();
+    }
+
     // ---- the changes
 
     /// The devices have become larger, or stay as they are: what is new is free, and the policy is that of the new size.

@@ -16,8 +16,8 @@ import dev.cairn.proto.SpaceReport;
 public record SpaceTerms(SpaceReport report, boolean metadataLow, boolean metadataScarce, boolean dataLow, Shortage whenEmpty,
                          long metadataLowMark, long dataLowMark, long overwriteReserve, long scratchBlocks, boolean serverHasLong,
                          long discardingBlocks, long discardingRun) {
-    /// An operation that lacks data blocks waits for a discard, for a commit, or for an archive's agent that frees some; or it fails.
-    public enum Shortage { AWAIT_DISCARD, AWAIT_COMMIT, AWAIT_AGENT, ENOSPC }
+    /// An operation that lacks data blocks waits for a discard, a commit, or an agent or another mount that frees some; or it fails.
+    public enum Shortage { AWAIT_DISCARD, AWAIT_COMMIT, AWAIT_FREEING, ENOSPC }
 
     static final SpaceTerms NONE =
             new SpaceTerms(SpaceReport.getDefaultInstance(), false, false, false, Shortage.AWAIT_COMMIT, 0, 0, 0, 0, false, 0, 0);

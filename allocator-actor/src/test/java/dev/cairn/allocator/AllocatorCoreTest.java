@@ -44,6 +44,7 @@ class AllocatorCoreTest {
                 case AllocatorEffect.Recall recall -> share.take(recall);
                 case AllocatorEffect.AskServer(var body) -> asked.add(body);
                 case AllocatorEffect.Discard(var blocks) -> discards.add(blocks);
+                case AllocatorEffect.ForgoDiscard _ -> tell(new AllocatorEvent.Discarded(discards.removeLast()));
                 default -> throw new AssertionError(effect);
             }
         }
@@ -148,7 +149,7 @@ class AllocatorCoreTest {
         refill(grant(withFreeData(5)).setDataLow(true));
         assertThat(shortage()).isEqualTo(Shortage.AWAIT_COMMIT);
         refill(grant(FULL).setDataLow(true).setDataComes(true));
-        assertThat(shortage()).isEqualTo(Shortage.AWAIT_AGENT);
+        assertThat(shortage()).isEqualTo(Shortage.AWAIT_FREEING);
         commit(grant(FULL).setDataLow(true), new Extent(1000, POLICY.overwriteReserve()));
         assertThat(shortage()).as("freed blocks that only refill the reserve").isEqualTo(Shortage.ENOSPC);
         commit(grant(FULL).setDataLow(true), new Extent(100_000, 1));
@@ -205,6 +206,14 @@ class AllocatorCoreTest {
         share.takeDataSurplus();
         share.takeMetadataSurplus(0);
         assertThat(share.level()).isEqualTo(new AllocatorEvent.Level(POLICY.metadataLowMark(), POLICY.dataLowMark()));
+    }
+
+    @Test
+    void others_that_are_short_get_one_refill_of_the_blocks_that_wait_for_their_discard() {
+        register(POLICY.dataLowMark());
+        commit(grant(FULL), new Extent(100_000, 8 * POLICY.dataTarget()));
+        tell(new AllocatorEvent.OthersShort(GiveBackSpace.newBuilder().setData(true).build()));
+        assertThat(Extent.blocks(share.takeDataSurplus())).isEqualTo(POLICY.dataTarget());
     }
 
     @Test

@@ -12,6 +12,7 @@ import dev.cairn.proto.StatMore;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -20,7 +21,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/// The data device is full, and an archive has the contents of some files.
+/// The data device is full, and a deletion or an archive frees blocks.
 @Timeout(240)
 @Tag("slow")
 class FullVolumeTest {
@@ -34,6 +35,22 @@ class FullVolumeTest {
 
     private static TestVolume.Ran write(TestVolume volume, String name, int mib) {
         return TestVolume.shell("dd if=/dev/zero of='%s/%s' bs=1M count=%d conv=fsync status=none".formatted(volume.mount, name, mib));
+    }
+
+    @Test
+    void the_write_after_a_deletion_gets_the_blocks_of_the_deleted_file() throws Exception {
+        try (var volume = TestVolume.create("256M", "160M")) {
+            for (int round = 0; round < 5; round++) {
+                assertThat(write(volume, "filler", 200).err()).contains("No space left on device");
+                TestVolume.run(Duration.ofMinutes(1), Map.of(), "python3", "-c", """
+                        import os, sys
+                        os.chdir(sys.argv[1])
+                        file, contents = open('new', 'ab', buffering=0), bytes(8 << 20)
+                        os.unlink('filler')
+                        assert file.write(contents) == len(contents)
+                        """, volume.mount.toString()).orFail();
+            }
+        }
     }
 
     @Test

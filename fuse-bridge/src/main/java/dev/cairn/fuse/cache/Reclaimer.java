@@ -48,6 +48,10 @@ public final class Reclaimer {
     private static final int NAMES_LOOK_PART = 8, NAMES_LOOK_MIN = 1000;
     /// What deleting frees is seen after a commit and a merge. Until then no more deleted files go than these in a second.
     private static final int MAKING_ROOM_FILES = 10_000;
+    /// A deletion may be waiting for a silent machine, or for a lock that the waiting request holds up.
+    private static final Duration FREED_WITHIN = Duration.ofSeconds(5);
+    /// A deletion begins with the kernel's FORGET, which a program's next requests can overtake.
+    private static final Duration FORGET_WITHIN = Duration.ofMillis(100);
 
     private final VolumeClient client;
     private final KnownInodes known;
@@ -57,12 +61,15 @@ public final class Reclaimer {
     private final AtomicBoolean makingRoom = new AtomicBoolean();
     /// Names that this mount may still remove before it looks whether too many are kept.
     private final AtomicLong namesUntilLook = new AtomicLong(NAMES_LOOK_MIN);
+    private volatile long nameRemovedNanos = System.nanoTime() - FORGET_WITHIN.toNanos();
     private volatile boolean stopped;
 
     // Guarded by this.
     private final LongArrayList gathered = new LongArrayList();
     private boolean gathering, allPrivate;
     private int active;
+    /// Those of the active tasks that free the blocks of files.
+    private int freeing;
 
     /// @param onUsed      the kernel knows an inode that has lost its name elsewhere; must not block
     /// @param onTruncated a file has fewer blocks now than the kernel was told; called on a background thread
@@ -187,6 +194,7 @@ public final class Reclaimer {
 
     /// A name has gone, of which the volume keeps a note.
     public void nameRemoved() {
+        nameRemovedNanos = System.nanoTime();
         if (namesUntilLook.decrementAndGet() == 0) start(chores, this::forgetSurplusNames);
     }
 
@@ -253,22 +261,32 @@ public final class Reclaimer {
 
     private synchronized CompletableFuture<Void> start(Executor threads, Runnable work) {
         var done = new CompletableFuture<Void>();
+        boolean frees = threads != chores;
         threads.execute(() -> {
             try {
                 if (!stopped) work.run();
             } catch (Errno.Failure e) {
                 log.warn("freeing space in the background failed with {}; it stays in use until the volume is mounted again", e.errno());
             } finally {
-                ended();
+                ended(frees);
                 done.complete(null);
             }
         });
         active++;
+        if (frees) freeing++;
         return done;
     }
 
-    private synchronized void ended() {
+    private synchronized void ended(boolean frees) {
+        if (frees) freeing--;
         if (--active == 0) notifyAll();
+    }
+
+    /// Whether a request that began at this time should wait for the blocks of files that were deleted or truncated.
+    public synchronized boolean mayFreeFor(long beganNanos) {
+        long nowNanos = System.nanoTime(), waitedNanos = nowNanos - beganNanos;
+        return freeing > 0 ? waitedNanos < FREED_WITHIN.toNanos()
+                : Math.max(waitedNanos, nowNanos - nameRemovedNanos) < FORGET_WITHIN.toNanos();
     }
 
     /// @return false when there was still something to do after `timeout`

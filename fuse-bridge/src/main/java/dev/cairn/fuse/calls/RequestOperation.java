@@ -123,6 +123,12 @@ final class RequestOperation extends AwaitedOperation {
         return request.buffer.opcode() == FuseProtocol.LOOKUP && request.calls.coherence.awaitsReplies();
     }
 
+    /// unlink(2) returns before the file's blocks are free, and the program's next write must still get them.
+    @Override
+    public boolean expectsFreedBlocks() {
+        return request.calls.reclaimer.mayFreeFor(request.beganNanos());
+    }
+
     @Override
     public boolean passesPause() {
         return kind == OperationKind.NOTE_ACCESS || request.isWriteBack();

@@ -28,6 +28,8 @@ final class FreeingDesk {
 
     private final ServerState state;
     private final Map<Long, Agent> agents = new HashMap<>();
+    /// By rid, since when a mount has waited in vain for the blocks that another one has freed.
+    private final Map<Long, Long> recalledNanos = new HashMap<>();
     private boolean full;
     /// When blocks have become free, or there were too few for the first time.
     private long freedNanos;
@@ -50,9 +52,20 @@ final class FreeingDesk {
         freedNanos = nowNanos;
     }
 
-    /// A refill for the mount, which also says whether an agent is freeing blocks.
+    /// A refill for the mount, which also says whether blocks are on their way from an agent or another mount.
     SpaceGrant grant(DecisionDraft draft, long rid, boolean metadata, boolean data, long nowNanos) {
-        return draft.refill(rid, metadata, data).setDataComes(comes(nowNanos)).build();
+        var grant = draft.refill(rid, metadata, data);
+        boolean recalls = grant.getDataLow() && anotherMountHasFreed(rid);
+        if (!recalls || grant.getDataCount() > 0) recalledNanos.remove(rid);
+        boolean returns = recalls && nowNanos - recalledNanos.computeIfAbsent(rid, _ -> nowNanos) < PATIENCE.toNanos();
+        return grant.setDataComes(comes(nowNanos) || returns).build();
+    }
+
+    /// Only blocks that a mount has freed take its share above the target. It gives them back when another mount is short.
+    private boolean anotherMountHasFreed(long rid) {
+        var pools = state.pools();
+        return state.mounts().keySet().stream()
+                .anyMatch(other -> other != rid && pools.dataShare(HolderId.mount(other)).blocks() > pools.policy().dataTarget());
     }
 
     /// Whether it is worth waiting for them.
@@ -67,7 +80,7 @@ final class FreeingDesk {
 
     private void look(long nowNanos) {
         boolean was = full;
-        full = state.mounts().keySet().stream().anyMatch(rid -> state.pools().dataLow(HolderId.mount(rid)));
+        full = state.mounts().keySet().stream().anyMatch(rid -> state.pools().dataExhausted(HolderId.mount(rid)));
         if (!full || was) return;
         freedNanos = nowNanos;
         // An agent that gave up last time has new files to copy now.
@@ -97,6 +110,7 @@ final class FreeingDesk {
     }
 
     void drop(long rid) {
+        recalledNanos.remove(rid);
         agents.values().removeIf(agent -> agent.asks != null && agent.asks.getRid() == rid);
     }
 }

@@ -304,7 +304,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         var space = state.report();
         return new ServerStatus(Phase.SERVING, snapshotTrouble.or(core::inTheWay), Instant.now(), state.term(), settings.slot(),
                 state.mountCount(), space, state.pools().metadataLow(state.mountCount()),
-                state.mounts().keySet().stream().anyMatch(rid -> state.pools().dataLow(HolderId.mount(rid))), core.dataComes(System.nanoTime()),
+                state.mounts().keySet().stream().anyMatch(rid -> state.pools().dataExhausted(HolderId.mount(rid))), core.dataComes(System.nanoTime()),
                 List.copyOf(runsByLevel), runs.weight(0), state.mergeJobsOut(), requests, batches, state.limits().exceeded(),
                 core.archive(System.nanoTime()), core.snapshotTrouble(System.nanoTime()));
     }

@@ -70,7 +70,7 @@ final class Commits {
     void tick() {
         boolean due = effects.nowNanos - intervalBeganNanos >= settings.commitInterval().toNanos();
         if (due) intervalBeganNanos = effects.nowNanos;
-        due |= hurries();
+        due |= hurries() || freesScarceData();
         effects.tell(new AllocatorEvent.Tick(transactions.share.level(), due && !transactions.open.dirty()));
         if (due && (transactions.open.dirty() || transactions.share.hasSurplus())) soon();
     }
@@ -78,6 +78,11 @@ final class Commits {
     /// No server answers. A commit that only gives space back makes nothing durable, so it holds up neither an fsync nor the unmount.
     void leaseIsOver() {
         if (transactions.frozen != null && !transactions.frozen.dirty()) transactions.frozen.tellWaiters(null);
+    }
+
+    /// Other mounts get the blocks of a deleted file only after a commit.
+    private boolean freesScarceData() {
+        return transactions.open.dataFreed.blocks() > transactions.share.terms().report().getData().getFree();
     }
 
     // At the end of every so many ticks of a hurry.

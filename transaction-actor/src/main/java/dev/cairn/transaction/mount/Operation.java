@@ -79,4 +79,9 @@ public abstract non-sealed class Operation implements MountEvent {
     public abstract void done();
 
     public abstract void failed(Errno errno);
+
+    /// Asked when it finds no data block: whether other operations are about to free some. It then waits instead of getting ENOSPC.
+    public boolean expectsFreedBlocks() {
+        return false;
+    }
 }

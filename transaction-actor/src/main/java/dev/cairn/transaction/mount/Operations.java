@@ -19,6 +19,7 @@ import dev.cairn.transaction.state.Pin;
 import dev.cairn.transaction.state.Prerequisites;
 import dev.cairn.transaction.state.Prerequisites.Kind;
 import dev.cairn.transaction.state.Transactions;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
@@ -34,6 +35,7 @@ final class Operations {
     private static final Logger log = LoggerFactory.getLogger(Operations.class);
     /// An operation gets EIO when its blocks could be neither read nor salvaged with so many manifests in turn.
     private static final int STALE_MANIFESTS_MAX = 8;
+    private static final Duration DELETION_WAIT = Duration.ofMillis(10);
 
     private final CoordinatorMeters meters;
     private final Effects effects;
@@ -155,8 +157,14 @@ final class Operations {
         } catch (Errno.Failure expected) {
             attempt.undo();
             // Admission asks for metadata alone; what runs has been admitted, and was told of low metadata or finds no data.
-            if (expected.errno() == Errno.ENOSPC)
-                meters.enospc(admitted && !attempt.sawLowMetadata() ? "data" : "metadata", operation.name());
+            if (expected.errno() == Errno.ENOSPC) {
+                boolean ofData = admitted && !attempt.sawLowMetadata();
+                if (ofData && operation.pin() == null && operation.expectsFreedBlocks()) {
+                    lacking.kind = Kind.DELETION;
+                    return false;
+                }
+                meters.enospc(ofData ? "data" : "metadata", operation.name());
+            }
             end(operation, lacking, expected.errno());
             return true;
         } catch (RuntimeException bug) {
@@ -229,7 +237,7 @@ final class Operations {
         lacking.keepLocks(attempt.locks(), switch (lacking.kind) {
             case LOCK -> lacking.lockId;
             // Who frees them needs locks, perhaps these.
-            case FREED -> Long.MIN_VALUE;
+            case FREED, DELETION -> Long.MIN_VALUE;
             default -> Long.MAX_VALUE;
         }, transactions.whenFree);
         switch (lacking.kind) {
@@ -246,6 +254,7 @@ final class Operations {
                 if (lacking.mustPass == transactions.open) commits.soon();
             }
             case DISCARD -> effects.tell(AllocatorEvent.Signal.OPERATION_NEEDS_FREED_BLOCKS);
+            case DELETION -> effects.after(DELETION_WAIT, () -> resume(waiter));
             case HORIZON -> askHorizon(horizon -> {
                 lacking.horizon = horizon.getSeq();
                 if (horizon.getManifestVersion() <= transactions.runs().version()) resume(waiter);
@@ -310,7 +319,7 @@ final class Operations {
     /// Resumes writers when blocks have arrived, or when no agent frees any after all.
     void supplied(AllocatorEffect.Supply supply) {
         if (!supply.data().isEmpty()) resume(Kind.DISCARD);
-        if (transactions.share.dataBlocks() > 0 || supply.terms().whenEmpty() != Shortage.AWAIT_AGENT) resume(Kind.FREED);
+        if (transactions.share.dataBlocks() > 0 || supply.terms().whenEmpty() != Shortage.AWAIT_FREEING) resume(Kind.FREED);
     }
 
     /// Cancelled operations end if they wait for the server, a lock or a snapshot.

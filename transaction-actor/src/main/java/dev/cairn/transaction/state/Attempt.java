@@ -422,7 +422,7 @@ public final class Attempt implements Tx {
         return switch (shortage) {
             case AWAIT_DISCARD -> lacking.of(Kind.DISCARD);
             case AWAIT_COMMIT -> lacking.untilPassed(Kind.SPACE, bringsBlocks);
-            case AWAIT_AGENT -> lacking.of(Kind.FREED);
+            case AWAIT_FREEING -> lacking.of(Kind.FREED);
             case ENOSPC -> Errno.ENOSPC.failure();
         };
     }

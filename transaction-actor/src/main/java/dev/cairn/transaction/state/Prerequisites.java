@@ -17,10 +17,11 @@ import java.util.function.Consumer;
 /// [NotReady], read by [Operations].
 public final class Prerequisites {
     /// BLOCKS unless something else was noted: missing blocks are noted in the needs. SPACE is data blocks that a commit brings, DISCARD
-    /// those that are still being discarded, FREED those that an archive's agent is freeing. SEQ: the open transaction has none.
+    /// those that are still being discarded, FREED those that an agent or another mount is freeing.
+    /// DELETION: those of files that this mount is still deleting. SEQ: the open transaction has none.
     public enum Kind {
         BLOCKS(Waiting.BLOCKS), MANIFEST(Waiting.MANIFEST), LOCK(Waiting.LOCK), COMMIT(Waiting.COMMIT), MERGE(Waiting.MERGE),
-        SPACE(Waiting.SPACE), DISCARD(Waiting.SPACE), FREED(Waiting.FREED),
+        SPACE(Waiting.SPACE), DISCARD(Waiting.SPACE), DELETION(Waiting.SPACE), FREED(Waiting.FREED),
         LEASE(Waiting.SERVER), SEQ(Waiting.SERVER), ANSWER(Waiting.SERVER), HORIZON(Waiting.HORIZON), LIMIT(Waiting.HORIZON),
         SNAPSHOT(Waiting.SNAPSHOT);
 
