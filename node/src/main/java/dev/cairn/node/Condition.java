@@ -50,7 +50,8 @@ public record Condition(Name name, String what, String action) {
         COPIES_UNREACHABLE(Severity.WARNING, "bring back a device that is out; if they are all dead, "
                 + "'cairn device remove --force NR DIR' gives up what they held"),
         REPAIR_STALLED(Severity.WARNING, "repair needs a mount, a device that is in and has the blocks, and a disk that takes writes; give a full one room, "
-                + "or run 'cairn device remove NR DIR' for one that fails"),
+                + "or run 'cairn device replace NR PATH DIR' on the machine of one that fails. That one is rebuilt without a command only "
+                + "if other machines have room for its copies"),
         BAD_BLOCKS(Severity.WARNING, "nothing is lost: run 'cairn scrub start DIR', and replace the disk if the number grows"),
         METADATA_LOW(Severity.WARNING, "creating files fails with ENOSPC: delete something, or enlarge the device and run 'cairn resize DIR'"),
         DATA_LOW(Severity.WARNING, "writing new data fails with ENOSPC: delete something, or enlarge the device and run 'cairn resize DIR'"),

@@ -111,6 +111,11 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
                 && (found.getDevice().getOpening() != 0 || secondsOut(found.getDevice()) > ADDED_WITHIN.toSeconds())).toList();
     }
 
+    /// The devices whose last copy job has failed.
+    private List<CopiesReport.Device> troubled() {
+        return report.getDevicesList().stream().filter(found -> !found.getTrouble().isEmpty() && !found.getDevice().getOut()).toList();
+    }
+
     private long secondsOut(VolumeDevice device) {
         return nowSeconds - device.getOutSinceUnixSeconds();
     }
@@ -124,11 +129,16 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
         var away = out().stream().filter(found -> found.getPlacedBytes() > 0).toList();
         long machines = report.getDevicesList().stream().map(CopiesReport.Device::getDevice).filter(device -> !device.getRemoving())
                 .map(VolumeDevice::getNodeId).distinct().count();
+        if (report.getUnreachableBytes() > 0) {
+            // Neither a repair nor a new device brings those blocks back.
+            return "bring back " + named(report.getDevicesList().stream()
+                    .filter(found -> found.getDevice().getOut() && found.getPlacedBytes() > 0).toList(), _ -> "");
+        }
         if (weak && report.getLacksRoom()) {
             return "make room for copies: add a device with 'cairn device add PATH DIR'";
         }
         if (weak && report.getRepairBytesLeft() > 0 && away.stream().allMatch(found -> found.getSecondsToRebuild() == 0)) {
-            return "wait for the repair";
+            return troubled().isEmpty() ? "wait for the repair" : "remove what makes the repair fail for " + named(troubled(), _ -> "");
         }
         if (!away.isEmpty()) {
             return "bring back or replace " + named(away, _ -> "");
@@ -169,8 +179,7 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
                     : new Condition(Name.TOO_FEW_COPIES, what + ", and no room for more",
                             "add a device with 'cairn device add PATH DIR' on another machine than the copies have, or delete files"));
         }
-        var troubled = report.getDevicesList().stream()
-                .filter(device -> !device.getTrouble().isEmpty() && !device.getDevice().getOut()).toList();
+        var troubled = troubled();
         var stalled = Duration.ofSeconds(report.getRepairStalledSeconds());
         if (stalled.compareTo(STALLED_AFTER) >= 0 || !troubled.isEmpty()) {
             var what = stalled.compareTo(STALLED_AFTER) >= 0 ? "repair has copied nothing for " + Ages.text(stalled) : "repair fails";

@@ -70,6 +70,16 @@ class CopiesViewTest {
     }
 
     @Test
+    void nobody_is_told_to_wait_for_a_repair_that_cannot_end() {
+        var report = report("a", "b", "c").setUnderprotectedBytes(1 << 20).setRepairBytesLeft(1 << 20);
+        report.getDevicesBuilder(2).setTrouble("no space left");
+        assertThat(view(report, 3, 3).copies().getImprovement()).contains("fail for device 2 on c");
+
+        report.setUnreachableBytes(4096).setLacksRoom(true).getDevicesBuilder(1).getDeviceBuilder().setOut(true);
+        assertThat(view(report, 2, 3).copies().getImprovement()).isEqualTo("bring back device 1 on b");
+    }
+
+    @Test
     void healed_blocks_warn_for_a_day() {
         var report = report("a", "b");
         report.getDevicesBuilder(0).getDeviceBuilder().setBadBlocks(3).setLastBadUnixSeconds(NOW - 86_399);
