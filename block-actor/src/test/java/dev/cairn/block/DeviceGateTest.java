@@ -90,10 +90,13 @@ class DeviceGateTest {
                 }
             }));
         }
+        // On a busy machine all fences could pass before a writer has run.
+        await().pollInterval(Duration.ofMillis(1)).until(() -> written.get() > 0);
         for (int epoch = 1; epoch <= epochs; epoch++)
             for (int mount = 0; mount < mounts; mount++) {
                 gate.fence(mount, epoch).toCompletableFuture().join();
                 allowed.set(mount, epoch + 1);
+                if (refused.get() == 0) await().pollInterval(Duration.ofMillis(1)).until(() -> refused.get() > 0);
                 current.set(mount, epoch + 1);
             }
         for (var thread : threads) thread.join();
