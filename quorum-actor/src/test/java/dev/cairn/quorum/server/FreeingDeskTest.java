@@ -2,12 +2,14 @@ package dev.cairn.quorum.server;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.allocator.HolderId;
 import dev.cairn.proto.AwaitFull;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
+import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
@@ -23,8 +25,10 @@ class FreeingDeskTest {
     void fill() {
         state.apply(ServerEvent.newBuilder().setNr(1).setVolumeInitialized(ServerEvent.VolumeInitialized.newBuilder().setGeometry(
                 VolumeGeometry.newBuilder().setMetadataBlocks(4096).setMetadataFirst(16).setDataBlocks(16384).setDataFirst(256))).build());
-        // It has been given no blocks.
         state.apply(ServerEvent.newBuilder().setNr(2).setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(MOUNT)).build());
+        var all = state.pools().dataFree().toList();
+        state.pools().grant(HolderId.mount(MOUNT), List.of(), all);
+        all.forEach(blocks -> state.pools().useData(HolderId.mount(MOUNT), blocks));
         passes(Duration.ofMinutes(1));
     }
 
