@@ -22,6 +22,7 @@ import org.apache.pekko.actor.typed.ActorSystem;
 import org.apache.pekko.actor.typed.Behavior;
 import org.apache.pekko.actor.typed.javadsl.Adapter;
 import org.apache.pekko.cluster.sharding.typed.ShardedDaemonProcessSettings;
+import org.apache.pekko.cluster.sharding.typed.javadsl.EntityTypeKey;
 import org.apache.pekko.cluster.sharding.typed.javadsl.ShardedDaemonProcess;
 import org.apache.pekko.remote.artery.tcp.SSLEngineProviderSetup;
 import org.slf4j.Logger;
@@ -35,6 +36,10 @@ final class ClusterMember {
     private static final Logger LOG = LoggerFactory.getLogger(ClusterMember.class);
     private static final Duration LOOK_AGAIN = Duration.ofMillis(500), JOIN_AGAIN = Duration.ofMillis(500);
     private static final Duration LEFT_WITHIN = Duration.ofSeconds(10);
+    private static final String SERVER = "cairn-server";
+    /// As [ShardedDaemonProcess] names it.
+    static final EntityTypeKey<ServerEntity.Command> SERVER_TYPE =
+            EntityTypeKey.create(ServerEntity.Command.class, "sharded-daemon-process-" + SERVER);
 
     private final QuorumNode.Settings settings;
     private final CompletableFuture<Journal> journal;
@@ -84,7 +89,7 @@ final class ClusterMember {
         ending = stopped;
         system = joining;
         journal.thenAccept(JournalExtension.of(Adapter.toClassic(joining))::provide);
-        ShardedDaemonProcess.get(joining).init(ServerEntity.Command.class, "cairn-server", 1, _ -> server.get(),
+        ShardedDaemonProcess.get(joining).init(ServerEntity.Command.class, SERVER, 1, _ -> server.get(),
                 ShardedDaemonProcessSettings.create(joining).withRole("quorum"), Optional.of(ServerEntity.Stop.STOP));
         Termination.watch(joining, stopped);
     }
@@ -167,8 +172,10 @@ final class ClusterMember {
         return settings.overrides().withFallback(ConfigFactory.parseMap(ours)).withFallback(defaults()).resolve();
     }
 
+    /// Unresolved, because the daemon process gets the settings of sharding and of its singleton by substitution.
     static Config defaults() {
         var loader = ClusterMember.class.getClassLoader();
-        return ConfigFactory.parseResources(loader, "cairn-cluster.conf").withFallback(ConfigFactory.defaultReference(loader));
+        return ConfigFactory.parseResources(loader, "cairn-cluster.conf").withFallback(ConfigFactory.systemProperties())
+                .withFallback(ConfigFactory.defaultReferenceUnresolved(loader));
     }
 }

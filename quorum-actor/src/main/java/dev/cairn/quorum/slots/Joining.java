@@ -10,22 +10,39 @@ import java.time.Duration;
 /// The slot that leads the journal has a majority of the slots behind it, and there is one such slot at a time. So a lone slot
 /// founds nothing, whatever its number. Two clusters can still come about: the leader has founded one and is cut off before
 /// anybody has joined it, or a slot that would join has not been let in yet. Then the leader's counts, and the others give up theirs.
+///
+/// Sharding can wait for ever, for a member that has gone or for two that cannot reach each other. The cluster holds nothing that the
+/// volume needs, so its members give it up then, too.
 final class Joining {
-    enum Action { WAIT, FOUND, GIVE_UP }
+    enum Action { WAIT, FOUND, GIVE_UP, GIVE_UP_UNPLACED }
 
     /// A cluster that remembers this slot from before lets it in after two seconds or so.
     static final Duration LOOKED = Duration.ofSeconds(3), TOO_FEW = Duration.ofSeconds(6);
+    /// Many times as long as a failover on a busy machine.
+    static final Duration UNPLACED = Duration.ofSeconds(20);
 
     private long since;
+    private long placedNanos;
 
     Joining(long nowNanos) {
         since = nowNanos;
+        placedNanos = nowNanos;
+    }
+
+    /// Some member hosts the server, which may take any time to start.
+    void serverPlaced(long nowNanos) {
+        placedNanos = nowNanos;
     }
 
     /// @param members  of the cluster that this slot is in, itself included; 0: it is in none
     /// @param majority of the slots that the volume has at present
     /// @param leads    the journal
     Action tick(int members, int majority, boolean leads, long nowNanos) {
+        if (members == 0) placedNanos = nowNanos;
+        if (nowNanos - placedNanos >= UNPLACED.toNanos()) {
+            placedNanos = nowNanos;
+            return Action.GIVE_UP_UNPLACED;
+        }
         if (members >= majority || leads == members > 0) since = nowNanos;
         long passed = nowNanos - since;
         // The only one who votes has nobody to look for.

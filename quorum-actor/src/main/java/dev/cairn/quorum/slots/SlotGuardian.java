@@ -43,7 +43,13 @@ import org.apache.pekko.actor.typed.javadsl.Behaviors;
 import org.apache.pekko.actor.typed.javadsl.Receive;
 import org.apache.pekko.actor.typed.receptionist.Receptionist;
 import org.apache.pekko.cluster.Member;
+import org.apache.pekko.cluster.MemberStatus;
 import org.apache.pekko.cluster.UniqueAddress;
+import org.apache.pekko.cluster.sharding.ShardRegion.ClusterShardingStats;
+import org.apache.pekko.cluster.sharding.ShardRegion.CurrentShardRegionState;
+import org.apache.pekko.cluster.sharding.typed.GetClusterShardingStats;
+import org.apache.pekko.cluster.sharding.typed.GetShardRegionState;
+import org.apache.pekko.cluster.sharding.typed.javadsl.ClusterSharding;
 import org.apache.pekko.cluster.typed.Cluster;
 import org.apache.pekko.cluster.typed.Down;
 import org.apache.pekko.cluster.typed.Join;
@@ -72,7 +78,9 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
 
     private enum Timer implements Command { TICK }
 
-    private record Listed(Set<ActorRef<FromMount>> servers) implements Command {}
+    private record Listed(Set<ActorRef<FromMount>> servers, Set<ActorRef<FromMount>> alsoUnreachable) implements Command {}
+
+    private record Placed(boolean found) implements Command {}
 
     private record Heard(long term) implements Command {}
 
@@ -92,6 +100,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     /// The servers that this process' mounts know of, each with what makes them forget it.
     private final Map<ActorRef<FromMount>, Runnable> offered = new HashMap<>();
     private OptionalInt server = OptionalInt.empty();
+    private Set<ActorRef<FromMount>> registered = Set.of();
     private long term;
     /// Who was lost when the group last answered.
     private Set<Address> suspects = Set.of();
@@ -124,7 +133,8 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
         joining = new Joining(System.nanoTime());
         var key = ServerProtocol.serviceKey(settings.fsid());
         context.getSystem().receptionist().tell(Receptionist.subscribe(key,
-                context.messageAdapter(Receptionist.Listing.class, listing -> new Listed(listing.getServiceInstances(key)))));
+                context.messageAdapter(Receptionist.Listing.class,
+                        listing -> new Listed(listing.getServiceInstances(key), listing.getAllServiceInstances(key)))));
         context.getSystem().eventStream().tell(new EventStream.Subscribe<>(ThisActorSystemQuarantinedEvent.class,
                 context.messageAdapter(ThisActorSystemQuarantinedEvent.class, event -> new ShutOut(event.remoteAddress().address()))));
         tick();
@@ -158,6 +168,10 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
                 .onMessage(Listed.class, this::listed)
                 .onMessage(ProcessEnded.class, this::processEnded)
                 .onMessage(ShutOut.class, this::shutOut)
+                .onMessage(Placed.class, placed -> {
+                    if (placed.found) joining.serverPlaced(System.nanoTime());
+                    return this;
+                })
                 .onMessage(Heard.class, heard -> {
                     term = Math.max(term, heard.term);
                     return this;
@@ -174,12 +188,18 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
         var voters = voters();
         boolean leads = leadership().leader().equals(OptionalInt.of(settings.self()));
         if (reachable.isEmpty() && voters.contains(settings.slot())) look(voters);
+        if (!reachable.isEmpty()) lookForServer();
         switch (joining.tick(reachable.size(), voters.size() / 2 + 1, leads, System.nanoTime())) {
             case WAIT -> {}
             case FOUND -> cluster.manager().tell(Join.create(cluster.selfMember().address()));
             case GIVE_UP -> {
                 LOG.warn("slot {} has been in a cluster without a majority for {} s; it leaves it and looks for another",
                         settings.self(), Joining.TOO_FEW.toSeconds());
+                getContext().getSystem().terminate();
+            }
+            case GIVE_UP_UNPLACED -> {
+                LOG.warn("the cluster of slot {} has placed no server for {} s; the slot leaves it and looks for another",
+                        settings.self(), Joining.UNPLACED.toSeconds());
                 getContext().getSystem().terminate();
             }
         }
@@ -196,6 +216,20 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
                     (_, failure) -> new Asked(failure == null));
         }
         return publish();
+    }
+
+    /// A server registers only when it serves. Until then sharding is asked, also about this slot alone, which needs no other's answer.
+    private void lookForServer() {
+        var living = members().filter(member -> !member.status().equals(MemberStatus.down())).map(Member::address).toList();
+        if (registered.stream().map(one -> one.path().address()).anyMatch(at -> at.hasLocalScope() || living.contains(at))) {
+            joining.serverPlaced(System.nanoTime());
+            return;
+        }
+        var sharding = ClusterSharding.get(getContext().getSystem()).shardState();
+        sharding.tell(new GetShardRegionState(ClusterMember.SERVER_TYPE,
+                getContext().messageAdapter(CurrentShardRegionState.class, here -> new Placed(!here.getShards().isEmpty()))));
+        sharding.tell(new GetClusterShardingStats(ClusterMember.SERVER_TYPE, SILENT, getContext().messageAdapter(ClusterShardingStats.class,
+                all -> new Placed(all.getRegions().values().stream().anyMatch(region -> !region.getStats().isEmpty())))));
     }
 
     // It was away for so long that the others have gone on without it. They never talk to this incarnation again.
@@ -294,6 +328,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     }
 
     private Behavior<Command> listed(Listed listed) {
+        registered = listed.alsoUnreachable;
         server = listed.servers.stream().findFirst().map(this::slotOf).orElse(OptionalInt.empty());
         for (var one : List.copyOf(offered.keySet())) if (!listed.servers.contains(one)) offered.remove(one).run();
         for (var one : listed.servers) {

@@ -29,6 +29,16 @@ class JoiningTest {
     }
 
     @Test
+    void a_cluster_that_places_no_server_is_given_up_even_by_the_leader() {
+        long unplaced = Joining.UNPLACED.toNanos();
+        joining.tick(0, 2, false, unplaced);
+        assertThat(joining.tick(3, 2, true, 2 * unplaced - 1)).as("the time counts from the join").isEqualTo(Action.WAIT);
+        joining.serverPlaced(2 * unplaced);
+        assertThat(joining.tick(3, 2, true, 3 * unplaced - 1)).isEqualTo(Action.WAIT);
+        assertThat(joining.tick(3, 2, true, 3 * unplaced)).isEqualTo(Action.GIVE_UP_UNPLACED);
+    }
+
+    @Test
     void a_cluster_without_a_majority_is_given_up_unless_it_is_the_leaders() {
         joining.tick(2, 2, false, TOO_FEW);
         assertThat(joining.tick(1, 2, false, 2 * TOO_FEW - 1)).isEqualTo(Action.WAIT);
