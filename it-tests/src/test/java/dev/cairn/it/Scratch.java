@@ -25,7 +25,7 @@ public final class Scratch implements AutoCloseable {
     private final List<Path> loops = new ArrayList<>();
 
     public Scratch() throws IOException {
-        dir = Files.createTempDirectory("cairn-it-");
+        dir = HungNodes.directory();
     }
 
     public Path folder(String name) throws IOException {

@@ -38,7 +38,7 @@ public final class TestVolume implements AutoCloseable {
     private final String dataSize;
 
     private TestVolume(String metaSize, String dataSize) throws IOException {
-        base = Files.createTempDirectory("cairn-it-");
+        base = HungNodes.directory();
         state = base.resolve("state");
         mount = Files.createDirectory(base.resolve("mount"));
         this.metaSize = metaSize;

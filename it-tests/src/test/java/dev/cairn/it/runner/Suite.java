@@ -145,6 +145,7 @@ final class Suite {
                 "--add-exports=java.base/jdk.internal.misc=ALL-UNNAMED", "-cp", classPath,
                 // A test that hangs fails, and shows where its threads are.
                 "-Djunit.jupiter.execution.timeout.default=" + testLimit.toMinutes() + "m",
+                "-Djunit.jupiter.extensions.autodetection.enabled=true",
                 "-Djunit.jupiter.execution.timeout.threaddump.enabled=true", "-Djqwik.database="));
         if (!options.includesSlow()) {
             // These JVMs live for seconds: the optimising compiler would cost more time than it saves.
