@@ -1,5 +1,7 @@
 package dev.cairn.it;
 
+import dev.cairn.linux.MountCalls;
+import dev.cairn.linux.MountTable;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -34,6 +36,9 @@ public final class HungNodes implements PreInterruptCallback {
                     .forEach(frame -> System.out.println("hung: the test waits at " + frame));
         } finally {
             nodes.forEach(ProcessHandle::destroyForcibly);
+            // A killed node can itself wait for a page that the test's call has locked.
+            MountTable.read().entries().stream().map(entry -> entry.dir()).filter(dir -> DIRECTORIES.stream().anyMatch(dir::startsWith))
+                    .forEach(dir -> MountCalls.umount2(dir.toString(), MountCalls.MNT_FORCE | MountCalls.MNT_DETACH));
         }
     }
 
