@@ -14,6 +14,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.NavigableMap;
 import java.util.NavigableSet;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Predicate;
@@ -184,8 +185,14 @@ public final class ChunkMap {
 
     /// Whether some chunk on the device has no complete copy on another device that is in.
     public boolean isNeeded(int deviceNr) {
-        return Stream.of(Role.values()).flatMap(space -> chunks(space).stream()).anyMatch(chunk -> chunk.isOn(deviceNr)
-                && chunk.copies().stream().noneMatch(copy -> copy.device() != deviceNr && isIn(copy) && !missesAny(copy, chunk.blocks())));
+        return areNeeded(Set.of(deviceNr));
+    }
+
+    /// As [#isNeeded], for devices that would go out together.
+    public boolean areNeeded(Set<Integer> numbers) {
+        return Stream.of(Role.values()).flatMap(space -> chunks(space).stream())
+                .anyMatch(chunk -> numbers.stream().anyMatch(chunk::isOn) && chunk.copies().stream()
+                        .noneMatch(copy -> !numbers.contains(copy.device()) && isIn(copy) && !missesAny(copy, chunk.blocks())));
     }
 
     public boolean isIn(Copy copy) {

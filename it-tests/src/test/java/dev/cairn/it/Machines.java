@@ -1,5 +1,6 @@
 package dev.cairn.it;
 
+import static dev.cairn.it.Networks.address;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.typesafe.config.ConfigFactory;
@@ -20,15 +21,14 @@ import java.util.stream.Stream;
 /// Machines with one volume, played on this one: each node has a network of its own, which can be unplugged. The first three have a
 /// quorum slot each and a way of their own to the devices, which the others can close; the last one has only the secret. Needs root.
 ///
-/// The networks have no names: each lives as long as a process that ends with this JVM. This JVM never touches a mount.
+/// This JVM never touches a mount.
 final class Machines implements AutoCloseable {
     static final int SLOTS = 3, COUNT = SLOTS + 1;
     private static final Duration LIMIT = Duration.ofSeconds(120);
     private static final Pattern SERVER = Pattern.compile("server on (?:this node|slot (\\d+))");
 
     final Scratch scratch = new Scratch();
-    /// One for each machine, then the switch.
-    private final List<Process> networks = new ArrayList<>();
+    private final Networks networks = new Networks();
     private final List<Path> meta, data;
     private final Path fence = scratch.dir.resolve("fence");
 
@@ -36,12 +36,8 @@ final class Machines implements AutoCloseable {
         try {
             meta = waysTo(scratch.file("meta", 512 << 20));
             data = waysTo(scratch.file("data", 2L << 30));
-            for (int n = 0; n <= COUNT; n++) addNetwork();
-            inNetwork(COUNT, "ip link add name switch type bridge; ip link set switch up");
+            networks.create(COUNT);
             for (int machine = 0; machine < COUNT; machine++) {
-                inNetwork(COUNT, "ip link add port%1$d type veth peer name eth netns %2$d; ip link set port%1$d master switch up"
-                        .formatted(machine, networks.get(machine).pid()));
-                inNetwork(machine, "ip link set lo up; ip addr add %s/24 dev eth; ip link set eth up".formatted(address(machine)));
                 scratch.folder("m" + machine);
                 scratch.tmpfs("state" + machine, 96);
             }
@@ -63,31 +59,11 @@ final class Machines implements AutoCloseable {
 
     /// Whether this user and this kernel can play machines.
     static boolean arePossible() {
-        return TestVolume.shell("losetup --find && unshare --net sh -ec 'ip link add type bridge; ip link add type veth'").code() == 0;
-    }
-
-    private void addNetwork() throws IOException {
-        var holder = new ProcessBuilder("unshare", "--net", "sh", "-c", "echo; exec cat").redirectError(ProcessBuilder.Redirect.DISCARD).start();
-        networks.add(holder);
-        // Until it speaks it may still be in this machine's own network.
-        Scratch.await(LIMIT, "a network", () -> holder.getInputStream().available() > 0);
-    }
-
-    private String network(int machine) {
-        assertThat(networks.get(machine).isAlive()).as("network %d exists", machine).isTrue();
-        return "--net=/proc/%d/ns/net".formatted(networks.get(machine).pid());
-    }
-
-    private void inNetwork(int machine, String script) {
-        TestVolume.run(LIMIT, Map.of(), "nsenter", network(machine), "sh", "-ec", script).orFail();
+        return TestVolume.shell("losetup --find").code() == 0 && Networks.arePossible();
     }
 
     private List<Path> waysTo(Path shared) {
         return IntStream.range(0, SLOTS).mapToObj(_ -> scratch.loop(shared)).toList();
-    }
-
-    private static String address(int machine) {
-        return "10.77.0." + (machine + 1);
     }
 
     Path dir(int machine) {
@@ -99,7 +75,7 @@ final class Machines implements AutoCloseable {
     }
 
     TestVolume.Ran cairn(int machine, Object... arguments) {
-        var command = new ArrayList<>(List.of("nsenter", network(machine), TestVolume.launcher()));
+        var command = new ArrayList<>(List.of("nsenter", networks.option(machine), TestVolume.launcher()));
         for (var argument : arguments) command.add(argument.toString());
         return TestVolume.run(LIMIT, TestVolume.SHORT_LIVED, command.toArray(String[]::new));
     }
@@ -139,16 +115,16 @@ final class Machines implements AutoCloseable {
 
     /// What others send to it is lost, and what it sends: nobody is told.
     void cut(int machine) {
-        inNetwork(COUNT, "ip link set port%d nomaster".formatted(machine));
+        networks.run(COUNT, "ip link set port%d nomaster".formatted(machine));
     }
 
     void plug(int machine) {
-        inNetwork(COUNT, "ip link set port%d master switch".formatted(machine));
+        networks.run(COUNT, "ip link set port%d master switch".formatted(machine));
     }
 
     /// Resets every connection in the machine's network, as a firewall does that has lost its state.
     void reset(int machine) {
-        inNetwork(machine, "ss --kill --tcp state established dst 10.77.0.0/24");
+        networks.run(machine, "ss --kill --tcp state established dst 10.77.0.0/24");
     }
 
     boolean isShutOut(int slot) {
@@ -181,7 +157,7 @@ final class Machines implements AutoCloseable {
 
     @Override
     public void close() throws IOException {
-        networks.forEach(Process::destroyForcibly);
+        networks.close();
         scratch.close();
     }
 }

@@ -21,6 +21,8 @@ public record SlotReach(Set<Integer> answering, Set<Integer> running, Map<Cut, I
 
     /// Slots notice a start or a death in different rounds, which looks like a cut meanwhile.
     static final int CUT_AFTER_ROUNDS = 6;
+    /// By then the server has heard of the cut from its other side.
+    static final int RELAY_AFTER_ROUNDS = CUT_AFTER_ROUNDS + 3;
 
     /// Two slots, the lower number first.
     public record Cut(int one, int other) {
@@ -41,7 +43,7 @@ public record SlotReach(Set<Integer> answering, Set<Integer> running, Map<Cut, I
             for (int other : runningNow) {
                 if (other != slot && !reached.contains(other)) {
                     var cut = new Cut(Math.min(slot, other), Math.max(slot, other));
-                    suspectedNow.put(cut, Math.min(CUT_AFTER_ROUNDS, suspected.getOrDefault(cut, 0) + 1));
+                    suspectedNow.put(cut, Math.min(RELAY_AFTER_ROUNDS, suspected.getOrDefault(cut, 0) + 1));
                 }
             }
         });
@@ -49,8 +51,23 @@ public record SlotReach(Set<Integer> answering, Set<Integer> running, Map<Cut, I
     }
 
     public List<Cut> cuts() {
-        return suspected.keySet().stream().filter(cut -> suspected.get(cut) == CUT_AFTER_ROUNDS)
+        return suspected.keySet().stream().filter(cut -> suspected.get(cut) >= CUT_AFTER_ROUNDS)
                 .sorted(Comparator.comparingInt(Cut::one).thenComparingInt(Cut::other)).toList();
+    }
+
+    /// Whether the other slot runs but has not answered this one for some rounds.
+    public boolean isCutFrom(int self, int other) {
+        return !answering.contains(other) && cuts().contains(new Cut(Math.min(self, other), Math.max(self, other)));
+    }
+
+    /// For a slot in a cut, the one that relays between its mounts and the server. That one is in no cut, so it needs no relay itself.
+    public Optional<Integer> relayFor(int self) {
+        boolean due = cuts().stream().anyMatch(cut -> cut.has(self) && suspected.get(cut) == RELAY_AFTER_ROUNDS);
+        return due ? answering.stream().filter(slot -> !isInCut(slot)).min(Integer::compare) : Optional.empty();
+    }
+
+    private boolean isInCut(int slot) {
+        return cuts().stream().anyMatch(cut -> cut.has(slot));
     }
 
     /// Whether a slot works with the others, given what the cluster says about it.
@@ -61,7 +78,6 @@ public record SlotReach(Set<Integer> answering, Set<Integer> running, Map<Cut, I
     /// @param members   of this slot's cluster; none if it is in no cluster
     /// @param reachable those that no member misses
     public boolean isUp(int slot, Set<Integer> members, Set<Integer> reachable) {
-        return reachable.contains(slot) || (members.contains(slot) && running.contains(slot))
-                || (!members.isEmpty() && cuts().stream().anyMatch(cut -> cut.has(slot)));
+        return reachable.contains(slot) || (members.contains(slot) && running.contains(slot)) || (!members.isEmpty() && isInCut(slot));
     }
 }

@@ -46,6 +46,15 @@ class SlotReachTest {
     }
 
     @Test
+    void aSlotInACutReachesTheServerThroughOneThatIsInNone() {
+        var cutFromOne = after(SlotReach.RELAY_AFTER_ROUNDS, Map.of(2, reaches(0, 1)));
+        assertThat(cutFromOne.relayFor(0)).hasValue(2);
+        assertThat(cutFromOne.isCutFrom(0, 1)).isTrue();
+        assertThat(after(SlotReach.RELAY_AFTER_ROUNDS, OTHERS_CUT).relayFor(0)).isEmpty();
+        assertThat(after(SlotReach.CUT_AFTER_ROUNDS, Map.of(2, reaches(0))).isCutFrom(0, 1)).as("a dead slot").isFalse();
+    }
+
+    @Test
     void aSlotThatTheLeaderHasPutOutForACutIsNotMissing() {
         var status = status(after(20, Map.of(1, reaches(0, 2))), Set.of(0, 1), Set.of(0, 1));
         assertThat(status.missing()).isEmpty();

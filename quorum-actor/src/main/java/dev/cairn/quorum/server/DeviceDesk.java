@@ -49,6 +49,7 @@ final class DeviceDesk {
     /// @param version the first one that the mount cannot know
     private record Fence(long version, long sinceTick) {}
 
+    final ExpulsionDesk expulsions;
     private final MapDesk maps;
     private final DeviceFaults faults;
     private final Duration tick;
@@ -66,6 +67,7 @@ final class DeviceDesk {
         this.unixSeconds = unixSeconds;
         tick = settings.tick();
         faults = new DeviceFaults(state, tick);
+        expulsions = new ExpulsionDesk(maps, tick);
     }
 
     private Watch watch(VolumeDevice device) {
@@ -92,6 +94,7 @@ final class DeviceDesk {
     void tick(DecisionDraft draft) {
         ticks++;
         faults.tick(unixSeconds.getAsLong());
+        expulsions.tick();
         for (var device : ownedAndIn()) {
             if (ticks - watch(device).heardAtTick > SILENCE.dividedBy(tick)) {
                 putOut(draft, device.toBuilder(), "its node is silent");
@@ -186,6 +189,11 @@ final class DeviceDesk {
         if (!heard.getFailure().isEmpty()) {
             if (!device.getOut()) {
                 failed(draft, device, heard.getFailure());
+            }
+        } else if (expulsions.isExpelled(device.getNodeId())) {
+            var why = expulsions.reason(device.getNodeId());
+            if (!why.equals(device.getWhyOut())) {
+                putOut(draft, device.toBuilder(), why);
             }
         } else if (device.getOut()) {
             boolean risen = watch.gateVersion >= Math.max(gateVersion, device.getSinceVersion());

@@ -138,11 +138,17 @@ public final class ServerCore {
             draft.refuse(request, Refused.Kind.WRONG_PROTOCOL, "protocol %d, the server speaks %d".formatted(request.getProtocol(), PROTOCOL));
         else if (request.getFsid() != state.geometry().getFsid())
             draft.refuse(request, Refused.Kind.WRONG_VOLUME, "volume %016x, this is %016x".formatted(request.getFsid(), state.geometry().getFsid()));
-        else
+        else if (!isOfExpelledMount(request))
             serve(request, nowNanos);
         cuts.advance(draft, nowNanos);
         horizon.answer(draft, lockTable.allKnown());
         return draft.take();
+    }
+
+    /// A farewell is always heard, because it spares the others a fence.
+    private boolean isOfExpelledMount(ServerRequest request) {
+        var mount = state.mounts().get(request.getRid());
+        return !request.hasFarewell() && chunks.devices.expulsions.isExpelled(mount != null ? mount.nodeId : request.getRegisterMount().getNodeId());
     }
 
     /// Every kind of request has its line here, in one of three groups: anybody may send it, a registered mount may send it
@@ -161,7 +167,10 @@ public final class ServerCore {
             case RAISE_FORMAT -> formats.raise(draft, request);
             case FENCE_MOUNT -> confirmations.confirm(draft, request);
             case GIVE_UP_NODES -> mounts.giveUpNodes(draft, request, nowNanos);
-            case SLOTS_HEARD -> slots.heard(draft, request.getSlotsHeard());
+            case SLOTS_HEARD -> {
+                slots.heard(draft, request.getSlotsHeard());
+                chunks.devices.expulsions.heard(request.getSlotsHeard());
+            }
             case PROCESS_ENDED -> mounts.processEnded(draft, request.getProcessEnded().getNodesList());
             case DEVICES_HEARD -> {
                 draft.reply(request, ServerReply.newBuilder().setGatesWanted(chunks.devices.heard(draft, request.getDevicesHeard())));

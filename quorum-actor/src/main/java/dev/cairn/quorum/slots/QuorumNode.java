@@ -98,6 +98,7 @@ public final class QuorumNode implements ServerAccess {
     private final Settings settings;
     private final CompletableFuture<Journal> journal;
     private final ActorSystem<?> mounts;
+    private final ServerRoute route;
     /// Never started for the only slot, which has nobody to meet.
     private final ClusterMember cluster;
     private volatile ServerStatus latest;
@@ -116,7 +117,8 @@ public final class QuorumNode implements ServerAccess {
         var alone = settings.single() ? OptionalInt.of(settings.self()) : OptionalInt.empty();
         quorum = new QuorumStatus(settings.slots.all().stream().map(slot -> new QuorumStatus.Slot(slot, slot.nr() == settings.self(), true, 0)).toList(), alone, alone, 0, List.of());
         this.mounts = mounts;
-        cluster = new ClusterMember(settings, journal, SlotGuardian.create(settings, journal, mounts, this::reach, seen -> quorum = seen),
+        route = new ServerRoute(settings, mounts);
+        cluster = new ClusterMember(settings, journal, SlotGuardian.create(settings, journal, route, this::reach, seen -> quorum = seen),
                 () -> server(new JournalLease(journal, settings.fsid(), () -> quorum().term() > 0)), this::blocksServer);
     }
 
@@ -228,6 +230,7 @@ public final class QuorumNode implements ServerAccess {
         removed.complete(null);
         stopWatching();
         cluster.stop(true);
+        route.close();
         journal.join().close();
     }
 
@@ -377,6 +380,7 @@ public final class QuorumNode implements ServerAccess {
     void stop(boolean leaving) {
         stopWatching();
         cluster.stop(leaving);
+        route.close();
         Termination.finish(mounts);
         journal.join().close();
     }

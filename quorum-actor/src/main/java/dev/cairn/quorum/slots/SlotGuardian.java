@@ -6,7 +6,6 @@ import dev.cairn.proto.GetSpaceReport;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.quorum.QuorumStatus;
 import dev.cairn.quorum.SlotReach;
-import dev.cairn.quorum.access.RemoteServer;
 import dev.cairn.quorum.journal.Journal;
 import dev.cairn.quorum.server.ServerCore;
 import dev.cairn.quorum.server.ServerEntity;
@@ -15,7 +14,6 @@ import dev.cairn.transaction.ServerProtocol.FromMount;
 import dev.cairn.transaction.ServerProtocol.ToMount;
 import java.security.SecureRandom;
 import java.time.Duration;
-import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Map;
@@ -32,7 +30,6 @@ import org.apache.pekko.actor.Address;
 import org.apache.pekko.actor.ExtendedActorSystem;
 import org.apache.pekko.actor.NoSerializationVerificationNeeded;
 import org.apache.pekko.actor.typed.ActorRef;
-import org.apache.pekko.actor.typed.ActorSystem;
 import org.apache.pekko.actor.typed.Behavior;
 import org.apache.pekko.actor.typed.PostStop;
 import org.apache.pekko.actor.typed.eventstream.EventStream;
@@ -92,15 +89,13 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
 
     private final QuorumNode.Settings settings;
     private final CompletableFuture<Journal> journal;
-    private final ActorSystem<?> mounts;
+    private final ServerRoute route;
     private final Supplier<SlotReach> reach;
     private final Consumer<QuorumStatus> listener;
     private final Cluster cluster;
     private final Joining joining;
-    /// The servers that this process' mounts know of, each with what makes them forget it.
-    private final Map<ActorRef<FromMount>, Runnable> offered = new HashMap<>();
-    private OptionalInt server = OptionalInt.empty();
-    private Set<ActorRef<FromMount>> registered = Set.of();
+    private Listed listing = new Listed(Set.of(), Set.of());
+    private Optional<ActorRef<FromMount>> server = Optional.empty();
     private long term;
     /// Who was lost when the group last answered.
     private Set<Address> suspects = Set.of();
@@ -111,22 +106,21 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     private final Set<UniqueAddress> ended = new HashSet<>();
 
     /// @param journal  may still be on its way: joining needs none at first, and its steps wait for timers
-    /// @param mounts   where the mounts of this process live
     /// @param listener hears what there is to see, often; must not block
-    static Behavior<Command> create(QuorumNode.Settings settings, CompletableFuture<Journal> journal, ActorSystem<?> mounts,
+    static Behavior<Command> create(QuorumNode.Settings settings, CompletableFuture<Journal> journal, ServerRoute route,
             Supplier<SlotReach> reach, Consumer<QuorumStatus> listener) {
         return Behaviors.setup(context -> Behaviors.withTimers(timers -> {
             timers.startTimerWithFixedDelay(Timer.TICK, TICK);
-            return new SlotGuardian(context, settings, journal, mounts, reach, listener);
+            return new SlotGuardian(context, settings, journal, route, reach, listener);
         }));
     }
 
     private SlotGuardian(ActorContext<Command> context, QuorumNode.Settings settings, CompletableFuture<Journal> journal,
-            ActorSystem<?> mounts, Supplier<SlotReach> reach, Consumer<QuorumStatus> listener) {
+            ServerRoute route, Supplier<SlotReach> reach, Consumer<QuorumStatus> listener) {
         super(context);
         this.settings = settings;
         this.journal = journal;
-        this.mounts = mounts;
+        this.route = route;
         this.reach = reach;
         this.listener = listener;
         cluster = Cluster.get(context.getSystem());
@@ -177,7 +171,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
                     return this;
                 })
                 .onSignal(PostStop.class, _ -> {
-                    offered.values().forEach(Runnable::run);
+                    route.follow(Optional.empty(), relay());
                     return this;
                 })
                 .build();
@@ -189,7 +183,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
         boolean leads = leadership().leader().equals(OptionalInt.of(settings.self()));
         if (reachable.isEmpty() && voters.contains(settings.slot())) look(voters);
         if (!reachable.isEmpty()) lookForServer();
-        switch (joining.tick(reachable.size(), voters.size() / 2 + 1, leads, System.nanoTime())) {
+        switch (joining.tick(withAnswering(reachable), voters.size() / 2 + 1, leads, System.nanoTime())) {
             case WAIT -> {}
             case FOUND -> cluster.manager().tell(Join.create(cluster.selfMember().address()));
             case GIVE_UP -> {
@@ -220,8 +214,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
 
     /// A server registers only when it serves. Until then sharding is asked, also about this slot alone, which needs no other's answer.
     private void lookForServer() {
-        var living = members().filter(member -> !member.status().equals(MemberStatus.down())).map(Member::address).toList();
-        if (registered.stream().map(one -> one.path().address()).anyMatch(at -> at.hasLocalScope() || living.contains(at))) {
+        if (livingServers().findAny().isPresent()) {
             joining.serverPlaced(System.nanoTime());
             return;
         }
@@ -289,7 +282,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
         asking = false;
         var lost = asked.answered ? lost() : Set.<Address>of();
         for (var member : lost) {
-            if (!suspects.contains(member)) continue;
+            if (!suspects.contains(member) || living().noneMatch(member::equals)) continue;
             LOG.warn(at(member).map(slot -> "slot " + slot.nr() + " is silent and counts as dead")
                     .orElseGet(() -> "the node at %s has no slot any more".formatted(member.hostPort())));
             cluster.manager().tell(new Down(member));
@@ -311,15 +304,23 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
         return reachable.contains(cluster.selfMember().address()) ? reachable : Set.of();
     }
 
+    /// Counts these and the members that answer this slot. A cut between two others is no reason to give up the cluster.
+    private int withAnswering(Set<Address> reachable) {
+        var answering = reach.get().answering();
+        return reachable.isEmpty() ? 0 : (int) Stream.concat(reachable.stream(),
+                living().filter(member -> at(member).filter(slot -> answering.contains(slot.nr())).isPresent())).distinct().count();
+    }
+
     private Behavior<Command> publish() {
         var reachable = numbers(reachable().stream());
         var members = reachable.isEmpty() ? reachable : numbers(members().map(Member::address));
         var found = reach.get();
+        followServer(found);
         var voters = voters();
         var behind = opened() ? journal.join().behind() : Map.<Integer, Long>of();
         listener.accept(new QuorumStatus(slots().all().stream().map(slot -> new QuorumStatus.Slot(slot, slot.nr() == settings.self() || found.isUp(slot.nr(), members, reachable),
-                voters.isEmpty() || voters.contains(slot), behind.getOrDefault(slot.nr(), 0L))).toList(), leadership().leader(), server, term,
-                opened() ? journal.join().slotTroubles() : List.of(), found));
+                voters.isEmpty() || voters.contains(slot), behind.getOrDefault(slot.nr(), 0L))).toList(), leadership().leader(),
+                server.map(this::slotOf).orElse(OptionalInt.empty()), term, opened() ? journal.join().slotTroubles() : List.of(), found));
         return this;
     }
 
@@ -328,29 +329,34 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     }
 
     private Behavior<Command> listed(Listed listed) {
-        registered = listed.alsoUnreachable;
-        server = listed.servers.stream().findFirst().map(this::slotOf).orElse(OptionalInt.empty());
-        for (var one : List.copyOf(offered.keySet())) if (!listed.servers.contains(one)) offered.remove(one).run();
-        for (var one : listed.servers) {
-            // Any answer says the term; of a server that is here, its status does.
-            if (!one.path().address().hasLocalScope()) one.tell(new FromMount(ServerRequest.newBuilder().setProtocol(ServerCore.PROTOCOL)
-                    .setFsid(settings.fsid()).setRid(new SecureRandom().nextLong()).setGetSpaceReport(GetSpaceReport.getDefaultInstance()).build(),
-                    getContext().messageAdapter(ToMount.class, answer -> new Heard(answer.message().getTerm()))));
-            offered.computeIfAbsent(one, this::offerToMounts);
-        }
+        listing = listed;
         return publish();
     }
 
-    private Runnable offerToMounts(ActorRef<FromMount> one) {
-        var at = one.path().address();
-        if (!at.hasLocalScope()) {
-            // Not from the table of slots, which may not have that slot yet, or any more.
-            var slot = new QuorumSlot(0, at.getHost().orElseThrow(), at.getPort().orElseThrow());
-            return RemoteServer.list(mounts, settings.fsid(), settings.labels().keyring(), slot.link());
-        }
-        var key = ServerProtocol.serviceKey(settings.fsid());
-        mounts.receptionist().tell(Receptionist.register(key, one));
-        return () -> mounts.receptionist().tell(Receptionist.deregister(key, one));
+    /// The cluster calls a server unreachable as soon as any one member misses it, so a server also counts while its slot runs.
+    private void followServer(SlotReach found) {
+        var next = Stream.concat(listing.servers.stream(),
+                livingServers().filter(one -> slotOf(one).stream().anyMatch(found.running()::contains))).findFirst();
+        // Any answer says the term; of a server that is here, its status does.
+        if (!next.equals(server)) next.filter(one -> !one.path().address().hasLocalScope()).ifPresent(one -> one.tell(new FromMount(
+                ServerRequest.newBuilder().setProtocol(ServerCore.PROTOCOL).setFsid(settings.fsid()).setRid(new SecureRandom().nextLong())
+                        .setGetSpaceReport(GetSpaceReport.getDefaultInstance()).build(),
+                getContext().messageAdapter(ToMount.class, answer -> new Heard(answer.message().getTerm())))));
+        server = next;
+        route.follow(server, relay());
+    }
+
+    private Optional<QuorumSlot> relay() {
+        return reach.get().relayFor(settings.self()).flatMap(slots()::slot);
+    }
+
+    private Stream<ActorRef<FromMount>> livingServers() {
+        return listing.alsoUnreachable.stream()
+                .filter(one -> one.path().address().hasLocalScope() || living().anyMatch(one.path().address()::equals));
+    }
+
+    private Stream<Address> living() {
+        return members().filter(member -> !member.status().equals(MemberStatus.down())).map(Member::address);
     }
 
     private OptionalInt slotOf(ActorRef<FromMount> one) {

@@ -114,6 +114,9 @@ final class SlotWatch implements AutoCloseable {
             var node = reach.running().contains(slot.nr()) ? heard.addRunningBuilder() : heard.addSilentBuilder();
             node.mergeFrom(SlotId.of(slot).toMessage().build());
             neighbours.ofSlot(slot).ifPresent(who -> node.setNodeId(who.getNodeId()).setIncarnation(who.getNodeIncarnation()));
+            if (reach.isCutFrom(self.getSlot(), slot.nr())) {
+                heard.addCutFrom(node.build());
+            }
         }
         server.tell(heard.build());
     }
