@@ -4,6 +4,7 @@ import static dev.cairn.it.Scratch.refused;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.it.OwnedCluster.Machine;
+import dev.cairn.linux.MountTable;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
@@ -14,6 +15,9 @@ import java.util.Arrays;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.Random;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Executor;
+import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -100,10 +104,36 @@ class JoinTest {
         Scratch.await(Duration.ofMinutes(1), "the end of the rebuild", () -> a.status().contains("on 2 devices of 2 machines"));
         write(c, "meanwhile");
         b.up().orFail();
+        Scratch.await(Duration.ofMinutes(1), "the loss of its slot", () -> b.status().contains("no slot here"));
         Scratch.await(Duration.ofMinutes(1), "its part", () -> a.status().contains("3 of metadata, on 3 devices of 3 machines"));
         a.awaitSurvivesOneMachine();
         a.destroy();
         hasEverything(b);
+    }
+
+    @Test
+    void aSlotWhoseMountHasToWaitKeepsItsVote() throws IOException {
+        var a = cluster.machine("a");
+        var waiting = cluster.machine("waiting");
+        waiting.join(a.found("--data-size", "512M"), "--witness").orFail();
+        cluster.machine("witness").join(a.invite(), "--witness").orFail();
+        write(a, "before");
+        // This change is too large for the journal, so the root directory is only on the disk.
+        Files.setAttribute(a.mount, "user:large", Arrays.copyOf(written.get("before"), 65_000));
+        TestVolume.shell("sync '%s'".formatted(a.mount)).orFail();
+        waiting.kill();
+        a.kill();
+
+        Executor ownThread = task -> Thread.ofPlatform().daemon().start(task);
+        var first = CompletableFuture.supplyAsync(waiting::up, ownThread);
+        Scratch.await(Duration.ofMinutes(1), "a server", () -> waiting.status().contains("has the server"));
+        Awaitility.await("a node that waits for over a minute").during(Duration.ofSeconds(65)).atMost(Duration.ofSeconds(75))
+                .until(() -> waiting.state.nodeAlive() && !MountTable.read().cairnAt(waiting.mount));
+        var second = CompletableFuture.supplyAsync(waiting::up, ownThread);
+        a.up().orFail();
+        second.join().orFail();
+        Scratch.await(Duration.ofMinutes(1), "the end of the first command", first::isDone);
+        hasEverything(waiting);
     }
 
     @Test

@@ -191,7 +191,7 @@ final class Node implements AutoCloseable {
                 .setState(state.dir().toString()).setHttp(http == null ? "" : http.address())
                 .setUptimeSeconds((int) Duration.ofNanos(System.nanoTime() - startedNanos).toSeconds());
         var open = volume;
-        (open == null ? config : open.config).slot().ifPresent(report::setSlot);
+        if (open == null || open.lostSlot().isEmpty()) (open == null ? config : open.config).slot().ifPresent(report::setSlot);
         if (open == null) return NodeStatus.of(report.setServer("not started yet"), List.of(starting("it is opening its devices and journal")));
         var health = new VolumeHealth(open, meters);
         health.addFacts(report);

@@ -56,11 +56,13 @@ record RegisteredMount(MountClient mount, VolumeClient client, KernelListener li
                 identity.incarnation(), devices.directory(), devices::fence, devices::letIn, cacheBytes,
                 Math.max(1 << 20, Runtime.getRuntime().maxMemory() / DIRTY_PART_OF_HEAP), COMMIT_INTERVAL,
                 Math.max(4, 2 * Runtime.getRuntime().availableProcessors()), SummaryRule.INSTANCE, meters, listener));
+        // A machine of a cluster that ended its node would take a vote and disks from the others.
+        BooleanSupplier unlimited = () -> devices.label().owned() || server.waitsFor().isPresent();
         try {
             // A server that refuses to start will not answer later either. Slots that are not there yet are waited for without end:
             // `status` names them.
             while (!registered.isDone() && server.status().phase() != ServerStatus.Phase.REFUSED && System.nanoTime() < latest) {
-                if (server.waitsFor().isPresent()) latest = System.nanoTime() + REGISTERED_WITHIN.toNanos();
+                if (unlimited.getAsBoolean()) latest = System.nanoTime() + REGISTERED_WITHIN.toNanos();
                 if (cancelled.getAsBoolean()) throw new CancellationException("the node was stopped before " + who + " was mounted");
                 LockSupport.parkNanos(5_000_000);
             }
@@ -81,7 +83,7 @@ record RegisteredMount(MountClient mount, VolumeClient client, KernelListener li
                 return null;
             });
             var started = new RegisteredMount(mount, client, listener);
-            started.awaitRoot(root, who, server, new ServerQuestion(server.system(), devices.label().fsid()), cancelled);
+            started.awaitRoot(root, who, unlimited, new ServerQuestion(server.system(), devices.label().fsid()), cancelled);
             Deadline.await(root, Duration.ZERO, () -> devices.label().owned() ? "the volume's root directory cannot be read from any copy"
                     : "the volume's root directory cannot be read from " + devices.gates().getFirst().name()
                     + "; copy the files out of a mount with -o rescue, or run 'cairn check --repair --state STATE'");
@@ -100,12 +102,12 @@ record RegisteredMount(MountClient mount, VolumeClient client, KernelListener li
 
     /// Returns when the operation has ended, well or not. A dead machine may hold the root's lock. That wait has no limit, because
     /// `status` and the command that mounts say how to end it.
-    private void awaitRoot(CompletableFuture<?> root, String who, ServerAccess server, ServerQuestion question, BooleanSupplier cancelled)
-            throws IOException {
+    private void awaitRoot(CompletableFuture<?> root, String who, BooleanSupplier unlimited, ServerQuestion question,
+            BooleanSupplier cancelled) throws IOException {
         long latest = System.nanoTime() + REGISTERED_WITHIN.toNanos();
         while (!root.handle((_, _) -> true).completeOnTimeout(false, LOOK_AGAIN.toMillis(), TimeUnit.MILLISECONDS).join()) {
             if (cancelled.getAsBoolean()) throw new CancellationException("the node was stopped before " + who + " was mounted");
-            boolean blocked = server.waitsFor().isPresent() || question.mounts(LOOK_AGAIN)
+            boolean blocked = unlimited.getAsBoolean() || question.mounts(LOOK_AGAIN)
                     .thenApply(seen -> seen.getMountsList().stream().anyMatch(other -> !other.getInTheWay().isEmpty()))
                     .exceptionally(_ -> false).toCompletableFuture().join();
             if (blocked) latest = System.nanoTime() + REGISTERED_WITHIN.toNanos();

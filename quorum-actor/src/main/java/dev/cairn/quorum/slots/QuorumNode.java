@@ -225,7 +225,7 @@ public final class QuorumNode implements ServerAccess {
 
     private void leave() {
         LOG.warn("slot {} has been removed from the volume, or replaced: this node continues without a slot. {}", settings.self(),
-                settings.labels.isOwn() ? "'cairn up --join' with a new token gives it one" : "Start it without quorum_slot_nr from now on");
+                settings.labels.isOwn() ? "'cairn up --join TOKEN --listen ADDR DIR' gives it one" : "Start it without quorum_slot_nr from now on");
         // First of all another way to the server, for those who have a lease.
         removed.complete(null);
         stopWatching();

@@ -3,6 +3,7 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.Advice;
+import dev.cairn.node.Condition;
 import dev.cairn.node.MountPoints;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
@@ -150,8 +151,9 @@ final class UpCommand extends StateCommand {
             throw new CommandFailure("the node runs with another transport; run '" + commandLine("down") + "' first");
         process.awaitAnswering();
         var port = new NodeClient(state.running().orElseThrow(() -> new CommandFailure("the node has just ended; try again")));
+        boolean comes = config.mounts().stream().anyMatch(mount -> mount.dir().equals(dir)) && port.status().has(Condition.Name.STARTING);
         var served = servedMounts(port);
-        if (served.contains(dir)) {
+        if (comes || served.contains(dir)) {
             process.awaitUsable();
             return;
         }
