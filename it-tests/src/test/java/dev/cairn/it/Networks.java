@@ -10,7 +10,7 @@ import java.util.Map;
 
 /// A network namespace for each machine, joined by a switch. They have no names: each lives as long as a process that ends with this JVM.
 final class Networks implements AutoCloseable {
-    private static final Duration LIMIT = Duration.ofSeconds(120);
+    private static final Duration LIMIT = Duration.ofMinutes(2);
 
     /// One for each machine, then the switch.
     private final List<Process> holders = new ArrayList<>();
