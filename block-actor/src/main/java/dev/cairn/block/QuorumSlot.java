@@ -3,13 +3,14 @@ package dev.cairn.block;
 import io.netty.util.NetUtil;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
-import java.net.UnknownHostException;
+import java.util.List;
+import java.util.function.Function;
 import java.util.stream.Stream;
 
 /// A member of the volume's quorum, as mkfs or `cairn quorum` was told; see [SlotTable].
 ///
 /// @param nr      0 to 14
-/// @param address a numeric IPv4 or IPv6 address, in its usual short form
+/// @param address a numeric IPv4 or IPv6 address, as Java writes it: without brackets and without `::`
 /// @param port    of the actor system, that is of the cluster; the journal takes the next one, and other nodes' links the one after
 /// @param since   version of the table that brought it: tells it from an earlier slot of its number, whose machine may come back
 public record QuorumSlot(int nr, String address, int port, long since) {
@@ -34,33 +35,27 @@ public record QuorumSlot(int nr, String address, int port, long since) {
         this(nr, address, port, 0);
     }
 
-    /// Reads `NR,HOST[,PORT]`. A host name is looked up now, and the slot keeps the address.
+    /// Reads `NR,HOST[,PORT]` or `NR,HOST:PORT`. A host name is looked up now, and the slot keeps the address.
     ///
     /// @throws IllegalArgumentException saying in words what is wrong
     public static QuorumSlot parse(String text) {
-        var parts = text.split(",", -1);
+        return parse(text, typed -> addressOf(typed.addresses().toArray(InetAddress[]::new)));
+    }
+
+    /// @param resolver gives the numeric address of a host
+    public static QuorumSlot parse(String text, Function<HostPort, String> resolver) {
+        var parts = text.strip().split(",", -1);
         if (parts.length < 2 || parts.length > 3 || parts[1].isEmpty())
             throw new IllegalArgumentException("quorum slot '" + text + "' is not NR,ADDR,PORT or NR,ADDR, as 0,127.0.0.1,12345");
         try {
-            int nr = Integer.parseInt(parts[0]), port = parts.length == 3 ? Integer.parseInt(parts[2]) : DEFAULT_PORT;
-            return new QuorumSlot(nr, addressOf(InetAddress.getAllByName(parts[1])), port);
+            var typed = HostPort.parse(parts[1]);
+            int nr = Integer.parseInt(parts[0]), port = parts.length == 3 ? Integer.parseInt(parts[2].strip()) : typed.port();
+            if (typed.port() != port && typed.port() != DEFAULT_PORT) throw new IllegalArgumentException("it has two ports");
+            return new QuorumSlot(nr, resolver.apply(typed), port);
         } catch (NumberFormatException e) {
             throw new IllegalArgumentException("quorum slot '" + text + "': number and port must be decimal numbers", e);
-        } catch (UnknownHostException e) {
-            throw new IllegalArgumentException("quorum slot '%s': '%s' is neither a numeric IPv4 or IPv6 address nor a known host name"
-                    .formatted(text, parts[1]), e);
-        }
-    }
-
-    /// An address without a slot's number. A host name is looked up now.
-    ///
-    /// @throws IllegalArgumentException saying in words what is wrong
-    public static QuorumSlot at(String host, int port) {
-        if (port < 1 || port > 65535) throw new IllegalArgumentException("port %d is not within 1 and 65535".formatted(port));
-        try {
-            return new QuorumSlot(0, addressOf(InetAddress.getAllByName(host)), port);
-        } catch (UnknownHostException e) {
-            throw new IllegalArgumentException("'%s' is neither a numeric IPv4 or IPv6 address nor a known host name".formatted(host), e);
+        } catch (IllegalArgumentException e) {
+            throw new IllegalArgumentException("quorum slot '%s': %s".formatted(text, e.getMessage()), e);
         }
     }
 
@@ -92,6 +87,16 @@ public record QuorumSlot(int nr, String address, int port, long since) {
     /// Of a slot with this port.
     public static int linkPort(int port) {
         return port >= 65534 ? port - 2 : port + 2;
+    }
+
+    /// The host of a URI, as Pekko compares it: an IPv6 address stands in brackets.
+    public String uriHost() {
+        return address.contains(":") ? "[" + address + "]" : address;
+    }
+
+    /// Of the cluster, the journal and the links.
+    public List<Integer> ports() {
+        return List.of(port, journalPort(), linkPort());
     }
 
     /// As `cairn mount` takes it: an IPv6 address stands in brackets.

@@ -4,6 +4,7 @@ import com.typesafe.config.Config;
 import com.typesafe.config.ConfigException;
 import com.typesafe.config.ConfigRenderOptions;
 import com.typesafe.config.ConfigValueFactory;
+import dev.cairn.block.HostPort;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.filesystem.data.Preallocation;
 import dev.cairn.fuse.mount.MountFlag;
@@ -22,7 +23,6 @@ import java.util.OptionalInt;
 import java.util.Set;
 import java.util.function.Function;
 import java.util.function.UnaryOperator;
-import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -99,13 +99,12 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         }
 
         private static InetSocketAddress linkOf(String text) {
-            // An IPv6 address is in brackets.
-            var parts = HOST.matcher(text);
-            if (!parts.matches()) throw new Invalid("'" + text + "' is not a host: want HOST or HOST:PORT, an IPv6 address in brackets");
-            int port = parts.group("port") == null ? QuorumSlot.DEFAULT_PORT : Integer.parseInt(parts.group("port"));
-            if (port < 1 || port > 65535) throw new Invalid("'" + text + "': want a port from 1 to 65535");
-            var name = parts.group("v6") == null ? parts.group("name") : parts.group("v6");
-            return InetSocketAddress.createUnresolved(name, QuorumSlot.linkPort(port));
+            try {
+                var typed = HostPort.parse(text);
+                return InetSocketAddress.createUnresolved(typed.host(), QuorumSlot.linkPort(typed.port()));
+            } catch (IllegalArgumentException e) {
+                throw new Invalid("volume.hosts: " + e.getMessage());
+            }
         }
 
         @Override
@@ -113,8 +112,6 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
             return String.join(",", hosts) + ":/";
         }
     }
-
-    private static final Pattern HOST = Pattern.compile("(\\[(?<v6>[0-9a-fA-F:.]+)]|(?<name>[^\\[\\]:/,\\s]+))(:(?<port>\\d{1,5}))?");
 
     /// @param readOnly   the kernel refuses all changes
     /// @param allowOther users other than the node's own may use the mount; what they may do is up to modes and ACLs

@@ -165,7 +165,7 @@ final class ClusterMember {
     private Config config(boolean tls) {
         var slot = settings.slot();
         var ours = new HashMap<String, Object>();
-        ours.put("pekko.remote.artery.canonical.hostname", slot.address());
+        ours.put("pekko.remote.artery.canonical.hostname", slot.uriHost());
         ours.put("pekko.remote.artery.canonical.port", slot.port());
         ours.put("pekko.remote.artery.transport", tls ? "tls-tcp" : "tcp");
         ours.put("pekko.cluster.roles", List.of("quorum"));

@@ -151,7 +151,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     }
 
     private Address address(QuorumSlot slot) {
-        return new Address("pekko", getContext().getSystem().name(), slot.address(), slot.port());
+        return new Address("pekko", getContext().getSystem().name(), slot.uriHost(), slot.port());
     }
 
     @Override

@@ -1,6 +1,7 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.Disk;
+import dev.cairn.block.HostPort;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.node.Advice;
 import dev.cairn.node.LogSetup;
@@ -23,26 +24,22 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.OptionalLong;
-import java.util.regex.Pattern;
+import java.util.function.Consumer;
 
 /// What `cairn up` does before it starts the node of a cluster's machine. A repeat of a finished command changes nothing.
 ///
 /// @param listen empty for a plain `cairn up`, which only finishes what was interrupted
 record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> listen, Optional<JoinToken> token, List<Path> disks) {
-    private static final Pattern ADDRESS = Pattern.compile("(\\[(?<v6>[^]]+)]|(?<name>[^\\[\\]:,]+))(:(?<port>\\d{1,5}))?");
     private static final Duration STOPPED_WITHIN = Duration.ofSeconds(60);
 
     /// Reads `ADDR[:PORT]`. A host name is looked up now, and the machine keeps the address.
-    static QuorumSlot address(String text) {
-        var parts = ADDRESS.matcher(text);
-        if (!parts.matches()) {
-            throw new IllegalArgumentException("'%s' is not ADDR or ADDR:PORT; an IPv6 address stands in brackets".formatted(text));
-        }
-        var host = parts.group("v6") == null ? parts.group("name") : parts.group("v6");
-        int port = parts.group("port") == null ? QuorumSlot.DEFAULT_PORT : Integer.parseInt(parts.group("port"));
-        var address = QuorumSlot.at(host, port);
+    static QuorumSlot address(String text, Optional<Member> member, Optional<JoinToken> token, Consumer<String> say) {
+        var typed = HostPort.parse(text);
+        var choice = new AddressChoice(OwnAddresses::lasting, token.map(JoinToken::inviter).flatMap(OwnAddresses::towards),
+                member.map(known -> InetAddress.ofLiteral(known.getAddress())), say);
+        var address = new QuorumSlot(0, choice.of(typed), typed.port());
         if (InetAddress.ofLiteral(address.address()).isAnyLocalAddress()) {
-            throw new IllegalArgumentException("want the address at which the other machines reach this one, not " + host);
+            throw new IllegalArgumentException("want the address at which the other machines reach this one, not " + typed.host());
         }
         return address;
     }
@@ -186,7 +183,7 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
 
     private static void requireFree(QuorumSlot address) {
         requireOwn(address);
-        for (int port : List.of(address.port(), address.journalPort(), address.linkPort())) {
+        for (int port : address.ports()) {
             bind(address, port, "port %d of %s cannot be used; a node needs its port and the next two".formatted(port, address.address()));
         }
     }

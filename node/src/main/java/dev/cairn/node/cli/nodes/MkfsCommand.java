@@ -4,6 +4,7 @@ import dev.cairn.allocator.ReservePolicy;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.FormatRequest;
 import dev.cairn.block.Formats;
+import dev.cairn.block.HostPort;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeFormat;
 import dev.cairn.node.cli.Cairn;
@@ -72,10 +73,10 @@ final class MkfsCommand extends Cairn.Subcommand {
         if (format < Formats.V2 || format > Formats.NEWEST) throw usage("--format: this Cairn makes formats 2 to " + Formats.NEWEST);
         if (metadataCopies != null && metadataCopies != 1 && metadataCopies != 2) throw usage("--metadata-copies: give 1 or 2");
         if (metadataCopies != null && metadataCopies == 2 && format < Formats.V4) throw usage("--metadata-copies: a second copy needs format 4");
-        var quorum = parsed(() -> slots.stream().map(QuorumSlot::parse).toList(), why -> "-Q: " + why);
+        var quorum = parsed(() -> slots.stream().map(slot -> AddressChoice.slot(slot, progress()::warn)).toList(), why -> "-Q: " + why);
         for (int i = 0; i < quorum.size(); i++) {
-            var host = slots.get(i).split(",", -1)[1];
-            if (quorum.get(i).isLoopback() && !host.matches("[0-9.]+|.*:.*") && !quorum.stream().allMatch(QuorumSlot::isLoopback))
+            var host = HostPort.parse(slots.get(i).split(",", -1)[1]).host();
+            if (quorum.get(i).isLoopback() && !HostPort.isNumeric(host) && !quorum.stream().allMatch(QuorumSlot::isLoopback))
                 throw usage("-Q: %s is %s here, which the other slots' machines cannot reach; give its address in their network"
                         .formatted(host, quorum.get(i).address()));
         }

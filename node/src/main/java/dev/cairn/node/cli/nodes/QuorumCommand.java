@@ -42,12 +42,16 @@ final class QuorumCommand extends StateCommand.Printing {
     @Parameters(index = "2..*", paramLabel = "DIR", description = "The mount point on a node with a quorum slot.")
     List<String> rest = List.of();
 
+    private QuorumSlot slot(String text) {
+        return parsed(() -> AddressChoice.slot(text, progress()::warn));
+    }
+
     private void move() throws IOException {
         var slots = new ArrayList<QuorumSlot>();
         var paths = new ArrayList<Path>();
-        slots.add(parsed(() -> QuorumSlot.parse(slot)));
+        slots.add(slot(slot));
         for (var argument : rest)
-            if (argument.matches("\\d+,.*")) slots.add(parsed(() -> QuorumSlot.parse(argument)));
+            if (argument.matches("\\d+,.*")) slots.add(slot(argument));
             else paths.add(parsed(() -> Path.of(argument)));
         var all = StoppedVolume.move(devices(paths), slots).stream().map(QuorumSlot::toString).toList();
         if (json) json(SlotsChanged.newBuilder().addAllSlots(all));
@@ -62,7 +66,8 @@ final class QuorumCommand extends StateCommand.Printing {
 
     private void change() throws IOException {
         if (rest.size() != 1 || stateOption != null) throw usage("want one slot and DIR, the mount point");
-        var change = parsed(() -> SlotChange.parse(action, slot));
+        var numeric = action.equals("add") || action.equals("replace") ? slot(slot).toString() : slot;
+        var change = parsed(() -> SlotChange.parse(action, numeric));
         var started = switch (change) {
             case SlotChange.Add(var added) -> added;
             case SlotChange.Replace(var replaced) -> replaced;

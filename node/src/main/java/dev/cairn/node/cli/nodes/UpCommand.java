@@ -9,6 +9,7 @@ import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.member.JoinToken;
+import dev.cairn.node.member.MemberFile;
 import dev.cairn.proto.OrderReply;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
@@ -95,14 +96,16 @@ final class UpCommand extends StateCommand {
         if (listen != null) reportCluster(state, dir);
     }
 
-    private ClusterSetup cluster(StateDirectory state) {
+    private ClusterSetup cluster(StateDirectory state) throws IOException {
         if (listen == null && (token != null || !devices.isEmpty())) throw usage("--join and --device need --listen with this machine's address");
         if (witness && (token == null || !devices.isEmpty())) throw usage("--witness goes with --join, and without --device");
         if (listen != null && rescue) throw usage("--rescue and --listen exclude each other");
         if (dataSize != null && !devices.isEmpty()) throw usage("--data-size is for the sparse file, and --device takes its place");
-        return new ClusterSetup(this, state,
-                Optional.ofNullable(listen).map(text -> parsed(() -> ClusterSetup.address(text), why -> "--listen: " + why)),
-                Optional.ofNullable(token).map(text -> parsed(() -> JoinToken.parse(text), why -> "--join: " + why)),
+        var invitation = Optional.ofNullable(token).map(text -> parsed(() -> JoinToken.parse(text), why -> "--join: " + why));
+        var file = new MemberFile(state);
+        var member = Optional.ofNullable(listen != null && file.exists() ? file.read() : null);
+        return new ClusterSetup(this, state, Optional.ofNullable(listen).map(text ->
+                parsed(() -> ClusterSetup.address(text, member, invitation, progress()::warn), why -> "--listen: " + why)), invitation,
                 devices.stream().map(environment()::absolute).toList());
     }
 

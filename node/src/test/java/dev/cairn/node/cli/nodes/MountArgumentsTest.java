@@ -76,7 +76,7 @@ class MountArgumentsTest {
     @Test
     void hosts_take_the_place_of_devices() {
         assertThat(parseOf("a,b:99,[::1]:7:/", "secret=s").volume()).isEqualTo(new NodeConfig.Served(List.of("a", "b:99", "[::1]:7"), Path.of("/cwd/s")));
-        for (var wrong : List.of(":/", "a,:/", "a:port:/", "a:70000:/", "::1:/", "a b:/"))
+        for (var wrong : List.of(":/", "a,:/", "a:port:/", "a:70000:/", ":::1:/", "a b:/"))
             assertThatThrownBy(() -> parseOf(wrong, "secret=s")).as(wrong).isInstanceOf(NodeConfig.Invalid.class).hasMessageContaining("want");
         assertThatThrownBy(() -> parseOf("a:/", "ro")).hasMessageContaining("secret=FILE is missing");
         assertThatThrownBy(() -> parseOf("a:/", "secret=s,metadev_path=/m")).hasMessageContaining("metadev_path is for devices of this machine");
