@@ -3,12 +3,12 @@ package dev.cairn.allocator;
 import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.CodedOutputStream;
 import dev.cairn.block.Extent;
-import java.io.ByteArrayOutputStream;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
+import java.util.function.LongConsumer;
 
 /// A set of blocks, kept as extents that never touch each other: what is freed beside something free becomes one with it.
 ///
@@ -272,27 +272,39 @@ public final class ExtentSet {
     /// Number of extents, then for each the gap before it and its length, all as variable-length integers: two to six
     /// bytes for an extent. Equal sets have equal encodings. The container guards them with a checksum.
     public byte[] encode() {
-        var bytes = new ByteArrayOutputStream();
+        long[] size = {0};
+        forEachNumber(number -> size[0] += CodedOutputStream.computeUInt64SizeNoTag(number));
+        var bytes = new byte[Math.toIntExact(size[0])];
         var out = CodedOutputStream.newInstance(bytes);
-        try {
-            out.writeUInt64NoTag(extents());
-            long last = 0;
-            for (var extent : toList()) {
-                out.writeUInt64NoTag(extent.start() - last);
-                out.writeUInt64NoTag(extent.count());
-                last = extent.start() + extent.count();
+        forEachNumber(number -> {
+            try {
+                out.writeUInt64NoTag(number);
+            } catch (IOException e) {
+                throw new UncheckedIOException("memory cannot be written", e);
             }
-            out.flush();
-        } catch (IOException e) {
-            throw new UncheckedIOException("memory cannot be written", e);
-        }
-        return bytes.toByteArray();
+        });
+        return bytes;
+    }
+
+    private void forEachNumber(LongConsumer visitor) {
+        long[] last = {0};
+        visitor.accept(extents());
+        forEach((start, count) -> {
+            visitor.accept(start - last[0]);
+            visitor.accept(count);
+            last[0] = start + count;
+        });
     }
 
     /// @throws IllegalArgumentException when the bytes are not the encoding of a set
     public static ExtentSet decode(byte[] bytes) {
-        var in = CodedInputStream.newInstance(bytes);
         var set = new ExtentSet();
+        decode(CodedInputStream.newInstance(bytes), set::add);
+        return set;
+    }
+
+    /// Tells the extents of an encoded set without building it.
+    public static void decode(CodedInputStream in, Visitor visitor) {
         try {
             long count = in.readUInt64(), last = 0;
             for (long i = 0; i < count; i++) {
@@ -300,14 +312,13 @@ public final class ExtentSet {
                 if (gap < 0 || (gap == 0 && i > 0) || length <= 0 || Long.MAX_VALUE - last < gap || Long.MAX_VALUE - last - gap < length)
                     throw new IllegalArgumentException("extent %d of %d: gap %d, length %d after block %d"
                             .formatted(i, count, gap, length, last));
-                set.add(last + gap, length);
+                visitor.extent(last + gap, length);
                 last += gap + length;
             }
             if (!in.isAtEnd()) throw new IllegalArgumentException("something follows the last extent");
         } catch (IOException e) {
             throw new IllegalArgumentException("a set of extents is cut off or damaged: " + e.getMessage(), e);
         }
-        return set;
     }
 
     @Override

@@ -443,23 +443,29 @@ public final class SpacePools {
             throw new IllegalStateException("%d metadata blocks are in use, the account says %d"
                     .formatted(metadata.blocks() - unused, metadataUsed));
 
-        var data = new ExtentSet();
-        dataFree.forEach((start, count) -> place(data, "free", start, count));
-        shares.forEach((holder, share) ->
-                share.data.forEach((start, count) -> place(data, "the share of " + holder, start, count)));
-        data.forEach((start, count) -> {
+        // The free data may fill much of the heap, so it is not copied.
+        var held = new ExtentSet();
+        shares.forEach((holder, share) -> share.data.forEach((start, count) -> {
+            requireAbsent(dataFree, "the share of " + holder, start, count);
+            place(held, "the share of " + holder, start, count);
+        }));
+        for (var data : List.of(dataFree, held)) data.forEach((start, count) -> {
             if (start < dataFirst || start + count > dataEnd)
                 throw new IllegalStateException("data blocks %s are not of this device".formatted(new Extent(start, count)));
         });
-        if (data.blocks() + dataUsed + dataFirst != dataEnd)
+        if (dataFree.blocks() + held.blocks() + dataUsed + dataFirst != dataEnd)
             throw new IllegalStateException("%d data blocks free or held, %d used and %d for labels are not %d"
-                    .formatted(data.blocks(), dataUsed, dataFirst, dataEnd));
+                    .formatted(dataFree.blocks() + held.blocks(), dataUsed, dataFirst, dataEnd));
     }
 
     private static void place(ExtentSet placed, String where, long start, long count) {
+        requireAbsent(placed, where, start, count);
+        placed.add(start, count);
+    }
+
+    private static void requireAbsent(ExtentSet placed, String where, long start, long count) {
         if (placed.overlaps(start, count))
             throw new IllegalStateException("blocks %s of %s have another place as well"
                     .formatted(new Extent(start, count), where));
-        placed.add(start, count);
     }
 }

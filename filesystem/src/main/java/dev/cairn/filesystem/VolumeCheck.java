@@ -1,5 +1,6 @@
 package dev.cairn.filesystem;
 
+import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.TreeCounts;
 import dev.cairn.transaction.Errno;
@@ -18,11 +19,14 @@ import java.util.Map;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.BiConsumer;
+import java.util.function.Consumer;
 
 /// Walks all items of a volume once, in key order, and says where they contradict each other or the server's account of
-/// blocks and totals. Reads only. Needs memory for one bit per data block, and none that grows with the number of files:
+/// blocks and totals. Reads only. Its memory grows neither with the size of the volume nor with the number of files:
 /// what belongs to one inode comes in a row, and what refers to another place is looked up there. What looks right from
 /// everywhere and still cannot be reached, directories that are each other's parents, is found by going up from each.
+///
+/// [BlockCoverage] says where data blocks have no owner or two. Only such regions take a further walk, which names the blocks.
 ///
 /// It goes on past lost items. What depends on one cannot be judged, and is no further problem.
 public final class VolumeCheck {
@@ -52,6 +56,9 @@ public final class VolumeCheck {
 
         default void tagIndexes() {}
 
+        /// The usage of some directory is wrong about this inode group.
+        default void usage(long group) {}
+
         /// These data blocks belong to nobody.
         default void leaked(Extent blocks) {}
 
@@ -65,12 +72,18 @@ public final class VolumeCheck {
     /// @param problems the first [#PROBLEMS_MAX], a sentence each
     /// @param count    how many there are
     /// @param missing  what the server's totals lack; each is a problem
-    /// @param trees    directories whose usage is wrong, each with the inode group that it is wrong about; each is a problem
+    /// @param trees    the first directories whose usage is wrong, each with the inode group that it is wrong about; each is a problem
     /// @param ofAccount how many of the problems are only in the server's totals and free space
     /// @param hasLosses items could not be read
     public record Report(Map<String, Long> checked, List<String> problems, long count, Totals missing, List<TreeCounts> trees,
             long ofAccount, boolean hasLosses) {}
 
+    /// Among what a report has counted: the wrong usages of directories beyond those that it lists.
+    public static final String UNLISTED_TREES = "further_wrong_usages";
+
+    private static final int TREES_MAX = 20_000;
+    /// For one further walk. A claim takes some 20 bytes, so they fill a twelfth of the heap.
+    private static final long CLAIMS_MAX = Runtime.getRuntime().maxMemory() / 256;
     private static final int PROGRESS_ITEMS = 1 << 14;
 
     private static final int PROBLEMS_MAX = 100;
@@ -81,10 +94,10 @@ public final class VolumeCheck {
     private final KnownItems items;
     private final Findings findings;
     private final Account account;
-    private final BlockMap data;
+    private final BlockCoverage data;
     private final Set<Long> reached = new HashSet<>(), unreached = new HashSet<>();     // asked only, never walked
     private final List<String> problems = new ArrayList<>();
-    private long problemCount, accountProblems;
+    private long problemCount, accountProblems, unlistedTrees;
     private long lostItems, lostOutsideInodes, gaps, filesWithLostContents;
     /// The item that is being judged, or null.
     private Key current;
@@ -117,7 +130,7 @@ public final class VolumeCheck {
         this.account = account;
         this.findings = findings;
         items = new KnownItems(all);
-        data = new BlockMap(account.dataBlocks());
+        data = new BlockCoverage(new Extent(account.dataFirst(), account.dataBlocks() - account.dataFirst()));
     }
 
     public static Report run(Items items, Account account) {
@@ -128,6 +141,7 @@ public final class VolumeCheck {
         var check = new VolumeCheck(items, account, findings);
         check.walk();
         if (!check.hasLosses()) check.compareWithAccount();
+        check.judgeDataBlocks();
         return check.report();
     }
 
@@ -149,6 +163,7 @@ public final class VolumeCheck {
         checked.put("deleted_files", deletedCount);
         checked.put("offline_files_without_copy", offlineWithoutCopy);
         if (filesWithLostContents > 0) checked.put("files_with_lost_contents", filesWithLostContents);
+        if (unlistedTrees > 0) checked.put(UNLISTED_TREES, unlistedTrees);
         if (hasLosses()) checked.put("lost_items", lostItems);
         return new Report(checked, List.copyOf(problems), problemCount, missing, List.copyOf(trees), accountProblems, hasLosses());
     }
@@ -361,7 +376,9 @@ public final class VolumeCheck {
 
     private void wrongTree(long home, long group) {
         problem("the usage of directory %d is wrong about the inodes from %d on: 'cairn recount DIR' mends it", home, group * Inodes.GROUP);
-        trees.add(TreeCounts.newBuilder().setDir(home).setGroup(group).build());
+        findings.usage(group);
+        if (trees.size() == TREES_MAX) unlistedTrees++;
+        else trees.add(TreeCounts.newBuilder().setDir(home).setGroup(group).build());
     }
 
     /// There are more sums than there should be: slow, and never needed.
@@ -387,13 +404,16 @@ public final class VolumeCheck {
         }
         if (mapping.online()) online += mapping.count();
         else unwritten += mapping.count();
-        if (mapping.place() < account.dataFirst() || mapping.place() + mapping.count() > account.dataBlocks()) {
+        if (!isOnDevice(mapping)) {
             problem("inode %d has data blocks %s, which lie outside the device", ino, mapping.blocks());
             return;
         }
         dataCount += mapping.count();
-        long twice = data.mark(mapping.place(), mapping.count());
-        if (twice >= 0) problem("data block %d belongs to inode %d, and to another place as well", twice, ino);
+        data.claim(mapping.blocks());
+    }
+
+    private boolean isOnDevice(Mapping mapping) {
+        return !mapping.offline() && mapping.place() >= account.dataFirst() && mapping.place() <= account.dataBlocks() - mapping.count();
     }
 
     private void entry(Key key, byte[] value) {
@@ -434,7 +454,7 @@ public final class VolumeCheck {
         var way = new LinkedHashSet<Long>();
         for (long dir = from; dir != Inode.ROOT_INO && !reached.contains(dir); dir = Directories.parent(items, dir)) {
             if (dir == 0 || unreached.contains(dir)) {
-                unreached.addAll(way);
+                if (unreached.size() < REACHED_MAX) unreached.addAll(way);
                 return;
             }
             if (!way.add(dir)) {
@@ -521,17 +541,69 @@ public final class VolumeCheck {
         missing = totals.without(account.totals());
         for (var total : missing.messages())
             problem("the total of %s lacks %s: 'cairn recount DIR' mends it", Total.of(total).text(), total.getCountsList());
-        account.unusedData((owner, extent) -> {
-            data.forEachMarked(extent, findings::ownedButUnused);
-            long twice = data.mark(extent.start(), extent.count());
-            if (twice >= 0) problem("data block %d is %s, and has another place as well", twice, owner);
-        });
-        for (long lost = data.next(account.dataFirst(), false); lost < account.dataBlocks(); ) {
-            long end = data.next(lost, true);
-            problem("data blocks %s are lost: no file has them and they are not free", new Extent(lost, end - lost));
-            findings.leaked(new Extent(lost, end - lost));
-            lost = data.next(end, false);
-        }
         accountProblems = problemCount - before;
+    }
+
+    private void judgeDataBlocks() {
+        account.unusedData((owner, extent) -> {
+            if (!data.claim(extent)) accountProblem("data blocks %s are %s, and lie outside the device", extent, owner);
+        });
+        data.forEachWrong(CLAIMS_MAX, regions -> {
+            var unclaimed = new ExtentSet();
+            regions.forEach(unclaimed::add);
+            claimForFiles(regions, unclaimed);
+            if (hasLosses()) return;
+            account.unusedData((owner, extent) -> {
+                long twice = claim(extent, regions, unclaimed, findings::ownedButUnused);
+                if (twice >= 0) accountProblem("data block %d is %s, and has another place as well", twice, owner);
+            });
+            unclaimed.forEach((start, count) -> {
+                accountProblem("data blocks %s are lost: no file has them and they are not free", new Extent(start, count));
+                findings.leaked(new Extent(start, count));
+            });
+        });
+    }
+
+    private void claimForFiles(ExtentSet regions, ExtentSet unclaimed) {
+        long passed = 0;
+        for (var cursor = all.scan(Keys.inode(0), Keys.extent(-1, -1)).withLost(); cursor.next(); ) {
+            if (++passed % PROGRESS_ITEMS == 0) findings.progress(passed);
+            if (cursor.lost() || cursor.key().type() != Keys.EXTENT) continue;
+            current = cursor.key();
+            try {
+                var mapping = Extents.decode(current, cursor.value());
+                long twice = isOnDevice(mapping) ? claim(mapping.blocks(), regions, unclaimed, _ -> {}) : -1;
+                if (twice >= 0) problem("data block %d belongs to inode %d, and to another place as well", twice, current.first());
+            } catch (Errno.Failure _) {
+                // The first walk has reported the item.
+            }
+        }
+        current = null;
+    }
+
+    /// Takes those of the blocks that lie in the regions.
+    ///
+    /// @return the first that was claimed already, or -1
+    private static long claim(Extent blocks, ExtentSet regions, ExtentSet unclaimed, Consumer<Extent> claimedAlready) {
+        long first = -1;
+        for (var part : regions.within(blocks.start(), blocks.end(), Integer.MAX_VALUE)) {
+            // Each step takes one extent: a list of all would be larger than the set.
+            for (long at = part.start(); at < part.end(); ) {
+                var next = unclaimed.within(at, part.end(), 1);
+                long end = next.isEmpty() ? part.end() : next.getFirst().start();
+                if (at < end) {
+                    claimedAlready.accept(new Extent(at, end - at));
+                    if (first < 0) first = at;
+                }
+                next.forEach(unclaimed::remove);
+                at = end + Extent.blocks(next);
+            }
+        }
+        return first;
+    }
+
+    private void accountProblem(String format, Object... args) {
+        accountProblems++;
+        problem(format, args);
     }
 }

@@ -31,6 +31,7 @@ class VolumeCheckTest {
     private MemoryVolume volume;
     private long dir, below, file, other, link, deleted;
     private Totals totals;
+    private long dataBlocks = BLOCKS;
     private final List<Extent> unused = new ArrayList<>();
 
     @BeforeEach
@@ -75,7 +76,7 @@ class VolumeCheckTest {
         return new VolumeCheck.Account() {
             @Override
             public long dataBlocks() {
-                return BLOCKS;
+                return dataBlocks;
             }
 
             @Override
@@ -264,5 +265,15 @@ class VolumeCheckTest {
         var problems = check();
         assertEquals(1, problems.size(), problems::toString);
         assertTrue(problems.getFirst().contains("is not below the root: the way up from it comes back to it, by 2 directories"), problems::toString);
+    }
+
+    @Test
+    void a_petabyte_is_checked_to_the_block() {
+        dataBlocks = 1L << 38;
+        unused.add(new Extent(BLOCKS, dataBlocks - BLOCKS - 1));
+        assertEquals(List.of("data blocks %s are lost: no file has them and they are not free".formatted(new Extent(dataBlocks - 1, 1))),
+                check());
+        unused.add(new Extent(dataBlocks - 1, 1));
+        assertEquals(List.of(), check());
     }
 }

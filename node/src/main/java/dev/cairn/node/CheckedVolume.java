@@ -26,6 +26,8 @@ import java.util.function.Supplier;
 /// What a check of a volume has found: the server's account of all blocks against itself, and all items against that.
 public final class CheckedVolume {
     private static final long CACHE_BYTES = 64 << 20;
+    /// Bounds the memory and the report when much of a large device is unreadable.
+    private static final int DAMAGED_MAX = 10_000;
 
     private CheckedVolume() {}
 
@@ -57,13 +59,15 @@ public final class CheckedVolume {
     ///
     /// @param metadata the metadata device of a pair
     public static CheckReport of(ServerState state, BlockDevice metadata) {
-        return of(state, ChunkIo.of(state.chunks(), metadata, metadata).device(Role.METADATA), () -> state).orElseThrow();
+        return of(new ServerAccount(state), ChunkIo.of(state.chunks(), metadata, metadata).device(Role.METADATA), () -> state)
+                .orElseThrow();
     }
 
     /// @param metadata the metadata space, with its copies
     /// @param now gives the newest state. A block that has left it since may have been reused, and is not damaged
     /// @return empty when such a block, or a move of copies, has spoilt the walk
-    static Optional<CheckReport> of(ServerState state, BlockDevice metadata, Supplier<ServerState> now) {
+    static Optional<CheckReport> of(ServerAccount account, BlockDevice metadata, Supplier<ServerState> now) {
+        var state = account.state();
         var report = CheckReport.newBuilder().setEventNr(state.eventNr());
         try {
             state.verify();
@@ -73,12 +77,14 @@ public final class CheckedVolume {
         report.addAllProblems(ChunkAudit.problems(state.chunks()));
         var runs = new StoredRuns(metadata, state.geometry().getFsid());
         try {
-            var found = VolumeCheck.run(runs.items(state.manifest()), new ServerAccount(state));
+            var found = VolumeCheck.run(runs.items(state.manifest()), account);
             // After the walk, so that this meets every block that was reused under it.
-            var bad = runs.damagedBlocks(state, _ -> {});
+            var bad = runs.damagedBlocks(state, DAMAGED_MAX, _ -> {});
             var newest = bad.isEmpty() ? state : now.get();
             var damaged = StoredRuns.usedBy(newest.manifest(), bad);
-            if (found.count() > 0 && damaged.size() < StoredRuns.usedBy(state.manifest(), bad).size()) return Optional.empty();
+            boolean gaveUp = bad.size() == DAMAGED_MAX;
+            if ((gaveUp || found.count() > 0) && damaged.size() < StoredRuns.usedBy(state.manifest(), bad).size()) return Optional.empty();
+            if (gaveUp) report.addProblems("%d metadata blocks are damaged, and the check has not looked for more".formatted(bad.size()));
             // A copy may have been dropped meanwhile, and its place used again.
             if (!damaged.isEmpty() && !newest.chunks().toMessage().getChunksList().equals(state.chunks().toMessage().getChunksList()))
                 return Optional.empty();

@@ -94,7 +94,7 @@ public final class RescueDevices extends PairDevices {
     }
 
     private static Path scratch() {
-        return Path.of(System.getProperty("java.io.tmpdir"));
+        return VolumeRepair.defaultScratch();
     }
 
     private static VolumeRepair.Preview repaired(ServerState recorded, BlockDevice metadata, BlockDevice data,

@@ -2,6 +2,7 @@ package dev.cairn.node;
 
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.filesystem.VolumeCheck;
 import dev.cairn.proto.ChangeSecret;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.proto.FenceMount;
@@ -30,7 +31,6 @@ record VolumeOrders(LocalVolume volume) {
     private static final Duration SLOTS_CHANGED_WITHIN = Duration.ofSeconds(30);
     private static final String FENCES_ITSELF =
             "a cluster with disks of its own needs no confirmation: it shuts out a silent machine by itself";
-    private static final int CHECKS_MAX = 5;
 
     /// Grows the volume to these sizes, rounded down to blocks. Without any size, both parts grow to the size of their devices.
     Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes) {
@@ -129,22 +129,12 @@ record VolumeOrders(LocalVolume volume) {
         }
     }
 
-    /// Commits, and checks the volume as of then. Merges go on meanwhile. The blocks that they free rest for a while before they are
-    /// reused, so the state usually stays readable; otherwise the check starts again with a newer one.
-    ///
     /// @param recount correct the totals; refused when anything else is wrong
     CheckReport check(boolean recount) throws IOException {
         if (recount) requireWritable();
-        volume.sync();
-        for (int attempt = 1; attempt <= CHECKS_MAX; attempt++) {
-            var state = volume.question().state();
-            var metadata = RunningMetadata.open(state.chunks(), volume.devices().directory(), volume.question());
-            var found = CheckedVolume.of(state, metadata, volume.question()::state);
-            if (found.isEmpty()) continue;
-            if (recount) correctTotals(found.get());
-            return found.get();
-        }
-        throw new IOException("the volume changes too fast to be checked; check it when it is quiet, or stopped");
+        var found = RunningCheck.run(volume);
+        if (recount) correctTotals(found);
+        return found;
     }
 
     /// Orders about slots, fencing and the secret are exempt: they keep the cluster running, and change nothing in the file system.
@@ -156,7 +146,8 @@ record VolumeOrders(LocalVolume volume) {
 
     private void correctTotals(CheckReport found) throws IOException {
         // Unreadable items are not counted, and their totals are the last trace of them.
-        if (found.getProblemCount() > found.getMissingCount() + found.getTreesCount()) {
+        long unlisted = found.getCheckedOrDefault(VolumeCheck.UNLISTED_TREES, 0);
+        if (found.getProblemCount() > found.getMissingCount() + found.getTreesCount() + unlisted) {
             throw new IOException("the volume has other problems; 'cairn check DIR' names them");
         }
         if (found.getTreesCount() > 0) {

@@ -4,10 +4,8 @@ import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.TreeUsage;
-import dev.cairn.proto.TreeCounts;
 import dev.cairn.transaction.items.Cursor;
 import dev.cairn.transaction.items.Key;
-import java.util.List;
 
 /// Mends the items that only repeat what inodes and their attributes say.
 final class IndexRepair {
@@ -85,8 +83,7 @@ final class IndexRepair {
     }
 
     /// Counts the usage anew in every inode group that has a suspect or a wrong sum.
-    void recountTrees(List<TreeCounts> wrong, SortedStore groups) {
-        wrong.forEach(tree -> groups.put(Keys.tree(0, tree.getGroup()), Inodes.EMPTY));
+    void recountTrees(SortedStore groups) {
         suspects.forEach(ino -> groups.put(Keys.tree(0, ino / Inodes.GROUP), Inodes.EMPTY));
         for (Cursor all = Range.ofZone(Keys.ZONE_TREE).in(items); all.next(); ) {
             if (groups.get(Keys.tree(0, all.key().second())) != null) {

@@ -106,6 +106,7 @@ public final class Repair {
         private final int nr;
         private final Round round;
         private final SortedStore objected = scratch.get();
+        private final SortedStore wrongGroups = scratch.get();
         private final ExtentSet leaked = new ExtentSet();
         private final ExtentSet ownedButUnused = new ExtentSet();
         private boolean tagIndexesDiffer;
@@ -135,6 +136,11 @@ public final class Repair {
         @Override
         public void tagIndexes() {
             tagIndexesDiffer = true;
+        }
+
+        @Override
+        public void usage(long group) {
+            wrongGroups.put(Keys.tree(0, group), Inodes.EMPTY);
         }
 
         @Override
@@ -187,7 +193,7 @@ public final class Repair {
                     inodes.settle(inode, round.inode(ino));
                 }
             });
-            indexes.recountTrees(report.trees(), scratch.get());
+            indexes.recountTrees(wrongGroups);
             indexes.mendRemovedNames(scratch.get());
         }
 

@@ -27,7 +27,7 @@ import java.util.stream.Stream;
 
 /// Reads the runs of a volume and of its snapshots through one cache, and finds their damaged blocks.
 public final class StoredRuns {
-    private static final long CACHE_BYTES = 64 << 20;
+    private static final long CACHE_BYTES = Math.min(64 << 20, Runtime.getRuntime().maxMemory() / 8);
 
     private final BlockCache cache;
     private Findings copies = Findings.GOOD;
@@ -47,8 +47,9 @@ public final class StoredRuns {
 
     /// Verifies every copy of every block of the volume's runs and of its snapshots' runs, each once.
     ///
+    /// @param most     it stops at so many damaged blocks
     /// @param progress hears how many blocks have been read
-    public List<RunScrub.Verified> damagedBlocks(ServerState state, LongConsumer progress) {
+    public List<RunScrub.Verified> damagedBlocks(ServerState state, int most, LongConsumer progress) {
         var longest = new TreeMap<Long, RunRef>();
         Stream.concat(Stream.of(state.manifest()), state.snapshots().all().map(info -> state.snapshots().manifest(info.getNr())))
                 .flatMap(manifest -> manifest.getRunsList().stream())
@@ -59,7 +60,7 @@ public final class StoredRuns {
             MemorySegment buffer = arena.allocate(RunScrub.BLOCK_BYTES, Sizes.BLOCK_BYTES);
             for (RunRef run : longest.values()) {
                 RunScrub scrub = items(run).scrub();
-                for (var block = scrub.verifyNext(0, 0, buffer); block != null;
+                for (var block = scrub.verifyNext(0, 0, buffer); block != null && damaged.size() < most;
                         block = scrub.verifyNext(block.run(), block.ordinal() + 1, buffer)) {
                     if (block.damage() != null) {
                         damaged.add(block);

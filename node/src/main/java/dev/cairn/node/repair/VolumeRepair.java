@@ -16,11 +16,13 @@ import dev.cairn.proto.RunRef;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.tier.restore.TierCatalogues;
+import dev.cairn.tier.store.Catalogue;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.SnapshotTx;
 import dev.cairn.transaction.run.RunScrub;
 import java.io.IOException;
 import java.io.UncheckedIOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
@@ -69,6 +71,12 @@ public final class VolumeRepair implements AutoCloseable {
         scratch = new ScratchFile(options.scratch);
     }
 
+    /// Many machines keep /tmp in memory. A temporary directory that the operator has chosen stays.
+    public static Path defaultScratch() {
+        var temporary = Path.of(System.getProperty("java.io.tmpdir"));
+        return temporary.equals(Path.of("/tmp")) && Files.isWritable(Catalogue.SCRATCH) ? Catalogue.SCRATCH : temporary;
+    }
+
     public static VolumeRepair plan(ServerState recorded, BlockDevice metadata, BlockDevice data, Options options) throws IOException {
         var repair = new VolumeRepair(recorded, metadata, data, options);
         try {
@@ -89,7 +97,8 @@ public final class VolumeRepair implements AutoCloseable {
     }
 
     private void plan() throws IOException {
-        damaged = stored.damagedBlocks(state, count -> options.progress.accept("verifying metadata: %d blocks".formatted(count)));
+        damaged = stored.damagedBlocks(state, Integer.MAX_VALUE,
+                count -> options.progress.accept("verifying metadata: %d blocks".formatted(count)));
         if (planWithTiersOf(stored.items(state.manifest()))) {
             return;
         }

@@ -39,6 +39,7 @@ import java.util.concurrent.ExecutionException;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.LongConsumer;
 import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.ActorSystem;
 import org.apache.pekko.actor.typed.javadsl.AskPattern;
@@ -136,15 +137,23 @@ public final class ServerQuestion {
 
     /// All that the server knows, journalled.
     public ServerState state() {
+        return ServerState.restore(snapshot(_ -> {}));
+    }
+
+    /// The same as it is stored.
+    ///
+    /// @param received hears how many bytes have come so far, and may throw
+    public ServerSnapshot snapshot(LongConsumer received) {
         var whole = ByteString.EMPTY;
         long eventNr = 0;
         while (true) {
             var part = answer(ServerRequest.newBuilder().setReadState(ReadState.newBuilder().setEventNr(eventNr).setOffset(whole.size())), STATE_WITHIN).getStatePart();
             whole = whole.concat(part.getBytes());
             eventNr = part.getEventNr();
+            received.accept(whole.size());
             if (part.getMore()) continue;
             try {
-                return ServerState.restore(ServerSnapshot.parseFrom(whole));
+                return ServerSnapshot.parseFrom(whole);
             } catch (InvalidProtocolBufferException e) {
                 throw new QuorumException("the server's state cannot be read: " + e.getMessage(), e);
             }

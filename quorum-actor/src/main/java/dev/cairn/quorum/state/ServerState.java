@@ -1,6 +1,7 @@
 package dev.cairn.quorum.state;
 
 import com.google.protobuf.ByteString;
+import com.google.protobuf.UnsafeByteOperations;
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.HolderId;
 import dev.cairn.allocator.SpacePools;
@@ -294,11 +295,13 @@ public final class ServerState {
     }
 
     private static ByteString encode(ExtentSet set) {
-        return ByteString.copyFrom(set.encode());
+        return UnsafeByteOperations.unsafeWrap(set.encode());
     }
 
     private static ExtentSet decode(ByteString bytes) {
-        return ExtentSet.decode(bytes.toByteArray());
+        var set = new ExtentSet();
+        ExtentSet.decode(bytes.newCodedInput(), set::add);
+        return set;
     }
 
     // ---- questions

@@ -25,7 +25,8 @@ import picocli.CommandLine.Parameters;
                 "With --repair it makes a stopped volume sound again. It first lists every file that would lose something, and",
                 "changes nothing without --yes or an answer on the terminal. It may be killed and run again."})
 final class CheckCommand extends StateCommand.Printing {
-    static final Duration WITHIN = Duration.ofHours(12);
+    /// Billions of files take days.
+    static final Duration WITHIN = Duration.ofDays(20);
 
     @Parameters(arity = "0..2", paramLabel = "DIR | META DATA",
             description = "A mount, or the two devices. Default: the volume of the state directory.")
@@ -44,7 +45,7 @@ final class CheckCommand extends StateCommand.Printing {
             description = "With --repair: give a file whose owner, mode or ACL is lost those of an older version, instead of making it private.")
     boolean olderPermissions;
 
-    @Option(names = "--scratch", paramLabel = "DIR", description = "With --repair: a directory for temporary files. Default: /tmp.")
+    @Option(names = "--scratch", paramLabel = "DIR", description = "With --repair: a directory for temporary files. Default: /var/tmp.")
     Path scratch;
 
     @Override

@@ -1,8 +1,10 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.filesystem.VolumeCheck;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.proto.CheckReport;
 import java.io.IOException;
 import java.nio.file.Path;
 import picocli.CommandLine.Command;
@@ -21,8 +23,12 @@ final class RecountCommand extends Cairn.Subcommand {
         var dir = environment().absolute(dirArgument);
         var node = NodeClient.servingAround(environment(), dir).flatMap(StateDirectory::running)
                 .orElseThrow(() -> new CommandFailure("no node of this user serves " + dir + "; 'cairn status' shows what is mounted"));
-        var found = new NodeClient(node).check(true, CheckCommand.WITHIN);
-        int mended = found.getMissingCount() + found.getTreesCount();
+        long mended = 0;
+        CheckReport found;
+        do {
+            found = new NodeClient(node).check(true, CheckCommand.WITHIN);
+            mended += found.getMissingCount() + found.getTreesCount();
+        } while (found.containsChecked(VolumeCheck.UNLISTED_TREES));
         print(mended == 0 ? "all totals were right" : "%d totals were wrong and are right now", mended);
     }
 }

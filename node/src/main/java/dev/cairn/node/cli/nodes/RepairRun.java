@@ -97,8 +97,7 @@ final class RepairRun {
     }
 
     private VolumeRepair.Options options() {
-        Path scratch = command.scratch == null ? Path.of(System.getProperty("java.io.tmpdir")) : command.environment()
-                .absolute(command.scratch);
+        Path scratch = command.scratch == null ? VolumeRepair.defaultScratch() : command.environment().absolute(command.scratch);
         return new VolumeRepair.Options(scratch, command.withoutTiers ? VolumeRepair.Tiers.LEFT_OUT : VolumeRepair.Tiers.REQUIRED,
                 ThisUser.uid(), ThisUser.gid(), command.olderPermissions, now -> step = now);
     }
@@ -145,6 +144,7 @@ final class RepairRun {
         switch (task.exceptionNow()) {
             case IOException failure -> throw failure;
             case RuntimeException failure -> throw failure;
+            case OutOfMemoryError full -> throw full;
             case Throwable other -> throw new IllegalStateException(other);
         }
     }
