@@ -13,6 +13,7 @@ import dev.cairn.link.LinkSettings;
 import dev.cairn.node.member.Admission;
 import dev.cairn.node.member.Inviter;
 import dev.cairn.node.member.MemberFile;
+import dev.cairn.node.member.PortProbe;
 import dev.cairn.node.member.RemoteDisks;
 import dev.cairn.proto.Introduce;
 import dev.cairn.quorum.access.FencingCommand;
@@ -163,6 +164,9 @@ final class LocalVolume {
             if (server instanceof QuorumNode node) {
                 var labels = devices instanceof OwnedDevices owned ? owned.labels : ((LocalDevices) devices).labels();
                 services.put(SecretKeeper.SERVICE, new SecretChange(secrets, labels, node, neighbours, config.slot().getAsInt(), identity.nodeId()));
+            }
+            if (devices instanceof OwnedDevices) {
+                services.put(PortProbe.SERVICE, PortProbe.service(new MemberFile(state).read().getAddress()));
             }
             var links = new LinkSettings(label.fsid(), secrets.keyring, services);
             if (devices instanceof OwnedDevices owned) {

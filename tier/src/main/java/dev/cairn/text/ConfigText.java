@@ -31,6 +31,16 @@ public final class ConfigText {
         return new String(bytes, charset(bytes)).replaceAll("\r(?!\n)", "\n").replaceFirst("\\x1a\\z", "");
     }
 
+    /// For tokens and keys, which have no spaces of their own: drops what terminals, mail and editors add, visible or not.
+    public static String withoutSpace(String pasted) {
+        return pasted.replaceAll("[\\h\\v\\p{Cf}]", "");
+    }
+
+    /// The same of a file that may have lines of comment.
+    public static String withoutSpaceAndComments(String text) {
+        return withoutSpace(text.replaceAll("(?m)^[\\h\\p{Cf}]*#.*", ""));
+    }
+
     private static Charset charset(byte[] bytes) {
         if (bytes.length < 2) {
             return UTF_8;

@@ -5,10 +5,13 @@ import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeLabels;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkException;
+import dev.cairn.link.LinkSettings;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.JoinGranted;
 import dev.cairn.proto.JoinRequest;
 import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.PortsProbed;
+import dev.cairn.proto.ProbePorts;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotChange;
@@ -18,11 +21,14 @@ import dev.cairn.quorum.slots.QuorumNode;
 import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -34,6 +40,20 @@ public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, Q
     private static final Duration ANSWER_WITHIN = Duration.ofSeconds(2);
     private static final Duration CHANGED_WITHIN = Duration.ofSeconds(20);
     private static final Duration LOOK_AGAIN = Duration.ofMillis(250);
+
+    /// Has all members try the ports of a machine that wants to join.
+    PortsProbed probe(ProbePorts asked) {
+        var slots = labels.label().slots().all();
+        var links = new ArrayList<>(slots.stream().map(slot -> PortProbe.port(slot.address(), slot.linkPort())).toList());
+        try {
+            devices().stream().filter(device -> !device.getOut() && !device.getLinkAddress().isEmpty())
+                    .forEach(device -> links.add(PortProbe.port(device.getLinkAddress(), device.getLinkPort())));
+        } catch (QuorumException e) {
+            LOG.info("only the slots try the ports of {}: {}", asked.getAddress(), e.getMessage());
+        }
+        return PortProbe.fromMembers(asked, new LinkSettings(labels.label().fsid(), keyring, Map.of()), links,
+                Stream.concat(slots.stream().flatMap(slot -> PortProbe.ports(slot).stream()), links.stream()).toList());
+    }
 
     synchronized JoinGranted admit(JoinRequest asked) throws IOException {
         if (asked.getFormatMax() < labels.label().format()) {
@@ -72,8 +92,7 @@ public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, Q
     private void changeSlots(JoinRequest asked, JoinGranted.Builder granted) throws IOException {
         var table = labels.label().slots();
         var dead = dead(table.all());
-        var devices = new ServerQuestion(node.system(), labels.label().fsid()).manage(ManageCopies.getDefaultInstance(), ANSWER_WITHIN)
-                .getDevicesList().stream().map(CopiesReport.Device::getDevice).toList();
+        var devices = devices();
         var brought = devices.stream().filter(device -> asked.getDisksList().contains(device.getUuid())).toList();
         for (var device : brought) {
             if (!device.getOut() && answers(InetSocketAddress.createUnresolved(device.getLinkAddress(), device.getLinkPort()))) {
@@ -99,6 +118,11 @@ public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, Q
                 devices.stream().filter(device -> isAt(device, replaced)).forEach(device -> granted.addReplacedDevices(device.getNr()));
             }
         }
+    }
+
+    private List<VolumeDevice> devices() {
+        return new ServerQuestion(node.system(), labels.label().fsid()).manage(ManageCopies.getDefaultInstance(), ANSWER_WITHIN)
+                .getDevicesList().stream().map(CopiesReport.Device::getDevice).toList();
     }
 
     private static boolean isAt(VolumeDevice device, QuorumSlot slot) {

@@ -1,15 +1,18 @@
 package dev.cairn.node.member;
 
 import com.google.protobuf.ByteString;
+import com.google.protobuf.MessageLite;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkRequest;
 import dev.cairn.link.LinkSettings;
+import dev.cairn.link.Secret;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.proto.Invitations;
 import dev.cairn.proto.Invitations.Invitation;
 import dev.cairn.proto.Invited;
 import dev.cairn.proto.JoinRequest;
+import dev.cairn.proto.ProbePorts;
 import dev.cairn.text.Json;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -20,11 +23,12 @@ import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.Callable;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/// Gives out tokens, and lets one machine in with each. A link that has proved a token's key reaches no service but this one.
+/// Gives out tokens, and lets one machine in with each. A link that has proved a token's key reaches no service but those for joining.
 public final class Inviter {
     /// The number of the service on a link; member.proto has its messages.
     static final int SERVICE = 5;
@@ -81,29 +85,43 @@ public final class Inviter {
         var secret = keyring.current();
         return find(id).map(_ -> new LinkSettings(id, new Keyring(secret.forInvitation(id)), Map.of(SERVICE, request -> {
             var asked = request.message(JoinRequest.parser());
-            // A link may have been kept open across a change of the secret, which ends all tokens.
-            if (secret.equals(keyring.current())) {
-                Thread.ofPlatform().daemon().name("cairn-admit").start(() -> answer(id, asked, request));
-            } else {
-                request.fail(SPENT);
-            }
+            answer(secret, request, () -> {
+                claim(id, asked.getClaim());
+                return admission.admit(asked);
+            });
+        }, PortProbe.SERVICE, request -> {
+            var asked = request.message(ProbePorts.parser());
+            answer(secret, request, () -> {
+                claimable(id, asked.getClaim());
+                return admission.probe(asked.toBuilder().clearClaim().build());
+            });
         })));
     }
 
-    private void answer(long id, JoinRequest asked, LinkRequest request) {
-        try {
-            claim(id, asked.getClaim());
-            request.reply(admission.admit(asked));
-        } catch (IOException | RuntimeException e) {
-            LOG.warn("{} cannot join: {}", request.link().peer(), e.getMessage());
-            request.fail(String.valueOf(e.getMessage()));
+    private void answer(Secret secret, LinkRequest request, Callable<MessageLite> work) {
+        // A link may have been kept open across a change of the secret, which ends all tokens.
+        if (!secret.equals(keyring.current())) {
+            request.fail(SPENT);
+            return;
         }
+        Thread.ofPlatform().daemon().name("cairn-admit").start(() -> {
+            try {
+                request.reply(work.call());
+            } catch (Exception e) {
+                LOG.warn("{} cannot join: {}", request.link().peer(), e.getMessage());
+                request.fail(String.valueOf(e.getMessage()));
+            }
+        });
     }
 
     /// The first machine that asks has the token for itself, and may ask again after an interruption.
     private synchronized void claim(long id, ByteString claim) throws IOException {
-        var invitation = find(id).filter(found -> !claim.isEmpty()
-                && (found.getClaim().isEmpty() || MessageDigest.isEqual(found.getClaim().toByteArray(), claim.toByteArray())));
-        store(invitation.orElseThrow(() -> new IOException(SPENT)).toBuilder().setClaim(claim).build());
+        store(claimable(id, claim).toBuilder().setClaim(claim).build());
+    }
+
+    private Invitation claimable(long id, ByteString claim) throws IOException {
+        return find(id).filter(found -> !claim.isEmpty()
+                && (found.getClaim().isEmpty() || MessageDigest.isEqual(found.getClaim().toByteArray(), claim.toByteArray())))
+                .orElseThrow(() -> new IOException(SPENT));
     }
 }

@@ -2,6 +2,7 @@ package dev.cairn.node.member;
 
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.link.Secret;
+import dev.cairn.text.ConfigText;
 import java.net.InetAddress;
 import java.net.UnknownHostException;
 import java.nio.BufferUnderflowException;
@@ -21,7 +22,8 @@ public record JoinToken(long fsid, long id, Secret key, QuorumSlot inviter) {
     private static final String PREFIX = "cairn1.";
 
     /// @throws IllegalArgumentException saying in words what is wrong
-    public static JoinToken parse(String text) {
+    public static JoinToken parse(String pasted) {
+        var text = ConfigText.withoutSpace(pasted);
         try {
             var bytes = Base64.getUrlDecoder().decode(text.startsWith(PREFIX) ? text.substring(PREFIX.length()) : "");
             var in = ByteBuffer.wrap(bytes);

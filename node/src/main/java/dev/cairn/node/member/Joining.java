@@ -1,6 +1,8 @@
 package dev.cairn.node.member;
 
 import com.google.protobuf.ByteString;
+import com.google.protobuf.MessageLite;
+import com.google.protobuf.Parser;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
 import dev.cairn.block.LabelFile;
@@ -14,10 +16,16 @@ import dev.cairn.node.StateDirectory;
 import dev.cairn.proto.JoinGranted;
 import dev.cairn.proto.JoinRequest;
 import dev.cairn.proto.Member;
+import dev.cairn.proto.PortsProbed;
+import dev.cairn.proto.ProbePorts;
 import java.io.IOException;
+import java.net.BindException;
+import java.net.InetAddress;
+import java.net.ServerSocket;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.UUID;
@@ -27,6 +35,53 @@ import java.util.concurrent.TimeUnit;
 /// The joining machine's part, before its node starts. Nothing is written to a disk before the cluster has let the machine in.
 public record Joining(StateDirectory state, JoinToken token, QuorumSlot address, boolean witness) {
     private static final Duration LINK_WITHIN = Duration.ofSeconds(15);
+    private static final int NAMED_MAX = 6;
+    private static final int BACKLOG = 1024;
+
+    /// Fails unless this machine and all running members reach each other's ports. It changes nothing, and leaves the token unused.
+    public void checkPorts() throws IOException {
+        if (token.inviter().isLoopback() != address.isLoopback()) {
+            throw new IOException("only one of %s and %s is a loopback address; give both machines a --listen of the network"
+                    .formatted(token.inviter().hostAndPort(), address.hostAndPort()));
+        }
+        PortsProbed probed;
+        try (var _ = listen(address.port()); var _ = listen(address.journalPort()); var _ = listen(address.linkPort())) {
+            probed = probe();
+        }
+        var closed = new ArrayList<>(probed.getClosedList());
+        closed.addAll(PortProbe.closed(address.address(), probed.getOpenList()));
+        if (!closed.isEmpty()) {
+            throw new IOException("%s%s; open each machine's three TCP ports in its firewall, and repeat this command".formatted(
+                    String.join(", ", closed.stream().limit(NAMED_MAX).toList()), closed.size() > NAMED_MAX ? ", and more" : ""));
+        }
+    }
+
+    /// The kernel completes the connections, so nobody has to accept them.
+    private ServerSocket listen(int port) throws IOException {
+        try {
+            return new ServerSocket(port, BACKLOG, InetAddress.ofLiteral(address.address()));
+        } catch (BindException e) {
+            if (!state.nodeAlive()) {
+                throw new IOException("port %d of %s cannot be used (%s); give another --listen"
+                        .formatted(port, address.address(), e.getMessage()), e);
+            }
+            // The node answers there itself, and is not stopped for a join that may fail.
+            return new ServerSocket();
+        }
+    }
+
+    private PortsProbed probe() throws IOException {
+        var request = ProbePorts.newBuilder().setClaim(claim()).setAddress(address.address()).setPort(address.port()).build();
+        try {
+            return ask(PortProbe.SERVICE, request, PortsProbed.parser());
+        } catch (IOException e) {
+            if (!e.getMessage().endsWith("has no service " + PortProbe.SERVICE)) {
+                throw e;
+            }
+            // With an inviter of version 0.3 only the way there can be tried.
+            return PortsProbed.newBuilder().addAllOpen(PortProbe.ports(token.inviter())).build();
+        }
+    }
 
     /// Joins, or joins again: a member keeps its disks, and its slot if nobody has taken that.
     ///
@@ -42,7 +97,7 @@ public record Joining(StateDirectory state, JoinToken token, QuorumSlot address,
             if (member.hasSlot()) {
                 request.setSlot(member.getSlot()).setSlotSince(member.getSlotSince());
             }
-            var granted = ask(request.build());
+            var granted = ask(Inviter.SERVICE, request.build(), JoinGranted.parser());
             var label = DeviceLabel.fromBytes(granted.getLabel().toByteArray());
             member.setFsid(token.fsid()).setInvitation(token.id()).setAddress(address.address()).setPort(address.port()).clearSlot()
                     .clearSlotSince().addAllReplacedDevices(granted.getReplacedDevicesList());
@@ -63,12 +118,12 @@ public record Joining(StateDirectory state, JoinToken token, QuorumSlot address,
         return MemberFile.bytes(UUID.nameUUIDFromBytes((state.token() + token.id()).getBytes(StandardCharsets.US_ASCII)));
     }
 
-    private JoinGranted ask(JoinRequest request) throws IOException {
+    private <T> T ask(int service, MessageLite request, Parser<T> answer) throws IOException {
         try (var client = LinkClient.start(new LinkSettings(token.id(), new Keyring(token.key()), Map.of()),
                 List.of(token.inviter().link()))) {
             var link = link(client);
             try {
-                return link.ask(Inviter.SERVICE, request, JoinGranted.parser()).toCompletableFuture().join();
+                return link.ask(service, request, answer).toCompletableFuture().join();
             } catch (CompletionException e) {
                 throw new IOException(link.hasEnded()
                         ? "%s has not answered; repeating the command is safe".formatted(token.inviter().hostAndPort())

@@ -11,6 +11,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -30,6 +31,9 @@ class TokensTest {
             var text = inviter(address).invite(Duration.ofHours(1)).getToken();
             assertThat(JoinToken.parse(text).inviter()).isEqualTo(new QuorumSlot(0, address, 65535));
             assertThat(JoinToken.parse(text).text()).isEqualTo(text);
+            for (var pasted : List.of(" " + text, text + "\r\n", "\u00a0" + text, text.substring(0, 30) + "\n  " + text.substring(30))) {
+                assertThat(JoinToken.parse(pasted).text()).isEqualTo(text);
+            }
             // The last character has bits to spare.
             for (int at = 0; at < text.length() - 1; at++) {
                 var cut = text.substring(0, at);
@@ -48,7 +52,7 @@ class TokensTest {
         var restarted = inviter("10.1.2.3");
         var link = restarted.settings(token.id()).orElseThrow();
         assertThat(link.keyring().current()).isEqualTo(token.key());
-        assertThat(link.services()).containsOnlyKeys(Inviter.SERVICE);
+        assertThat(link.services()).containsOnlyKeys(Inviter.SERVICE, PortProbe.SERVICE);
         assertThat(Files.readString(dir.resolve("invitations.json"))).doesNotContain(token.key().toHex());
         keyring.change(new Secret(new byte[33]).forInvitation(1));
         assertThat(restarted.settings(token.id()).orElseThrow().keyring().current()).isNotEqualTo(token.key());

@@ -85,6 +85,7 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
             throw new CommandFailure("%s has lost its configuration; run 'cairn up --state STATE DIR' first".formatted(state.metaImage()));
         }
         requireFree(listen.orElseThrow());
+        checkPorts();
         var own = disks.isEmpty() && !up.witness ? List.of(new NewVolume(up.environment(), state).disk(up.metaSize, up.dataSize)) : disks;
         if (token.isPresent()) {
             join(own);
@@ -95,14 +96,18 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
         say("made a volume on " + String.join(", ", own.stream().map(Path::toString).toList()));
     }
 
-    private void join(List<Path> own) throws IOException {
-        var address = listen.orElseThrow();
-        var inviter = token.orElseThrow().inviter();
-        if (inviter.isLoopback() != address.isLoopback()) {
-            throw new CommandFailure("only one of %s and %s is a loopback address; give both machines a --listen of the network"
-                    .formatted(inviter.hostAndPort(), address.hostAndPort()));
+    private void checkPorts() throws IOException {
+        if (token.isPresent()) {
+            joining().checkPorts();
         }
-        var granted = new Joining(state, token.get(), address, up.witness).run(own);
+    }
+
+    private Joining joining() {
+        return new Joining(state, token.orElseThrow(), listen.orElseThrow(), up.witness);
+    }
+
+    private void join(List<Path> own) throws IOException {
+        var granted = joining().run(own);
         say("joined volume %016x %s%s".formatted(token.get().fsid(), granted.hasSlot() ? "with slot " + granted.getSlot()
                 : "without a slot",
                 granted.getReplacedSlot().isEmpty() ? "" : ", in the place of " + granted.getReplacedSlot()));
@@ -144,6 +149,7 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
         if (token.isPresent() && (token.get().id() != member.getInvitation() || moves)) {
             Founding.check(member.getFsid(), more);
             requireOwn(address);
+            checkPorts();
             stopNode();
             requireFree(address);
             // A machine that was replaced has forgotten its sparse file, and nobody has ever named that with --device.
