@@ -5,6 +5,7 @@ import dev.cairn.block.Extent;
 import dev.cairn.proto.StoredSnapshots;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.Consumer;
 
 /// Knows which blocks of one device each snapshot has, without a list of them. Snapshots are counted from the oldest.
 ///
@@ -56,10 +57,23 @@ public final class SnapshotBlocks {
 
     /// The blocks that only this snapshot has.
     public List<Extent> unique(int snapshot) {
-        var died = periods.get(snapshot).died.toList();
-        if (snapshot == 0) return died;
-        var born = periods.get(snapshot - 1).born;
-        return died.stream().flatMap(extent -> born.within(extent.start(), extent.end(), Integer.MAX_VALUE).stream()).toList();
+        var unique = new ArrayList<Extent>();
+        forEachUnique(snapshot, unique::add);
+        return unique;
+    }
+
+    /// Their number, without a list that would take twice the memory of the set.
+    public long uniqueBlocks(int snapshot) {
+        long[] sum = {0};
+        forEachUnique(snapshot, extent -> sum[0] += extent.count());
+        return sum[0];
+    }
+
+    private void forEachUnique(int snapshot, Consumer<Extent> visitor) {
+        periods.get(snapshot).died.forEach((start, count) -> {
+            if (snapshot == 0) visitor.accept(new Extent(start, count));
+            else periods.get(snapshot - 1).born.within(start, start + count, Integer.MAX_VALUE).forEach(visitor);
+        });
     }
 
     /// Joins the periods on both sides of the snapshot. Returns the blocks that become free.

@@ -16,7 +16,7 @@ final class RunningCheck {
     private static final int ATTEMPTS_MAX = 5;
     private static final long TURN_WITHIN_SECONDS = 60;
     /// The heap that one byte of the server's stored state may take while it is parsed, and when it is restored.
-    private static final int PARSED_FACTOR = 2;
+    private static final int PARSED_FACTOR = 4;
     private static final int RESTORED_FACTOR = 16;
     /// One for the process, as the heap is.
     private static final Semaphore TURN = new Semaphore(1, true);
@@ -56,13 +56,16 @@ final class RunningCheck {
 
     private static ServerAccount account(ServerQuestion server) {
         var snapshot = server.snapshot(bytes -> requireHeap(PARSED_FACTOR * bytes));
-        long restoredBytes = (long) RESTORED_FACTOR * (snapshot.getSerializedSize() - snapshot.getDataFree().size());
+        // The free data and the snapshots' manifests stay as they were parsed.
+        long keptBytes = snapshot.getDataFree().size()
+                + snapshot.getVolumeSnapshots().getSnapshotsList().stream().mapToLong(one -> one.getManifest().getSerializedSize()).sum();
+        long restoredBytes = RESTORED_FACTOR * (snapshot.getSerializedSize() - keptBytes);
         // The walk's cache, sums and claims stay below a quarter of the heap.
         requireHeap(restoredBytes + Runtime.getRuntime().maxMemory() / 4);
         return ServerAccount.of(snapshot);
     }
 
-    static void requireHeap(long bytes) {
+    private static void requireHeap(long bytes) {
         if (freeHeapBytes() < bytes) {
             // Garbage counts as used until it is collected.
             System.gc();

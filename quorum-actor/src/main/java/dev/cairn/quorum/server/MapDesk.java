@@ -1,5 +1,6 @@
 package dev.cairn.quorum.server;
 
+import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.Extent;
 import dev.cairn.chunks.Chunk;
 import dev.cairn.chunks.ChunkMap;
@@ -29,6 +30,8 @@ import java.util.stream.Collectors;
 final class MapDesk {
     /// A missing set with more extents is rounded up.
     static final int EXTENTS_MAX = 1 << 16;
+    /// Large disks have thousands of copies, and the whole map travels in one message. Beyond this, each set gets an equal part.
+    static final int ALL_EXTENTS_MAX = 1 << 20;
 
     private final ServerState state;
     private final LongPredicate lives;
@@ -173,23 +176,33 @@ final class MapDesk {
 
     /// Keeps the missing sets and the soft state small.
     void tick(DecisionDraft draft) {
-        for (var entry : List.copyOf(map().missing().entrySet())) {
-            var blocks = entry.getValue();
-            if (blocks.extents() > EXTENTS_MAX) {
-                long first = blocks.within(0, blocks.end(), 1).getFirst().start();
-                var gaps = heldElsewhere(entry.getKey(), List.of(new Extent(first, blocks.end() - first)));
-                // The smaller half of the gaps is filled.
-                gaps.sort((a, b) -> Long.compare(a.count(), b.count()));
-                if (gaps.size() > EXTENTS_MAX / 2) {
-                    change(draft, ChunkMapDelta.newBuilder().addMissed(ChunkMap.message(entry.getKey(), gaps.subList(0, gaps.size() / 2))));
-                }
-            }
-        }
+        roundUp(draft);
         settled.keySet().retainAll(state.mounts().keySet());
         reportedThrough.keySet().retainAll(state.mounts().keySet());
         long version = settledVersion();
         grownIn.values().removeIf(grown -> grown <= version);
         shrunkIn.values().removeIf(shrunk -> shrunk <= version);
+    }
+
+    private void roundUp(DecisionDraft draft) {
+        var missing = map().missing();
+        boolean crowded = missing.values().stream().mapToLong(ExtentSet::extents).sum() > ALL_EXTENTS_MAX;
+        int extentsMax = crowded ? Math.clamp(ALL_EXTENTS_MAX / missing.size(), 2, EXTENTS_MAX) : EXTENTS_MAX;
+        int filled = 0;
+        for (var entry : List.copyOf(missing.entrySet())) {
+            var blocks = entry.getValue();
+            // The events of one tick have to fit into one entry of the journal.
+            if (blocks.extents() > extentsMax && filled < EXTENTS_MAX) {
+                long first = blocks.within(0, blocks.end(), 1).getFirst().start();
+                var gaps = heldElsewhere(entry.getKey(), List.of(new Extent(first, blocks.end() - first)));
+                // The smaller half of the gaps is filled.
+                gaps.sort((a, b) -> Long.compare(a.count(), b.count()));
+                if (gaps.size() > extentsMax / 2) {
+                    change(draft, ChunkMapDelta.newBuilder().addMissed(ChunkMap.message(entry.getKey(), gaps.subList(0, gaps.size() / 2))));
+                    filled += gaps.size() / 2;
+                }
+            }
+        }
     }
 
     // ---- barriers

@@ -1,14 +1,15 @@
 package dev.cairn.quorum.state;
 
 import dev.cairn.allocator.SpacePools;
-import dev.cairn.block.Extent;
 import dev.cairn.proto.Manifest;
+import dev.cairn.proto.RunRef;
 import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.SnapshotSchedule;
 import dev.cairn.proto.SnapshotSummary;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.proto.StoredSnapshots;
 import java.util.EnumMap;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Optional;
 import java.util.TreeMap;
@@ -30,8 +31,12 @@ public final class SnapshotTable {
         schedule = stored.getSchedule();
         lastNr = stored.getLastNr();
         stored.getDeletedList().forEach(info -> deleted.put(SnapshotPeriod.of(info).orElseThrow(), info));
+        // Snapshots have most runs in common, and shared their objects before they were stored.
+        var shared = new HashMap<RunRef, RunRef>();
         for (var snapshot : stored.getSnapshotsList()) {
-            rows.put(snapshot.getInfo().getNr(), new Row(snapshot.getInfo(), snapshot.getManifest()));
+            var runs = snapshot.getManifest().getRunsList().stream().map(run -> shared.computeIfAbsent(run, _ -> run)).toList();
+            var manifest = snapshot.getManifest().toBuilder().clearRuns().addAllRuns(runs).build();
+            rows.put(snapshot.getInfo().getNr(), new Row(snapshot.getInfo(), manifest));
             pools.metadataSnapshots().restore(snapshot.getMetadata());
             pools.dataSnapshots().restore(snapshot.getData());
         }
@@ -119,7 +124,7 @@ public final class SnapshotTable {
 
     public SnapshotInfo withSizes(SnapshotInfo info) {
         int index = index(info.getNr());
-        return info.toBuilder().setUniqueDataBlocks(Extent.blocks(pools.dataSnapshots().unique(index)))
-                .setUniqueMetadataBlocks(Extent.blocks(pools.metadataSnapshots().unique(index))).build();
+        return info.toBuilder().setUniqueDataBlocks(pools.dataSnapshots().uniqueBlocks(index))
+                .setUniqueMetadataBlocks(pools.metadataSnapshots().uniqueBlocks(index)).build();
     }
 }

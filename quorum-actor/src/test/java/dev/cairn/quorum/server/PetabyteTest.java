@@ -5,8 +5,11 @@ import static dev.cairn.quorum.server.PlacedVolume.RID;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
+import dev.cairn.chunks.ChunkAudit;
+import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Copy;
 import dev.cairn.chunks.MountChunks;
 import dev.cairn.chunks.Placement;
@@ -15,8 +18,11 @@ import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.WriteReport;
 import java.lang.management.ManagementFactory;
+import java.util.HashMap;
 import java.util.List;
 import java.util.function.IntConsumer;
+import java.util.function.LongSupplier;
+import java.util.stream.LongStream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
@@ -85,5 +91,32 @@ class PetabyteTest {
         meanMillis("a tick during that rebuild", 100, _ -> volume.tick());
         assertThat(volume.copies.claim(RID, volume.nowNanos)).isPresent();
         volume.verify();
+    }
+
+    @Test
+    void scattered_writes_that_a_machine_misses_leave_the_map_small() {
+        for (int disk = 1; disk < 6; disk++) {
+            volume.add(String.valueOf((char) ('a' + disk / 2)), DISK_BYTES);
+        }
+        volume.settle();
+        volume.fill(0.8);
+        var missed = new HashMap<Copy, List<Extent>>();
+        for (var chunk : volume.map.chunks(Role.DATA)) {
+            if (missed.size() < 120 && chunk.blocks().count() > 20_000) {
+                missed.computeIfAbsent(chunk.copies().getLast(),
+                        _ -> LongStream.range(0, 10_000).mapToObj(i -> new Extent(chunk.blocks().start() + 2 * i, 1)).toList());
+            }
+        }
+        missed.forEach((copy, blocks) -> volume.maps.damaged(volume.draft, ChunkMap.message(copy, blocks)));
+        LongSupplier extents = () -> volume.map.missing().values().stream().mapToLong(ExtentSet::extents).sum();
+        assertThat(extents.getAsLong()).isGreaterThan(MapDesk.ALL_EXTENTS_MAX);
+        volume.draft.take();
+        for (int tick = 0; tick < 5; tick++) {
+            volume.maps.tick(volume.draft);
+            assertThat(DeviceJournal.bytesOf(volume.draft.take().events())).isLessThan(2 * MIB);
+        }
+        assertThat(extents.getAsLong()).isLessThanOrEqualTo(MapDesk.ALL_EXTENTS_MAX);
+        missed.forEach((copy, blocks) -> assertThat(blocks).allMatch(volume.map.missing().get(copy)::contains));
+        assertThat(ChunkAudit.problems(volume.map)).isEmpty();
     }
 }
