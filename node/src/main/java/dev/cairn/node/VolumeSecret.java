@@ -2,8 +2,8 @@ package dev.cairn.node;
 
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.link.Secret;
+import dev.cairn.text.ConfigText;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.HexFormat;
 import java.util.Optional;
@@ -24,7 +24,7 @@ public record VolumeSecret(long fsid, String secret) {
 
     /// @throws IOException naming the file, when it cannot be read or holds something else
     public static VolumeSecret read(Path file) throws IOException {
-        return parse(Files.readString(file))
+        return parse(ConfigText.withoutSpaceAndComments(ConfigText.read(file)))
                 .orElseThrow(() -> new IOException(file + " is not a volume's secret: it must contain what 'cairn secret MOUNT' prints on a machine that has the volume"));
     }
 

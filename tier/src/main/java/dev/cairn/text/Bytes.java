@@ -1,28 +1,35 @@
 package dev.cairn.text;
 
+import java.math.BigDecimal;
 import java.util.Locale;
 import java.util.regex.Pattern;
 
 /// Sizes as people write them: a number with an optional suffix K, M, G, T or P, all binary (1K is 1024 bytes).
 public final class Bytes {
-    private static final Pattern SIZE = Pattern.compile("(0x[0-9a-f]{1,16}|[0-9]{1,19})(?:([KMGTP])(?:i?B)?)?", Pattern.CASE_INSENSITIVE);
+    private static final Pattern SIZE = Pattern.compile(
+            "(0x[0-9a-f]{1,16}|[0-9]{1,19}|[0-9]{0,19}\\.[0-9]{1,19}(?=\\h*[KMGTP]))\\h*(?:([KMGTP])(?:i?B)?|B|bytes?)?", Pattern.CASE_INSENSITIVE);
     private static final String SUFFIXES = "KMGTP";
 
     private Bytes() {}
 
-    /// Throws IllegalArgumentException that says what is wrong with the text.
+    /// Throws IllegalArgumentException that says what is wrong with the text. A fraction is rounded down to whole bytes.
     public static long parse(String text) {
         var match = SIZE.matcher(text.strip());
-        if (!match.matches()) throw new IllegalArgumentException("'" + text + "' is not a size: want a number followed by K, M, G, T or P, as in 64G");
+        if (!match.matches()) throw new IllegalArgumentException("'" + text + "' is not a size: want a number followed by K, M, G, T or P, as in 64G or 1.5T");
         try {
-            long number = Numbers.unsigned(match.group(1));
-            if (number < 0) throw new ArithmeticException();
-            if (match.group(2) == null) return number;
-            int power = SUFFIXES.indexOf(Character.toUpperCase(match.group(2).charAt(0))) + 1;
-            return Math.multiplyExact(number, 1L << (10 * power));
+            var digits = match.group(1);
+            var number = digits.contains(".") ? new BigDecimal(digits) : BigDecimal.valueOf(Numbers.unsigned(digits));
+            if (number.signum() < 0) throw new ArithmeticException();
+            int power = match.group(2) == null ? 0 : SUFFIXES.indexOf(Character.toUpperCase(match.group(2).charAt(0))) + 1;
+            return number.multiply(BigDecimal.valueOf(1L << (10 * power))).toBigInteger().longValueExact();
         } catch (ArithmeticException | NumberFormatException tooLarge) {
             throw new IllegalArgumentException("'" + text + "' is larger than any device");
         }
+    }
+
+    /// Bytes per second: a size, with or without `/s`.
+    public static long parseRate(String text) {
+        return parse(text.strip().replaceFirst("/s$", ""));
     }
 
     /// Rounded to a tenth, for people: 1536 is `1.5K`.

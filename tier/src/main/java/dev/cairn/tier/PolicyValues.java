@@ -3,6 +3,7 @@ package dev.cairn.tier;
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigException;
 import com.typesafe.config.ConfigFactory;
+import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
 import dev.cairn.tier.Policy.PathPattern;
 import java.time.Duration;
@@ -10,6 +11,7 @@ import java.util.ArrayList;
 import java.util.List;
 import java.util.Locale;
 import java.util.Map;
+import java.util.function.ToLongFunction;
 import java.util.regex.Pattern;
 import java.util.regex.PatternSyntaxException;
 
@@ -68,7 +70,7 @@ final class PolicyValues {
     private Time time(String name) {
         var match = TIME.matcher(compact(name));
         if (!match.matches()) {
-            throw invalid(name, WANT_TIME);
+            return new Time((double) Ages.parse(compact(name)).orElseThrow(() -> invalid(name, WANT_TIME)).toSeconds(), "s");
         }
         return new Time(Double.parseDouble(match.group(1)), match.group(2));
     }
@@ -92,13 +94,17 @@ final class PolicyValues {
     }
 
     long size(String name, long bytesIfEmpty) {
+        return size(name, bytesIfEmpty, Bytes::parse);
+    }
+
+    private long size(String name, long bytesIfEmpty, ToLongFunction<String> parser) {
         var text = compact(name);
-        var want = "want a whole number with B, K, M, G or T, as in 10M";
+        var want = "want a number with B, K, M, G or T, as in 10M";
         if (text.matches("0*[1-9][0-9]*")) {
             doubt(name, want, "bytes");
         }
         try {
-            return text.isEmpty() ? bytesIfEmpty : Bytes.parse(text.replaceFirst("(?<=[0-9])(b|bytes?)$", ""));
+            return text.isEmpty() ? bytesIfEmpty : parser.applyAsLong(text);
         } catch (IllegalArgumentException e) {
             throw invalid(name, want);
         }
@@ -129,7 +135,7 @@ final class PolicyValues {
 
     /// In bytes per second.
     long rate(String name) {
-        long bytes = size(name, 0);
+        long bytes = size(name, 0, Bytes::parseRate);
         if (bytes < 1024) {
             throw invalid(name, "want at least 1K per second, as in 50M");
         }

@@ -3,6 +3,7 @@ package dev.cairn.text;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import java.time.Duration;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import net.jqwik.api.constraints.LongRange;
@@ -21,7 +22,7 @@ class BytesTest {
 
     @Test
     void what_is_no_size_is_named() {
-        for (var text : new String[] {"", "G", "-1", "1.5G", "1X", "0x", "12 G"})
+        for (var text : new String[] {"", "G", "-1", "1.5", "1.5B", "1,5G", "1X", "0x", "1 2G", "1G/s"})
             assertThatThrownBy(() -> Bytes.parse(text)).isInstanceOf(IllegalArgumentException.class).hasMessageContaining("'" + text + "'");
         assertThatThrownBy(() -> Bytes.parse("9223372036854775807K")).hasMessageContaining("larger than any device");
         assertThatThrownBy(() -> Bytes.parse("9999999999999999999")).hasMessageContaining("larger than any device");
@@ -40,5 +41,17 @@ class BytesTest {
     @Property
     void an_exact_size_reads_back(@ForAll @LongRange(min = 0) long bytes) {
         assertThat(Bytes.parse(Bytes.exact(bytes))).isEqualTo(bytes);
+    }
+
+    @Test
+    void whatIsPrintedIsRead() {
+        for (long bytes = 0; bytes < 1L << 60; bytes += bytes / 7 + 1) {
+            assertThat(Bytes.parse(Bytes.human(bytes))).isBetween(bytes - bytes / 20, bytes + bytes / 20);
+        }
+        assertThat(Bytes.parse("0.5G")).isEqualTo(Bytes.parse("512 MiB")).isEqualTo(Bytes.parseRate("512M/s")).isEqualTo(1 << 29);
+        for (long seconds : new long[] {0, 59, 900, 5400, 97_200}) {
+            assertThat(Ages.parse(Ages.text(Duration.ofSeconds(seconds)))).contains(Duration.ofSeconds(seconds));
+        }
+        assertThat(Ages.parse("1h30")).isEmpty();
     }
 }

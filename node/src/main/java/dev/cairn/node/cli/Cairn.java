@@ -194,7 +194,12 @@ public final class Cairn implements Callable<Integer> {
 
         @Override
         public final Integer call() throws Exception {
-            run();
+            try {
+                run();
+            } catch (OutOfMemoryError e) {
+                throw new CommandFailure("out of memory (%s) with a heap of %s; CAIRN_HEAP gives check, recover, upgrade and up more"
+                        .formatted(e.getMessage(), Bytes.human(Runtime.getRuntime().maxMemory())), e);
+            }
             return exitCode;
         }
 
@@ -284,6 +289,11 @@ public final class Cairn implements Callable<Integer> {
 
         public long size(String option, String text) {
             return parsed(() -> Bytes.parse(text), why -> option + ": " + why);
+        }
+
+        /// The value of `--rate`, in bytes per second.
+        public long rate(String text) {
+            return parsed(() -> Bytes.parseRate(text), why -> "--rate: " + why);
         }
 
         public OptionalLong optionalSize(String option, String text) {

@@ -11,6 +11,7 @@ import com.google.crypto.tink.aead.AeadConfig2026;
 import com.google.crypto.tink.aead.PredefinedAeadParameters;
 import dev.cairn.linux.MountTable;
 import dev.cairn.linux.TrustedPath;
+import dev.cairn.text.ConfigText;
 import dev.cairn.text.Reason;
 import dev.cairn.tier.store.StoreException.Kind;
 import java.io.IOException;
@@ -20,11 +21,16 @@ import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermission;
 import java.security.GeneralSecurityException;
+import java.util.Map;
+import java.util.concurrent.ConcurrentHashMap;
 
 /// The operator's key: a Tink keyset in JSON with one AES-256-GCM key. It encrypts only the bucket's [Keyring].
 public final class KeyFile {
     private static final int BYTES_MAX = 64 << 10;
     private static final Configuration TINK = AeadConfig2026.get();
+
+    /// A pipe can be read only once, and a store asks for its key again.
+    private static final Map<Path, KeyFile> PIPED = new ConcurrentHashMap<>();
 
     private final Path path;
     private final String id;
@@ -53,15 +59,21 @@ public final class KeyFile {
     }
 
     public static KeyFile read(Path path) throws StoreException {
+        if (PIPED.containsKey(path)) {
+            return PIPED.get(path);
+        }
         String text;
+        boolean piped = isPipe(path);
         try {
             TrustedPath.require(path);
-            requireOutsideVolumes(path, path.toRealPath());
+            if (!piped) {
+                requireOutsideVolumes(path, path.toRealPath());
+            }
             if (Files.getPosixFilePermissions(path).contains(PosixFilePermission.OTHERS_READ)) {
                 throw new IOException("every user can read " + path + ": chmod 600 it");
             }
             try (var in = Files.newInputStream(path)) {
-                text = new String(in.readNBytes(BYTES_MAX), UTF_8);
+                text = ConfigText.withoutSpaceAndComments(ConfigText.decode(in.readNBytes(BYTES_MAX)));
             }
         } catch (NoSuchFileException e) {
             throw new StoreException(Kind.DENIED, "the key file " + path + " is missing on this machine: copy the tier's key there", e);
@@ -69,11 +81,21 @@ public final class KeyFile {
             throw new StoreException(Kind.DENIED, "the key file " + path + " cannot be used: " + Reason.of(e), e);
         }
         try {
-            return new KeyFile(path, TinkJsonProtoKeysetFormat.parseKeyset(text, TINK, InsecureSecretKeyAccess.get()));
+            var json = text.substring(text.indexOf('{'), text.lastIndexOf('}') + 1);
+            var key = new KeyFile(path, TinkJsonProtoKeysetFormat.parseKeyset(json, TINK, InsecureSecretKeyAccess.get()));
+            if (piped) {
+                PIPED.put(path, key);
+            }
+            return key;
         } catch (GeneralSecurityException | RuntimeException _) {
             // The parser's message could quote the key.
-            throw new StoreException(Kind.DENIED, path + " is no key file, or is damaged: 'cairn tier key new FILE' makes one", null);
+            throw new StoreException(Kind.DENIED, path + (text.isEmpty() ? " is empty" : " is no key file, or is damaged")
+                    + ": give a whole copy of the file that 'cairn tier key new FILE' has made; a new key opens no existing store", null);
         }
+    }
+
+    static boolean isPipe(Path path) {
+        return Files.exists(path) && !Files.isRegularFile(path) && !Files.isDirectory(path);
     }
 
     /// A key on the volume would be lost with it, and could be released into the bucket that it opens.

@@ -95,6 +95,9 @@ public final class Stores {
     }
 
     private static KeyFile keyOutside(Bucket bucket, Path file) throws IOException {
+        if (KeyFile.isPipe(file)) {
+            throw new IOException(file + " is a pipe, and agents read the key at each start: save it in a file, such as in /etc/cairn");
+        }
         var key = KeyFile.read(file);
         var dir = Path.of(bucket.name());
         if (bucket.isDirectory() && Files.exists(dir) && file.toRealPath().startsWith(dir.toRealPath())) {

@@ -11,8 +11,10 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.tier.store.StoreException.Kind;
 import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
@@ -144,5 +146,17 @@ class KeysTest {
         Files.delete(Path.of(policy.key()));
         settings.expire();
         assertThat(failure(() -> agent.size(OLD))).as("a running agent notices a lost key").hasMessageContaining("is missing");
+    }
+
+    @Test
+    void a_key_is_read_as_editors_and_mail_leave_it() throws IOException {
+        var file = Path.of(policy.key());
+        var id = KeyFile.read(file).id();
+        var text = Files.readString(file);
+        for (var form : List.of(text, "# tier {cold}\n" + text, "Our key:\n" + text, text.replaceAll(".{30}", "$0\r\n "))) {
+            for (var charset : List.of(StandardCharsets.UTF_8, StandardCharsets.UTF_16, StandardCharsets.UTF_16LE)) {
+                assertThat(KeyFile.read(Files.writeString(file, form, charset)).id()).isEqualTo(id);
+            }
+        }
     }
 }

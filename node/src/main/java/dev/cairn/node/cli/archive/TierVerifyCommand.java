@@ -47,13 +47,13 @@ final class TierVerifyCommand extends TierCommand.OfOneTier {
         if (read != null && !read.matches("(100|[0-9]{1,2})%?")) {
             throw usage("--read: '" + read + "' is no share: want 0% to 100%");
         }
-        if (rate != null && size("--rate", rate) < 1024) {
+        if (rate != null && rate(rate) < 1024) {
             throw usage("--rate: " + rate + " is below 1K per second; give a unit, as in 50M");
         }
         var tier = tier();
         var policy = tier.policy();
         int percent = read == null ? policy.verify().readPercent() : Integer.parseInt(read.replace("%", ""));
-        long bytesPerSecond = rate == null ? policy.verify().bytesPerSecond() : size("--rate", rate);
+        long bytesPerSecond = rate == null ? policy.verify().bytesPerSecond() : rate(rate);
         try (var store = Stores.open(policy.bucket())) {
             var context = tier.open(store);
             try (var _ = context.volume()) {

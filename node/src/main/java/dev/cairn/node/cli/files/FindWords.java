@@ -8,6 +8,7 @@ import dev.cairn.proto.FindTest.After;
 import dev.cairn.proto.FindTest.Count;
 import dev.cairn.proto.FindTest.Pattern;
 import dev.cairn.proto.FindTest.Tests;
+import dev.cairn.text.Bytes;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;
@@ -131,6 +132,11 @@ final class FindWords {
     }
 
     private static Count size(String text) {
+        // What find(1) does not know is a size as Cairn prints it, and is compared in bytes.
+        if (text.matches("[-+]?[0-9.]+ ?([KTPB]|[KMGTP]i?B)|[-+]?[0-9]*\\.[0-9]+[kMG]")) {
+            var size = text.replaceFirst("^[-+]", "");
+            return count("-size", text.substring(0, text.length() - size.length()) + Bytes.parse(size), 1);
+        }
         int letter = text.isEmpty() ? -1 : "cwbkMG".indexOf(text.charAt(text.length() - 1));
         long unit = letter < 0 ? 512 : new long[] {1, 2, 512, 1 << 10, 1 << 20, 1 << 30}[letter];
         return count("-size", letter < 0 ? text : text.substring(0, text.length() - 1), unit);

@@ -72,7 +72,8 @@ final class RetainCommand extends VolumeCommand.Printing {
         if (date.equals("forever")) return WITHOUT_END;
         LocalDateTime time;
         try {
-            time = date.contains("T") ? LocalDateTime.parse(date) : LocalDate.parse(date).plusDays(1).atStartOfDay();
+            var iso = date.strip().replace(' ', 'T');
+            time = iso.contains("T") ? LocalDateTime.parse(iso) : LocalDate.parse(iso).plusDays(1).atStartOfDay();
         } catch (DateTimeParseException e) {
             throw command.usage("--until: '" + date + "' is not a date like 2035-12-31, or a time like 2035-12-31T18:00");
         }

@@ -27,7 +27,7 @@ final class CopiesCommand extends Cairn.Subcommand {
     @Option(names = "--rate", paramLabel = "SIZE", description = "Repair copies at most this much per second in all. Default: 200M.")
     String rate;
 
-    @Option(names = "--rebuild-after", paramLabel = "SECONDS",
+    @Option(names = "--rebuild-after", paramLabel = "SECONDS", converter = Seconds.class,
             description = "How long a device may be out before its copies are rebuilt elsewhere. Default: 900.")
     Integer rebuildAfterSeconds;
 
@@ -55,7 +55,7 @@ final class CopiesCommand extends Cairn.Subcommand {
     @Override
     public void run() throws IOException {
         var settings = setting("--data", "data", data) + setting("--metadata", "metadata", metadata)
-                + setting("--rebuild-after", "rebuild_after", rebuildAfterSeconds) + (rate == null ? "" : "&rate=" + size("--rate", rate));
+                + setting("--rebuild-after", "rebuild_after", rebuildAfterSeconds) + (rate == null ? "" : "&rate=" + rate(rate));
         var dir = environment().absolute(dirArgument);
         var copies = order(NodeClient.mountedAt(environment(), dir), settings.isEmpty() ? "do=list" : "do=set&force=" + force + settings);
         if (json) {

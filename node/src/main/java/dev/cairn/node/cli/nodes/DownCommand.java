@@ -17,7 +17,7 @@ import picocli.CommandLine.Option;
         description = {"Unmounts a volume, commits everything, and stops its node.", "",
             "Refuses while the mount is in use. The volume stays; 'up' mounts it again."})
 final class DownCommand extends StateCommand {
-    @Option(names = "--timeout", paramLabel = "SECONDS", defaultValue = "60",
+    @Option(names = "--timeout", paramLabel = "SECONDS", converter = Seconds.class, defaultValue = "60",
             description = "How long to wait before giving up. Default: ${DEFAULT-VALUE}.")
     int timeoutSeconds;
 

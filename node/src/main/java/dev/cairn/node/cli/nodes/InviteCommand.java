@@ -15,7 +15,8 @@ import picocli.CommandLine.Parameters;
 final class InviteCommand extends Cairn.Subcommand {
     static final int VALID_SECONDS = 3600;
 
-    @Option(names = "--valid-for", paramLabel = "SECONDS", description = "When the token expires. Default: 3600.")
+    @Option(names = "--valid-for", paramLabel = "SECONDS", converter = Seconds.class,
+            description = "When the token expires. Default: 3600.")
     int validSeconds = VALID_SECONDS;
 
     @Option(names = "--json", description = "Print JSON.")

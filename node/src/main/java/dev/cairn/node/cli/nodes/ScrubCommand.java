@@ -105,7 +105,7 @@ final class ScrubCommand extends Cairn.Group {
 
         private long bytesPerSecond() {
             if (rate == null) return 0;
-            long bytes = size("--rate", rate);
+            long bytes = rate(rate);
             if (bytes < 1024) throw usage("--rate: " + rate + " is below 1K per second; give a unit, as in 50M");
             return bytes;
         }

@@ -25,7 +25,8 @@ import picocli.CommandLine.Parameters;
 final class UmountCommand extends Cairn.Subcommand {
     private static final Duration EXITS_WITHIN = Duration.ofSeconds(20);
 
-    @Option(names = "--timeout", paramLabel = "SECONDS", defaultValue = "60", description = "How long to wait. Default: ${DEFAULT-VALUE}.")
+    @Option(names = "--timeout", paramLabel = "SECONDS", converter = Seconds.class,
+            defaultValue = "60", description = "How long to wait. Default: ${DEFAULT-VALUE}.")
     int timeoutSeconds;
 
     @Option(names = {"-l", "--lazy"},
