@@ -12,8 +12,9 @@ class CoherenceTest extends OnTwoMounts {
     private static final boolean LONG = System.getProperty("cairn.long") != null;
 
     static Stream<String> cases() {
-        return Stream.of("removed_names", "lock_files", "open_file_locks", "copies_of_mappings", "growing_mappings", "rewritten_files",
-                "listings_beside_lookups");
+        return Stream.of("emptied_volume", "stale_names", "deleted_while_used", "replaced_files", "removed_names", "lock_files",
+                "open_file_locks", "copies_of_mappings", "growing_mappings", "rewritten_files", "listings_beside_lookups",
+                "direct_writes_beside_mappings", "appends_read_back");
     }
 
     @ParameterizedTest

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.fuse.admin.StagingFile;
+import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
@@ -99,7 +100,9 @@ class OfflineTest extends OnTwoMounts {
         assertThat(b.resolve("file")).hasSize(SIZE);
         var reader = reads("exec dd if=file bs=64K skip=10 count=3 status=none");
         var wait = queue(true).getFirst();
-        assertThat(wait.getRange()).isEqualTo(BlockRange.newBuilder().setIno(ino).setFirst(160).setCount(16).build());
+        // Before Linux 6.6 the reader goes through the page cache, and asks for 512 KiB.
+        boolean exact = mounts.b.session.negotiated().has(FuseProtocol.DIRECT_IO_ALLOW_MMAP);
+        assertThat(wait.getRange()).isEqualTo(BlockRange.newBuilder().setIno(ino).setFirst(160).setCount(exact ? 16 : 128).build());
         assertThat(List.of(wait.getDataVersion(), (long) wait.getPid(), wait.getProgram(), wait.getWrite())).isEqualTo(List.of(version, reader.pid(), "dd", false));
         var taken = ask(a, AdminRequest.newBuilder().setTakeWaits(TakeWaits.newBuilder().setAgent(5).setMore(3))).getWaitsTaken();
         assertThat(taken.getWaitsList()).extracting(ContentsWait::getNr).containsExactly(wait.getNr());
@@ -110,9 +113,34 @@ class OfflineTest extends OnTwoMounts {
         assertThat(reader.isAlive()).isTrue();
         serve(reader);
         assertThat(Files.readAllBytes(directory.resolve("read"))).isEqualTo(Arrays.copyOfRange(contents, 10 << 16, 13 << 16));
-        assertThat(stat().getOnlineBlocks()).as("no more than was read").isEqualTo(48);
+        assertThat(stat().getOnlineBlocks()).as("no more than was read").isEqualTo(exact ? 48 : 128);
         assertThat(Files.getLastModifiedTime(b.resolve("file"))).isEqualTo(before);
         assertThat(stat().getDataVersion()).isEqualTo(version);
+    }
+
+    @Test
+    void a_page_that_waits_keeps_no_other_page_of_its_file_stale() throws Exception {
+        ask(a.resolve("file"), AdminRequest.newBuilder().setRelease(Release.newBuilder().setLength(BLOCK).setDataVersion(stat().getDataVersion())));
+        var reader = new ProcessBuilder("python3", "-c", """
+                import mmap, os, sys
+                view, at = mmap.mmap(os.open(sys.argv[2] + '/file', os.O_RDONLY), 0, prot=mmap.PROT_READ), 3 << 20
+                view[at]
+                if os.fork() == 0: os._exit(view[0])
+                sys.stdin.read()
+                writer = os.open(sys.argv[1] + '/file', os.O_WRONLY)
+                for word in b'one', b'two':
+                    view[at]
+                    os.pwrite(writer, word, at)
+                    print(view[at:at + 3] == word, flush=True)
+                os.wait()
+                """, a.toString(), b.toString()).redirectErrorStream(true).start();
+        try (var said = reader.inputReader()) {
+            queue(true);
+            reader.getOutputStream().close();
+            assertThat(said.lines().limit(2)).containsExactly("True", "True");
+        } finally {
+            serve(reader);
+        }
     }
 
     /// Two agents, or an agent that brings ahead what somebody reads at the same moment.

@@ -3,6 +3,7 @@ package dev.cairn.it;
 import static java.nio.charset.StandardCharsets.US_ASCII;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.fuse.wire.FuseProtocol;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -79,8 +80,9 @@ class SharedViewsTest extends OnTwoMounts {
         Awaitility.await().until(() -> mounts.a.client.leaseEndNanos() > System.nanoTime());
         Files.readString(file);
         long before = mounts.a.session.requests();
-        for (int i = 0; i < 1000; i++) assertThat(file).hasSize(1);
-        assertThat(mounts.a.session.requests() - before).isLessThan(20);
+        for (int i = 0; i < 1000; i++) assertThat(Files.size(file)).isOne();
+        int lookups = mounts.a.session.negotiated().minor() < FuseProtocol.MINOR_EPOCH ? 1000 : 0;
+        assertThat(mounts.a.session.requests() - before).isLessThan(lookups + 20);
     }
 
     /// Each has inode groups of its own there: with a common one, every turn would need two locks of the other machine.

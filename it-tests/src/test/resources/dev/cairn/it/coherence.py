@@ -1,8 +1,10 @@
-"""Programs that use two mounts of one volume: coherence.py CASE A B [ROUNDS]. A case fails with a traceback or a signal."""
+"""Programs that use two mounts of one volume: coherence.py CASE[,CASE...] A B [ROUNDS]. A case fails with a traceback or a signal."""
 import ctypes
+import errno
 import fcntl
 import mmap
 import os
+import shutil
 import signal
 import struct
 import subprocess
@@ -11,10 +13,10 @@ import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-A, B = sys.argv[2] + "/f", sys.argv[3] + "/f"
 ROUNDS = int(sys.argv[4]) if len(sys.argv) > 4 else 100
 PAGE = mmap.PAGESIZE
 CREATE = os.O_CREAT | os.O_RDWR
+STATX_BTIME = 0x800
 libc = ctypes.CDLL(None)
 pool = ThreadPoolExecutor(2)
 
@@ -70,14 +72,14 @@ def open_file_locks():
 def copies_of_mappings():
     # The shell starts first: starting a process closes a descriptor, which writes the pages back.
     for copy in ["cp f copy", "cp --sparse=always f copy", "tar -Scf - f | tar -xOf - > copy"]:
-        shell = subprocess.Popen("read go; " + copy, shell=True, stdin=subprocess.PIPE, cwd=sys.argv[2])
+        shell = subprocess.Popen("read go; " + copy, shell=True, stdin=subprocess.PIPE, cwd=os.path.dirname(A))
         with open(A, "w+b") as file:
             file.truncate(1 << 20)
             with mmap.mmap(file.fileno(), 0) as mapped:
                 for at in (500000, 500000 + PAGE, 900000):
                     mapped[at:at + 5] = b"hello"
                 shell.communicate(b"\n")
-                with open(sys.argv[2] + "/copy", "rb") as result:
+                with open(os.path.dirname(A) + "/copy", "rb") as result:
                     assert result.read() == mapped[:], copy
                 assert os.lseek(file.fileno(), 0, os.SEEK_DATA) == 500000 // PAGE * PAGE, "holes stay holes"
         os.unlink(A)
@@ -157,4 +159,154 @@ def listings_beside_lookups():
     assert stalls <= ROUNDS // 50, f"{stalls} changes have waited for a second"
 
 
-globals()[sys.argv[1]]()
+def failure(call, *arguments):
+    try:
+        call(*arguments)
+    except OSError as error:
+        return errno.errorcode[error.errno]
+
+
+def inodes():
+    for mount in sys.argv[2:4]:
+        fd = os.open(mount, os.O_RDONLY)
+        os.fsync(fd)
+        os.close(fd)
+    space = os.statvfs(sys.argv[2])
+    return space.f_files - space.f_ffree
+
+
+def await_inodes(count):
+    end = time.monotonic() + 30
+    while inodes() != count:
+        assert time.monotonic() < end, f"the volume has {inodes()} inodes instead of {count}"
+        time.sleep(0.05)
+
+
+def put(path, contents):
+    with open(path, "wb") as file:
+        file.write(contents)
+
+
+def emptied_volume():
+    def allocate(name, size):
+        with open(name, "wb") as file:
+            os.posix_fallocate(file.fileno(), 0, size)
+
+    before, files = inodes(), 0
+    os.makedirs(A + "/directory")
+    os.symlink("0", A + "/link")
+    while not failure(allocate, f"{A}/{files}", 16 << 20):
+        files += 1
+    assert files > 4 and failure(allocate, A + "/more", 32 << 20) == "ENOSPC"
+    for name in os.listdir(B):
+        os.lstat(f"{B}/{name}")
+    shutil.rmtree(A)
+    await_inodes(before)
+    allocate(A, (files - 1) * 16 << 20)
+    os.unlink(A)
+    await_inodes(before)
+
+
+def stale_names():
+    # The kernel that removes the last name still has an earlier one.
+    before = inodes()
+    for name in "moved", "linked":
+        put(A + name, b"x")
+    os.rename(B + "moved", B + "1")
+    os.link(B + "linked", B + "2")
+    os.unlink(B + "linked")
+    os.unlink(A + "1")
+    os.unlink(A + "2")
+    await_inodes(before)
+
+
+def deleted_while_used():
+    libc.mmap.restype = ctypes.c_void_p
+    before, names = inodes(), ("read", "written", "mapped", "path", "seen")
+    os.mkdir(A)
+    for name in names:
+        put(A + name, b"x" * PAGE)
+    read, written, mapped, path = map(os.open, [B + name for name in names], (os.O_RDONLY, os.O_WRONLY, os.O_RDONLY, os.O_PATH))
+    directory = os.open(B, os.O_RDONLY)
+    start = libc.mmap(None, ctypes.c_size_t(PAGE), mmap.PROT_READ, mmap.MAP_SHARED, mapped, ctypes.c_long(0))
+    os.close(mapped)
+    os.stat(B + "seen")
+    os.rmdir(A)
+    for name in names:
+        os.unlink(A + name)
+    # Before Linux 6.18 O_PATH does not keep the file. It is then gone as a whole, and never seen empty.
+    while inodes() > before + 5:
+        time.sleep(0.05)
+    try:
+        with open(f"/proc/self/fd/{path}", "rb") as file:
+            assert file.read() == b"x" * PAGE
+    except OSError as error:
+        assert error.errno == errno.ESTALE
+    os.close(path)
+    await_inodes(before + 4)
+    assert os.read(read, PAGE) == ctypes.string_at(start, PAGE) == b"x" * PAGE
+    assert os.write(written, b"y") == 1 and os.fstat(written).st_size == PAGE
+    assert os.fstat(directory).st_nlink == 0
+    for fd in read, written, directory:
+        os.close(fd)
+    libc.munmap(ctypes.c_void_p(start), ctypes.c_size_t(PAGE))
+    await_inodes(before)
+
+
+def replaced_files():
+    def replace(times):
+        for _ in range(times):
+            put(A + "new", b"whole")
+            os.rename(A + "new", A)
+
+    before = inodes()
+    replace(1)
+    writer = pool.submit(replace, ROUNDS)
+    while not writer.done():
+        with open(B, "rb") as file:
+            assert file.read() == b"whole" and os.stat(B).st_size == 5
+    writer.result()
+    await_inodes(before + 1)
+
+
+def direct_writes_beside_mappings():
+    for flags in os.O_WRONLY | os.O_DIRECT, os.O_RDWR | os.O_DIRECT, os.O_WRONLY | os.O_APPEND, os.O_RDWR | os.O_APPEND:
+        put(A, b"......")
+        fd = os.open(A, flags)
+        with open(A, "r+b") as file, mmap.mmap(file.fileno(), 0) as mapped:
+            mapped[:4] = b"mmmm"
+            os.write(fd, b"ww")
+            mapped.flush()
+        os.close(fd)
+        for path in A, B:
+            with open(path, "rb") as file:
+                found = file.read()
+                assert found == (b"mmmm..ww" if flags & os.O_APPEND else b"wwmm.."), (oct(flags), found)
+
+
+def appends_read_back():
+    fds, log = [os.open(path, CREATE | os.O_APPEND) for path in (A, B)], b""
+    for turn in range(ROUNDS // 2):
+        for fd in fds:
+            record = bytes([turn % 200 + fd]) * (100, PAGE, 3 * PAGE - 200)[turn % 3]
+            os.write(fd, record)
+            log += record
+            found = os.pread(fd, len(log) + 1, 0)
+            assert found == log, (turn, len(found), len(log))
+
+
+def kernel_features():
+    put(A, b"x")
+    answer = ctypes.create_string_buffer(256)
+    assert libc.statx(-100, A.encode(), 0, STATX_BTIME, answer) == 0
+    print("time of birth:", struct.unpack_from("I", answer)[0] & STATX_BTIME != 0)
+    print("O_TMPFILE fails with:", failure(os.open, sys.argv[2], os.O_TMPFILE | os.O_RDWR))
+    print("mapping with O_DIRECT fails with:", failure(mmap.mmap, os.open(A, os.O_RDWR | os.O_DIRECT), 0))
+
+
+for case in sys.argv[1].split(","):
+    A, B = f"{sys.argv[2]}/{case}/f", f"{sys.argv[3]}/{case}/f"
+    os.mkdir(os.path.dirname(A))
+    globals()[case]()
+    signal.alarm(0)
+    print(case, "has passed", flush=True)

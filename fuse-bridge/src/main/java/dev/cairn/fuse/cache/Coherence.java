@@ -1,7 +1,9 @@
 package dev.cairn.fuse.cache;
 
+import dev.cairn.filesystem.Inode;
 import dev.cairn.fuse.transport.KernelCache;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -30,7 +32,7 @@ import org.agrona.collections.LongArrayList;
 /// kernel knows the inode, or has forgotten it. The names of a listing count from when the kernel reads them: see [ListingReplies].
 public final class Coherence {
     private static final long TRY_AGAIN_NANOS = 50_000;
-    private static final Duration ARRIVES_WITHIN = Duration.ofSeconds(1), STILL_OPEN = Duration.ofSeconds(1),
+    private static final Duration ARRIVES_WITHIN = Duration.ofSeconds(1), STILL_OPEN = Duration.ofMillis(250),
             LISTING_READ_WITHIN = Duration.ofMillis(50), TELL_LATE_EVERY = Duration.ofMillis(10);
     private static final Duration WRITTEN_BACK_WITHIN = Duration.ofSeconds(10),
             SIZE_TAKEN_WITHIN = Duration.ofMillis(100), PRUNE_EVERY = Duration.ofSeconds(1);
@@ -46,7 +48,9 @@ public final class Coherence {
     private final KnownInodes known;
     private final KernelCache kernelCache;
     private final Reclaimer reclaimer;
-    private final Set<Long> unlinkedElsewhere = ConcurrentHashMap.newKeySet();
+    /// Unlinked inodes that the kernel may not forget by itself.
+    private final Set<Long> watchedOrphans = ConcurrentHashMap.newKeySet();
+    private final AtomicBoolean watchesOrphans = new AtomicBoolean();
     /// The kernel had not got to the replies with these inodes when their locks went.
     private final Set<Long> lateInodes = ConcurrentHashMap.newKeySet();
     private final AtomicBoolean tellsLate = new AtomicBoolean();
@@ -58,8 +62,8 @@ public final class Coherence {
     /// Ends of the lease of which [KnownInodes] has not heard yet.
     private final AtomicInteger lapses = new AtomicInteger();
     private boolean stopped;
-    /// By file, how many requests have pages of it locked while they wait for its contents from an archive, perhaps for days.
-    private final Map<Long, Integer> waitingPages = new HashMap<>();
+    /// By file, the pages that requests have locked while they wait for its contents from an archive, perhaps for days.
+    private final Map<Long, List<PageRange>> waitingPages = new HashMap<>();
     private final Set<PageDrop> pageDrops = new HashSet<>();
 
     public Coherence(KnownInodes known, FileHandles handles, KernelCache kernelCache, Reclaimer reclaimer, Growth growth) {
@@ -166,24 +170,45 @@ public final class Coherence {
         known.forEachInPart(prunePart, PRUNE_PARTS, kernelCache::prune);
     }
 
+    /// Another mount wants to delete these unlinked inodes. Returns those that this mount will delete instead, after their last use.
     public long[] inUse(long[] inos) {
-        var used = Arrays.stream(inos).filter(ino -> !known.unlinked(ino)).toArray();
+        var used = Arrays.stream(inos).filter(ino -> !known.unlinked(ino) && !abandonIfUnused(ino)).toArray();
         for (long ino : used) unlinkedElsewhere(ino);
         return used;
     }
 
     /// The kernel knows an inode, but not that its last name has gone: it would keep it after the last close, for as long as there is
-    /// memory. So it is told again and again, until nobody has the file open.
+    /// memory. So it is told again and again to forget the inode. For a kernel that cannot be told, [InodeUsers] judges.
     public void unlinkedElsewhere(long ino) {
-        if (kernelCache.prunes() && unlinkedElsewhere.add(ino)) tellOfUnlinked(ino);
+        if (watch(ino) && kernelCache.prunes()) tell(() -> kernelCache.prune(ino));
     }
 
-    private void tellOfUnlinked(long ino) {
-        tell(() -> {
-            kernelCache.prune(ino);
-            if (known.known(ino)) later(STILL_OPEN, () -> tellOfUnlinked(ino));
-            else unlinkedElsewhere.remove(ino);
-        });
+    /// This kernel has removed the last name of an inode. It may still have an earlier name, which another machine has changed.
+    public void unlinkedHere(Inode inode) {
+        // The kernel has only one name for a directory. It opens a FIFO, socket or device without a request, and these have no blocks.
+        if (!inode.isRegular() && !inode.isSymlink() && !kernelCache.prunes()) known.keepUntilForgotten(inode.ino);
+        else if (known.mayHaveStaleName(inode.ino) && watch(inode.ino)) reclaimer.expectLateDeletion();
+    }
+
+    private boolean watch(long ino) {
+        boolean added = watchedOrphans.add(ino);
+        if (watchesOrphans.compareAndSet(false, true)) later(STILL_OPEN, this::releaseUnusedOrphans);
+        return added;
+    }
+
+    private void releaseUnusedOrphans() {
+        watchesOrphans.set(false);
+        for (long ino : List.copyOf(watchedOrphans)) {
+            watchedOrphans.remove(ino);
+            if (abandonIfUnused(ino)) reclaimer.deleteSoon(ino, false);
+            if (!known.isUnlinked(ino)) continue;
+            if (kernelCache.prunes()) kernelCache.prune(ino);
+            watch(ino);
+        }
+    }
+
+    private boolean abandonIfUnused(long ino) {
+        return handles.users.ifUnused(ino, known::abandon);
     }
 
     private void later(Duration time, Runnable what) {
@@ -207,16 +232,15 @@ public final class Coherence {
 
     /// Drops the pages of some files, one after the other, and then goes on with `then`.
     ///
-    /// The kernel waits for who has a page locked. That one may wait for an agent that needs the very lock which is being given back. So a
-    /// file with such a page is left to a thread of its own, and the others go on; until the page has come, mappings of this file may
-    /// show what was there before.
+    /// The kernel waits for who has a page locked. That one may wait for an agent that needs the very lock which is being given back. So
+    /// such pages are left to a thread of their own. If one turns up during a drop, another thread begins that file again.
     private final class PageDrop implements Runnable {
         private final LongArrayList inos;
         private final Runnable then;
+        // Guarded by waitingPages.
         private int next;
-        /// The file whose pages are being dropped; 0 when another thread goes on with the next one.
-        private long current;
-        private long until;
+        /// It drops the pages of the file before `next`. Null while another thread takes over.
+        private Thread dropper;
 
         PageDrop(LongArrayList inos, Runnable then) {
             this.inos = inos;
@@ -227,9 +251,9 @@ public final class Coherence {
         public void run() {
             boolean left = false;
             try {
-                for (long ino; !left && (ino = begin()) != 0; ) {
-                    until = told(ino, Coherence.this::dropPages, until);
-                    left = isLeft(ino);
+                for (long ino, until = 0; !left && (ino = begin()) != 0; ) {
+                    until = told(ino, this::drop, until);
+                    left = !end();
                 }
             } finally {
                 if (!left) then.run();
@@ -238,40 +262,52 @@ public final class Coherence {
 
         private long begin() {
             synchronized (waitingPages) {
-                for (current = 0; current == 0 && next < inos.size(); ) {
-                    long ino = inos.getLong(next++);
-                    if (!waitingPages.containsKey(ino)) current = ino;
-                    else tell(() -> dropPages(ino));
-                }
-                if (current == 0) pageDrops.remove(this);
-                else pageDrops.add(this);
-                return current;
+                if (next == inos.size()) return 0;
+                dropper = Thread.currentThread();
+                pageDrops.add(this);
+                return inos.getLong(next++);
             }
         }
 
-        private boolean isLeft(long ino) {
+        private boolean drop(long ino) {
+            List<PageRange> locked;
             synchronized (waitingPages) {
-                return current != ino;
+                locked = List.copyOf(waitingPages.getOrDefault(ino, List.of()));
+            }
+            if (locked.isEmpty()) return dropPages(ino);
+            kernelCache.attributesChanged(ino);
+            PageRange.ALL.dropExcept(locked, ino, kernelCache::contentsChanged);
+            tell(() -> dropPages(ino));
+            return true;
+        }
+
+        /// Returns false if another thread has taken over.
+        private boolean end() {
+            synchronized (waitingPages) {
+                return dropper == Thread.currentThread() && pageDrops.remove(this);
             }
         }
 
         private void leave(long ino) {
-            if (current == ino && tell(this)) current = 0;
+            if (inos.getLong(next - 1) != ino || !tell(this)) return;
+            pageDrops.remove(this);
+            dropper = null;
+            next--;
         }
     }
 
-    /// A request has pages of the file locked and waits for the archive.
-    public void pagesWait(long ino) {
+    /// A request keeps these pages from being dropped while it waits for the archive. Run the result when that has ended.
+    public Runnable pagesWait(long ino, PageRange pages) {
         synchronized (waitingPages) {
-            waitingPages.merge(ino, 1, Integer::sum);
+            waitingPages.computeIfAbsent(ino, _ -> new ArrayList<>()).add(pages);
             List.copyOf(pageDrops).forEach(drop -> drop.leave(ino));
         }
-    }
-
-    public void pagesWaitNoMore(long ino) {
-        synchronized (waitingPages) {
-            waitingPages.computeIfPresent(ino, (_, count) -> count == 1 ? null : count - 1);
-        }
+        return () -> {
+            synchronized (waitingPages) {
+                waitingPages.get(ino).remove(pages);
+                waitingPages.remove(ino, List.of());
+            }
+        };
     }
 
     private void told(LongArrayList inos, LongPredicate tell) {

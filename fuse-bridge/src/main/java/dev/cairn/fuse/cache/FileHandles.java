@@ -7,7 +7,7 @@ import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.BiConsumer;
 
-/// The regular files that the kernel has open, by file handle: from the reply to OPEN, CREATE or TMPFILE until RELEASE.
+/// What the kernel has open, by file handle: from the reply to OPEN, OPENDIR, CREATE or TMPFILE until the release.
 /// Handles are never reused. Safe for all threads.
 public final class FileHandles {
     private static final Duration UNDONE_WITHIN = Duration.ofSeconds(5);
@@ -58,23 +58,43 @@ public final class FileHandles {
         }
     }
 
+    public final InodeUsers users;
     private final KnownInodes known;
+    /// The inodes of open directories.
+    private final Map<Long, Long> directories = new ConcurrentHashMap<>();
     private final Map<Long, OpenFile> files = new ConcurrentHashMap<>();
 
-    public FileHandles(KnownInodes known) {
+    public FileHandles(KnownInodes known, InodeUsers users) {
+        this.users = users;
         this.known = known;
     }
 
     /// Call it before the reply is sent, and while the operation holds the file's lock.
     public void opened(long handle, OpenFile file) {
         files.put(handle, file);
+        users.add(file.ino, 1);
         if (file.accessMode != FuseProtocol.O_WRONLY) known.addReaders(file.ino, 1);
     }
 
     /// The last descriptor and mapping of the handle are gone, or the kernel has refused the reply that named the handle.
     public void released(long handle) {
         OpenFile file = files.remove(handle);
+        if (file != null) users.add(file.ino, -1);
         if (file != null && file.accessMode != FuseProtocol.O_WRONLY) known.addReaders(file.ino, -1);
+    }
+
+    public void directoryOpened(long handle, long ino) {
+        if (directories.put(handle, ino) == null) users.add(ino, 1);
+    }
+
+    public void directoryReleased(long handle) {
+        Long ino = directories.remove(handle);
+        if (ino != null) users.add(ino, -1);
+    }
+
+    /// Delivers each handle with its inode.
+    public void forEachDirectory(BiConsumer<Long, Long> each) {
+        directories.forEach(each);
     }
 
     /// Returns null for a handle that is not of an open file, such as a directory's.

@@ -14,8 +14,9 @@ import org.agrona.collections.LongArrayList;
 
 /// What the kernel knows: how often each inode was given to it (nlookup), what it may have cached of each, and which of them
 /// have lost their last name. The kernel's knowledge of an inode keeps it alive: O_PATH and working directories send no OPEN.
+/// The exception is an inode that the kernel may know only by a name that another machine has removed: see [#abandon].
 ///
-/// An unlinked inode is deleted by whoever takes its last knowledge away: exactly one of [#unlinked] and [#forget]
+/// An unlinked inode is deleted by whoever takes its last knowledge away: exactly one of [#unlinked], [#forget] and [#abandon]
 /// answers true. Safe for all threads; striped by inode number, because every LOOKUP and FORGET passes here.
 ///
 /// What is cached is noted on the mount's thread, while the operation holds its locks: so [#takeCached] misses nothing when a
@@ -34,6 +35,9 @@ public final class KnownInodes {
     private static final long PRIVATE = 64;
     /// Another machine has cut the file. The kernel may have ignored the reply that said so: see [KernelSizes].
     private static final long CUT = 128;
+    /// Another mount may have removed or changed a name under which the kernel keeps the inode.
+    private static final long STALE_NAME = 256;
+    private static final long ABANDONED = 512;
     /// The count lies above the flags.
     private static final long ONE = 1024;
 
@@ -85,7 +89,7 @@ public final class KnownInodes {
         var table = table(ino);
         synchronized (table) {
             long row = table.add(ino);
-            table.set(row, STATE, table.get(row, STATE) + ONE | ATTRIBUTES | (created ? PRIVATE : 0) | resized(table, row, size));
+            table.set(row, STATE, (table.get(row, STATE) & ~ABANDONED) + ONE | ATTRIBUTES | (created ? PRIVATE : 0) | resized(table, row, size));
             table.set(row, READERS, (long) age() << Integer.SIZE | (int) table.get(row, READERS));
         }
     }
@@ -249,7 +253,7 @@ public final class KnownInodes {
                 long row = table.find(ino);
                 if (row == ABSENT) continue;
                 cached.add(table, row);
-                table.set(row, STATE, table.get(row, STATE) & ~(CACHED | PRIVATE));
+                table.set(row, STATE, table.get(row, STATE) & ~(CACHED | PRIVATE) | STALE_NAME);
             }
         }
         if (cached.names) namesDropped.incrementAndGet();
@@ -264,7 +268,7 @@ public final class KnownInodes {
             synchronized (table) {
                 table.forEachRow(row -> {
                     cached.add(table, row);
-                    table.set(row, STATE, table.get(row, STATE) & ~PRIVATE);
+                    table.set(row, STATE, table.get(row, STATE) & ~PRIVATE | STALE_NAME);
                 });
             }
             each.accept(cached);
@@ -318,9 +322,40 @@ public final class KnownInodes {
         }
     }
 
+    boolean isUnlinked(long ino) {
+        return (get(ino, STATE) & UNLINKED) != 0;
+    }
+
+    boolean mayHaveStaleName(long ino) {
+        return (get(ino, STATE) & STALE_NAME) != 0;
+    }
+
+    /// Only a FORGET ends the life of this unlinked inode.
+    void keepUntilForgotten(long ino) {
+        clear(ino, STALE_NAME);
+    }
+
+    /// Stops waiting for the FORGET of an unlinked inode, if a stale name may hold that up for as long as the kernel has memory.
+    ///
+    /// @return whether it has: the caller deletes the inode, or lets another mount do so
+    boolean abandon(long ino) {
+        var table = table(ino);
+        synchronized (table) {
+            if (!isUnlinked(ino) || !mayHaveStaleName(ino)) return false;
+            long row = table.find(ino);
+            table.set(row, STATE, table.get(row, STATE) & ~UNLINKED | ABANDONED);
+            return true;
+        }
+    }
+
+    /// Whether the inode may be deleted at any moment, or is half deleted, although the kernel knows it.
+    public boolean isAbandoned(Inode inode) {
+        return inode.nlink == 0 && (get(inode.ino, STATE) & ABANDONED) != 0;
+    }
+
     /// An inode without a name got one.
     public void linked(long ino) {
-        clear(ino, UNLINKED);
+        clear(ino, UNLINKED | ABANDONED);
     }
 
     /// All unlinked inodes, and forgets everything: the mount is gone, and with it every user.

@@ -3,7 +3,6 @@ package dev.cairn.fuse.cache;
 import dev.cairn.linux.Libc;
 import java.time.Duration;
 import java.util.ArrayList;
-import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
 import java.util.OptionalLong;
@@ -32,14 +31,12 @@ public final class MappedFiles {
         void drop(long ino, long offset, long bytes);
     }
 
-    private record Range(long start, long end) {}
-
     private final Pages pages;
     private final Executor threads;
     /// By inode, the pages of its paused write. A future is incomplete while only a write-back waits for it.
-    private final Map<Long, CompletableFuture<Range>> pausedWrites = new ConcurrentHashMap<>();
+    private final Map<Long, CompletableFuture<PageRange>> pausedWrites = new ConcurrentHashMap<>();
     /// By inode, the pages of its waiting reads. The lists are immutable.
-    private final Map<Long, List<Range>> waitingReads = new ConcurrentHashMap<>();
+    private final Map<Long, List<PageRange>> waitingReads = new ConcurrentHashMap<>();
     /// By inode, whether a write-back has come since the drop of the paused write's last page began.
     private final Map<Long, Boolean> lastPageWrittenBack = new ConcurrentHashMap<>();
     /// By inode, when the last drop ended. It is empty while the pages are being dropped.
@@ -50,14 +47,9 @@ public final class MappedFiles {
         this.threads = threads;
     }
 
-    private static Range pagesOf(long offset, long bytes) {
-        long page = Libc.pageBytes();
-        return new Range(offset / page * page, Math.ceilDiv(offset + bytes, page) * page);
-    }
-
     /// A READ keeps these pages locked while it waits for an archive. Run the result when that has ended.
     public Runnable readWaits(long ino, long offset, long bytes) {
-        Range range = pagesOf(offset, bytes);
+        PageRange range = PageRange.of(offset, bytes);
         waitingReads.merge(ino, List.of(range), (some, more) -> Stream.concat(some.stream(), more.stream()).toList());
         return () -> waitingReads.computeIfPresent(ino, (_, ranges) -> {
             var rest = new ArrayList<>(ranges);
@@ -78,9 +70,9 @@ public final class MappedFiles {
     }
 
     public void writePaused(long ino, long offset, long bytes) {
-        Range range = pagesOf(offset, bytes);
+        PageRange range = PageRange.of(offset, bytes);
         pausedWrites.compute(ino, (_, awaited) -> {
-            var paused = awaited == null ? new CompletableFuture<Range>() : awaited;
+            var paused = awaited == null ? new CompletableFuture<PageRange>() : awaited;
             paused.complete(range);
             return paused;
         });
@@ -116,12 +108,12 @@ public final class MappedFiles {
         return written;
     }
 
-    private void dropAround(long ino, Range write) {
-        long lastPage = write.end - Libc.pageBytes();
+    private void dropAround(long ino, PageRange write) {
+        long lastPage = write.end() - Libc.pageBytes();
         drop(ino, 0, lastPage);
-        drop(ino, write.end, Long.MAX_VALUE);
+        drop(ino, write.end(), Long.MAX_VALUE);
         lastPageWrittenBack.put(ino, false);
-        var dropped = CompletableFuture.runAsync(() -> drop(ino, lastPage, write.end), threads);
+        var dropped = CompletableFuture.runAsync(() -> drop(ino, lastPage, write.end()), threads);
         dropped.copy().completeOnTimeout(null, WRITE_BACK_STARTS_WITHIN_MILLIS, TimeUnit.MILLISECONDS).join();
         if (Boolean.TRUE.equals(lastPageWrittenBack.remove(ino))) {
             dropped.join();
@@ -131,16 +123,7 @@ public final class MappedFiles {
     /// Drops a range but for the pages of waiting reads.
     private void drop(long ino, long start, long end) {
         droppedAtNanos.put(ino, OptionalLong.empty());
-        long at = start;
-        for (Range locked : waitingReads.getOrDefault(ino, List.of()).stream().sorted(Comparator.comparingLong(Range::start)).toList()) {
-            if (at < Math.min(locked.start, end)) {
-                pages.drop(ino, at, Math.min(locked.start, end) - at);
-            }
-            at = Math.max(at, locked.end);
-        }
-        if (at < end) {
-            pages.drop(ino, at, end == Long.MAX_VALUE ? 0 : end - at);
-        }
+        new PageRange(start, end).dropExcept(waitingReads.getOrDefault(ino, List.of()), ino, pages);
         droppedAtNanos.put(ino, OptionalLong.of(System.nanoTime()));
     }
 }

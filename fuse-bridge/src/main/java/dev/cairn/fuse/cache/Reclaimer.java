@@ -52,6 +52,8 @@ public final class Reclaimer {
     private static final Duration FREED_WITHIN = Duration.ofSeconds(5);
     /// A deletion begins with the kernel's FORGET, which a program's next requests can overtake.
     private static final Duration FORGET_WITHIN = Duration.ofMillis(100);
+    /// A machine that has merely looked a file up takes its deletion over, and soon finds that nobody uses it.
+    private static final Duration FREED_LATE_WITHIN = InodeUsers.PERIOD.multipliedBy(4);
 
     private final VolumeClient client;
     private final KnownInodes known;
@@ -62,6 +64,7 @@ public final class Reclaimer {
     /// Names that this mount may still remove before it looks whether too many are kept.
     private final AtomicLong namesUntilLook = new AtomicLong(NAMES_LOOK_MIN);
     private volatile long nameRemovedNanos = System.nanoTime() - FORGET_WITHIN.toNanos();
+    private volatile long deferredNanos = System.nanoTime() - FREED_LATE_WITHIN.toNanos();
     private volatile boolean stopped;
 
     // Guarded by this.
@@ -143,6 +146,7 @@ public final class Reclaimer {
         var answer = new CompletableFuture<long[]>();
         client.submit(new MountEvent.FindUsers(inos, answer::complete));
         long[] used = answer.join();
+        if (used.length > 0) expectLateDeletion();
         return Arrays.stream(inos).filter(ino -> Arrays.stream(used).noneMatch(user -> user == ino)).toArray();
     }
 
@@ -282,10 +286,15 @@ public final class Reclaimer {
         if (--active == 0) notifyAll();
     }
 
+    /// An unlinked file may be kept by nothing but a kernel's cache.
+    void expectLateDeletion() {
+        deferredNanos = System.nanoTime();
+    }
+
     /// Whether a request that began at this time should wait for the blocks of files that were deleted or truncated.
     public synchronized boolean mayFreeFor(long beganNanos) {
         long nowNanos = System.nanoTime(), waitedNanos = nowNanos - beganNanos;
-        return freeing > 0 ? waitedNanos < FREED_WITHIN.toNanos()
+        return freeing > 0 || nowNanos - deferredNanos < FREED_LATE_WITHIN.toNanos() ? waitedNanos < FREED_WITHIN.toNanos()
                 : Math.max(waitedNanos, nowNanos - nameRemovedNanos) < FORGET_WITHIN.toNanos();
     }
 

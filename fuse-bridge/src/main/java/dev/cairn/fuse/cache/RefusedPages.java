@@ -18,7 +18,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// Takes the bytes of a refused WRITE out of the page cache before the WRITE is answered. The kernel fills its pages before it asks,
-/// and keeps them after an error.
+/// and keeps them after an error. The same goes for an append that has landed elsewhere than the kernel believes.
 ///
 /// A notice waits for a page that the WRITE itself keeps locked. So another thread sends each notice, and the caller goes on when that
 /// thread has finished or sleeps in the kernel. The caller must not be in the way at the file's gate.

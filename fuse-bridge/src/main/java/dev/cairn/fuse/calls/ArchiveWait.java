@@ -2,6 +2,7 @@ package dev.cairn.fuse.calls;
 
 import dev.cairn.filesystem.values.Offline;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.fuse.cache.PageRange;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.proto.AwaitContents;
@@ -36,18 +37,24 @@ final class ArchiveWait {
                 .setProgram(program.name()).setNice(program.nice()).setWaitedMillis(waited.toMillis());
         boolean mayBeBackground = buffer.opcode() == FuseProtocol.READ || buffer.opcode() == FuseProtocol.WRITE;
         if (mayBeBackground) calls.backgroundLimit.addWaiting(1);
-        if (locksPages) calls.coherence.pagesWait(blocks.ino);
+        Runnable pagesWaitNoMore = locksPages ? calls.coherence.pagesWait(buffer.node(), lockedPages(request)) : () -> {};
         Runnable readWaitsNoMore = !readsPage ? () -> {} : calls.coherence.mappedFiles.readWaits(buffer.node(),
                 buffer.argU64(FuseProtocol.IO_OFFSET), buffer.argU32(FuseProtocol.IO_SIZE));
         var answered = calls.ask(waiter, ServerRequest.newBuilder().setAwaitContents(AwaitContents.newBuilder().setWaiter(waiter).setWait(wait)));
         if (readsPage && !program.name().isEmpty()) endWithProgram(calls, waiter, pid, answered);
         var answer = answered.join();
         readWaitsNoMore.run();
-        if (locksPages) calls.coherence.pagesWaitNoMore(blocks.ino);
+        pagesWaitNoMore.run();
         if (mayBeBackground) calls.backgroundLimit.addWaiting(-1);
         endIfInterrupted(request, readsPage);
         // Without an answer the mount has ended or goes on as another one: the operation finds out.
         if (answer != null && answer.getContents().getErrno() != 0) throw Errno.of(answer.getContents().getErrno()).failure();
+    }
+
+    /// A truncation holds up the write-back of every page.
+    private static PageRange lockedPages(Request request) {
+        if (!request.locksPages()) return PageRange.ALL;
+        return PageRange.of(request.buffer.argU64(FuseProtocol.IO_OFFSET), request.buffer.argU32(FuseProtocol.IO_SIZE));
     }
 
     /// Only a fatal signal ends the wait for a page, as on a disk: the kernel would turn EINTR into EIO or SIGBUS.

@@ -8,6 +8,7 @@ import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.fuse.cache.Coherence;
 import dev.cairn.fuse.cache.FileHandles;
 import dev.cairn.fuse.cache.Growth;
+import dev.cairn.fuse.cache.InodeUsers;
 import dev.cairn.fuse.cache.KernelSizes;
 import dev.cairn.fuse.cache.KnownInodes;
 import dev.cairn.fuse.cache.Listings;
@@ -23,6 +24,7 @@ import dev.cairn.fuse.transport.RequestHandler;
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.fuse.wire.CachePolicy;
 import dev.cairn.fuse.wire.InitNegotiation;
+import dev.cairn.fuse.wire.OlderKernel;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
@@ -70,6 +72,7 @@ public final class Calls implements RequestHandler {
     /// Reading moves access times, as with relatime.
     final AccessTimes accessTimes;
     public final ReadOnlyMounts readOnlyMounts;
+    final OlderKernel assumedKernel = OlderKernel.assumed();
     final StickyBit stickyBit = new StickyBit();
     public final Durability durability;
     public final KernelCache kernelCache;
@@ -120,7 +123,7 @@ public final class Calls implements RequestHandler {
         client = new VolumeClient(submitter);
         this.admin = admin;
         known = new KnownInodes(settings.cache()::period);
-        handles = new FileHandles(known);
+        handles = new FileHandles(known, new InodeUsers(settings.cache().shared() && !kernelCache.prunes(), System::nanoTime));
         waitingReaders = new Semaphore(settings.transport() == Transport.IO_URING ? 0 : DeviceReaders.COUNT - 1);
         accessTimes = new AccessTimes(settings.mount(), settings.options(), mounted);
         readOnlyMounts = new ReadOnlyMounts(settings);

@@ -16,6 +16,7 @@ final class Dispatch {
     static Call callOf(Request request) {
         var buffer = request.buffer;
         var calls = request.calls;
+        if (!calls.assumedKernel.sends(buffer.opcode())) throw Errno.ENOSYS.failure();
         if (SnapshotCall.takes(buffer)) return new SnapshotCall(request);
         return switch (buffer.opcode()) {
             case FuseProtocol.READ -> new ReadCall(request);

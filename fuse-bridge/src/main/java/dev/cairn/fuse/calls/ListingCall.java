@@ -60,7 +60,7 @@ final class ListingCall implements Call, DirectorySink {
     /// No lock says when the directory of snapshots changes, so the kernel does not cache its listing.
     static void open(Request request) {
         var buffer = request.buffer;
-        request.calls.losses.directoryOpened(buffer.unique(), buffer.node());
+        request.calls.handles.directoryOpened(buffer.unique(), buffer.node());
         boolean searches = buffer.has(OPEN_BYTES) && searchesRoot(buffer, buffer.argU32(OPEN_FLAGS));
         buffer.replyOpened(buffer.isAboutSnapshotsDirectory() ? 0 : FOPEN_KEEP_CACHE | (searches ? 0 : FOPEN_CACHE_DIR));
     }
@@ -75,6 +75,7 @@ final class ListingCall implements Call, DirectorySink {
     static void release(Request request) {
         request.buffer.need(CLOSE_BYTES);
         long handle = request.buffer.argU64(CLOSE_HANDLE);
+        request.calls.handles.directoryReleased(handle);
         request.calls.losses.released(handle);
         request.calls.coherence.listingReplies.read(handle);
         if (!request.calls.listings.isUnfinished(handle)) return;

@@ -42,8 +42,6 @@ public final class Losses {
     private final LockOwners lockOwners;
     private final Counter lostFiles;
     private final Counter lostLocks;
-    /// The inode of each open directory, by handle.
-    private final Map<Long, Long> directories = new ConcurrentHashMap<>();
     private final Set<Long> untoldHandles = ConcurrentHashMap.newKeySet();
     private final Set<Long> untoldInodes = ConcurrentHashMap.newKeySet();
     /// The inode of each handle whose lock is lost.
@@ -74,7 +72,7 @@ public final class Losses {
             if (inos.contains(ino)) untoldHandles.add(handle);
         };
         files.forEach((handle, file) -> mark.accept(handle, file.ino));
-        directories.forEach(mark);
+        files.forEachDirectory(mark);
         lostFiles.increment(inos.size());
         var text = "at %s, uncommitted changes of %d files and directories were lost (%s): %s"
                 .formatted(Instant.now().truncatedTo(ChronoUnit.SECONDS), inos.size(), list(inos, INODES_IN_STATUS), loss.why());
@@ -108,13 +106,8 @@ public final class Losses {
         return count.get();
     }
 
-    void directoryOpened(long handle, long ino) {
-        directories.put(handle, ino);
-    }
-
     /// Call it after [LockOwners] has forgotten the handle, or a loss could mark the handle again.
     void released(long handle) {
-        directories.remove(handle);
         untoldHandles.remove(handle);
         unlockedHandles.remove(handle);
     }

@@ -34,6 +34,7 @@ final class OpenCall implements Call {
     private final Request request;
     private final long node;
     private final int flags;
+    private Inode found;
 
     /// @param node as the kernel names the inode
     OpenCall(Request request, long node) {
@@ -47,11 +48,17 @@ final class OpenCall implements Call {
     public void serve() {
         var file = request.read(OperationKind.GETATTR, this::attempt, this::opened);
         if (request.isInSnapshot()) opened(file);
+        // Only now: the handle counts as a user, so the file cannot be abandoned after this look.
+        else if (request.calls.known.isAbandoned(found)) {
+            takeBack();
+            throw Errno.ESTALE.failure();
+        }
     }
 
     private OpenFile attempt(ReadTx tx) {
         request.buffer.clearReply();
-        return reply(request, tx, node, Attributes.get(tx, request.buffer.node()), flags);
+        found = Attributes.get(tx, request.buffer.node());
+        return reply(request, tx, node, found, flags);
     }
 
     private void opened(OpenFile file) {
@@ -78,7 +85,7 @@ final class OpenCall implements Call {
         // FLUSH costs a round trip at each close(2), so only locks and the errors of a mapping's write-back get one. A reader's
         // close would also take such an error away from the writer.
         if ((flags & O_ACCMODE) != O_RDWR && !calls.has(POSIX_LOCKS)) openedAs |= FOPEN_NOFLUSH;
-        request.buffer.replyOpened(openedAs);
+        request.buffer.replyOpened(calls.assumedKernel.heeded(openedAs));
         return new OpenFile(node, flags, openedAs);
     }
 
@@ -88,10 +95,11 @@ final class OpenCall implements Call {
     }
 
     private static int directIo(Calls calls, Inode inode, int flags) {
+        int access = flags & O_ACCMODE;
+        // Before Linux 6.6 such a descriptor could not be mapped.
+        if (access != O_WRONLY && !calls.has(DIRECT_IO_ALLOW_MMAP)) return 0;
         // The kernel writes in parallel only while nobody has the file open through the page cache.
         if (calls.settings.parallelDirectWrites() && (flags & O_DIRECT) != 0) return FOPEN_DIRECT_IO | FOPEN_PARALLEL_DIRECT_WRITES;
-        int access = flags & O_ACCMODE;
-        if (access != O_WRONLY && !calls.has(DIRECT_IO_ALLOW_MMAP)) return 0;
         // A read then waits for exactly its own bytes, and its errors reach the program unchanged.
         if (inode.offlineBlocks > 0) return FOPEN_DIRECT_IO;
         if (access == O_RDONLY) return 0;

@@ -33,7 +33,8 @@ final class PlainCall implements Call {
     // What the last attempt has done.
     private Outcome outcome;
     private Time now;
-    private long linked, unlinked, truncated;
+    private long linked, truncated;
+    private Inode unlinked;
     /// Directories that have another parent now.
     private long moved, movedBack;
     /// A name that was looked up is not there.
@@ -132,8 +133,8 @@ final class PlainCall implements Call {
                 absent = inode == null;
                 if (inode != null) buffer.replyEntry(inode);
             }
-            case GETATTR -> buffer.replyAttributes(Attributes.get(tx, node), false);
-            case STATX -> buffer.replyStatx(Attributes.get(tx, node));
+            case GETATTR -> buffer.replyAttributes(attributes(tx), false);
+            case STATX -> buffer.replyStatx(attributes(tx));
             case READLINK -> buffer.replyBytes(Namespace.readlink(tx, node));
             case STATFS -> buffer.replyStatfs(Attributes.space(tx, node));
             case GETXATTR -> XattrCalls.get(buffer, calls, tx);
@@ -144,9 +145,16 @@ final class PlainCall implements Call {
         return outcome;
     }
 
+    private Inode attributes(ReadTx tx) {
+        var inode = Attributes.get(tx, buffer.node());
+        if (!request.isInSnapshot() && calls.known.isAbandoned(inode)) throw Errno.ESTALE.failure();
+        return inode;
+    }
+
     private Outcome change(Tx tx) {
         outcome = Outcome.DONE;
-        linked = unlinked = truncated = moved = movedBack = 0;
+        linked = truncated = moved = movedBack = 0;
+        unlinked = null;
         created = false;
         doubtful = null;
         buffer.clearReply();
@@ -176,7 +184,7 @@ final class PlainCall implements Call {
                 buffer.need(CREATE_BYTES);
                 var inode = Namespace.tmpfile(tx, node, buffer.argU32(CREATE_MODE), caller(CREATE_UMASK), now);
                 // From now on it is what an unlinked file is: deleted when the kernel forgets it.
-                unlinked = inode.ino;
+                unlinked = inode;
                 created = true;
                 buffer.replyEntry(inode);
                 opened = OpenCall.reply(request, tx, inode.ino, inode, buffer.argU32(CREATE_FLAGS));
@@ -194,7 +202,7 @@ final class PlainCall implements Call {
                 buffer.need(RENAME2_BYTES);
                 rename(tx, RENAME2_BYTES, buffer.argU32(RENAME2_FLAGS), calls.has(POSIX_ACL));
             }
-            case SETXATTR -> XattrCalls.set(buffer, calls, tx, now);
+            case SETXATTR -> XattrCalls.set(request, tx, now);
             case REMOVEXATTR -> Xattrs.remove(tx, node, XattrCalls.nameToChange(buffer, calls, 0), now);
             case IOCTL -> Ioctls.setProject(buffer, tx);
             default -> throw new IllegalStateException("opcode " + buffer.opcode() + " has a kind but no call");
@@ -321,13 +329,14 @@ final class PlainCall implements Call {
     }
 
     private void lost(Inode inode) {
-        if (inode.nlink == 0) unlinked = inode.ino;
+        if (inode.nlink == 0) unlinked = inode;
     }
 
     // ---- what becomes of it
 
     private void done() {
         counted = !absent;
+        if (buffer.opcode() == LOOKUP && !absent) calls.handles.users.touch(buffer.given().getLong(0));
         for (int i = 0; i < buffer.given().size(); i++) calls.known.given(buffer.given().getLong(i), buffer.sizeGiven(i), created);
         switch (buffer.opcode()) {
             case GETATTR, STATX -> calls.known.attributesGiven(buffer.node(), buffer.sizeGiven(0));
@@ -355,7 +364,8 @@ final class PlainCall implements Call {
         }
         if (doubtful != null) calls.stickyBit.done(doubtful);
         if (linked != 0) calls.known.linked(linked);
-        if (unlinked != 0 && calls.known.unlinked(unlinked)) calls.reclaimer.delete(unlinked);
+        if (unlinked != null && calls.known.unlinked(unlinked.ino)) calls.reclaimer.delete(unlinked.ino);
+        else if (unlinked != null) calls.coherence.unlinkedHere(unlinked);
         if (truncated != 0) calls.reclaimer.truncate(truncated);
     }
 

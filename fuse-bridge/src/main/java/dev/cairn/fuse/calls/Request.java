@@ -58,6 +58,8 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
 
     private long beganAt;
     private boolean onReader;
+    /// A request that has left its reader may wait for long, and counts as a user of this inode meanwhile.
+    private long awaitedIno;
     /// It has one of [Calls#waitingReaders].
     private boolean keepsReader;
     private Call call;
@@ -124,6 +126,8 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
 
     private boolean handOver() {
         onReader = false;
+        awaitedIno = buffer.node();
+        calls.handles.users.add(awaitedIno, 1);
         if (blocksCallerOutsideListing()) calls.coherence.listingReplies.threadWaits(buffer.pid());
         try {
             calls.away(() -> {
@@ -183,6 +187,10 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         long changed = call == null ? 0 : call.changes();
         if (privilegesTaken && changed != 0) calls.kernelCache.attributesChanged(changed);
         if (!isOneWay(buffer.opcode())) send();
+        if (!onReader) {
+            calls.handles.users.touch(awaitedIno);
+            calls.handles.users.add(awaitedIno, -1);
+        }
         plan.release();
         leaveGate();
         // The kernel takes a killed write for failed, but some of its bytes may have arrived.

@@ -3,6 +3,7 @@ package dev.cairn.fuse.calls;
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.fuse.cache.PageRange;
 import dev.cairn.fuse.calls.Appends.More;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.transaction.Errno;
@@ -16,6 +17,8 @@ final class WriteCall implements Call {
     private final Writing writing;
     /// Why not all bytes were written. A call that begins again does not try again.
     private Errno refusal;
+    /// A call that begins again may be at the gate, where a write-back would wait for it.
+    private boolean writtenBack;
 
     WriteCall(Request request) {
         this.request = request;
@@ -53,7 +56,21 @@ final class WriteCall implements Call {
         request.replyWritten(writing.written);
     }
 
+    /// Before Linux 6.6 the kernel sends a direct write past dirty pages, whose later write-back would undo it.
+    private void writeBackMappedPages() {
+        if (writtenBack || !direct || calls.has(DIRECT_IO_ALLOW_MMAP) || !calls.known.mayHavePages(ino)) return;
+        var file = calls.handles.get(request.buffer.argU64(IO_HANDLE));
+        if (file == null || !file.directIo || !calls.handles.mayBeMappedForWriting(ino)) return;
+        request.mayWait();
+        // The kernel counts an asynchronous write against the limit that also holds write-backs.
+        calls.backgroundLimit.addWaiting(1);
+        calls.coherence.writeBack(ino, offset, size);
+        calls.backgroundLimit.addWaiting(-1);
+    }
+
     private void write() {
+        writeBackMappedPages();
+        writtenBack = true;
         if (appends) {
             request.enterGateAlone(ino);
             request.lockHold = calls.appends.resume(ino, request.buffer.pid());
@@ -68,8 +85,7 @@ final class WriteCall implements Call {
     private void dropStalePages() {
         if (writing.offset != offset) {
             // The bytes are not where the kernel believes, so its pages are wrong in both places, and its size may be too large.
-            long from = Math.min(writing.offset, offset);
-            calls.stalePages.dropLater(ino, from, Sizes.FILE_BYTES_MAX - from);
+            dropMisplacedPages();
             calls.known.grew(ino, offset + writing.written);
         } else if (direct) {
             // After an asynchronous direct write the kernel keeps the old pages and attributes that somebody has read meanwhile.
@@ -78,6 +94,19 @@ final class WriteCall implements Call {
         } else if (!request.isWriteBack() && calls.coherence.mappedFiles.droppedDuringWrite(ino, request.beganNanos())) {
             calls.stalePages.dropLater(ino, offset, writing.written);
         }
+    }
+
+    /// Before the reply: a later notice would make the kernel ignore the size that the program's next read asks for.
+    private void dropMisplacedPages() {
+        long from = Math.min(writing.offset, offset);
+        if (!direct) {
+            request.mayWait();
+            request.leaveGate();
+            long believedEnd = PageRange.of(offset, writing.written).end(), end = writing.offset + writing.written;
+            if (end > believedEnd) calls.refusedPages.drop(ino, believedEnd, end - believedEnd);
+            calls.refusedPages.drop(ino, from, believedEnd - from);
+        } else if (calls.known.mayHavePages(ino)) request.dropPages(ino, from, Sizes.FILE_BYTES_MAX - from);
+        else calls.kernelCache.attributesChanged(ino);
     }
 
     @Override

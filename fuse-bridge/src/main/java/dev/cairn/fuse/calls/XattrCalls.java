@@ -2,6 +2,7 @@ package dev.cairn.fuse.calls;
 
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
+import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.filesystem.values.Time;
@@ -22,13 +23,17 @@ final class XattrCalls {
 
     private XattrCalls() {}
 
-    static void set(RequestBuffer buffer, Calls calls, Tx tx, Time now) {
+    static void set(Request request, Tx tx, Time now) {
+        var buffer = request.buffer;
+        var calls = request.calls;
         int nameAt = calls.has(SETXATTR_EXT) ? SETXATTR_BYTES : SETXATTR_COMPAT_BYTES;
         buffer.need(nameAt);
         var name = nameToChange(buffer, calls, nameAt);
         int size = buffer.argU32(SETXATTR_SIZE);
         if (size < 0 || size > Sizes.XATTR_BYTES_MAX) throw Errno.E2BIG.failure();
-        boolean killSgid = nameAt == SETXATTR_BYTES && (buffer.argU32(SETXATTR_EXT_FLAGS) & SETXATTR_ACL_KILL_SGID) != 0;
+        // Before Linux 5.13 the kernel does not say whether a stranger to the file's group sets the ACL.
+        boolean killSgid = nameAt == SETXATTR_BYTES ? (buffer.argU32(SETXATTR_EXT_FLAGS) & SETXATTR_ACL_KILL_SGID) != 0
+                : startsWith(name, 0, ACL_PREFIX) && !request.isMember(Attributes.get(tx, buffer.node()).gid);
         Xattrs.set(tx, buffer.node(), name, buffer.bytes(nameAt + name.length + 1, size), buffer.argU32(SETXATTR_FLAGS),
                 killSgid, now);
     }

@@ -14,6 +14,7 @@ import dev.cairn.fuse.transport.Rings;
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.fuse.wire.CachePolicy;
 import dev.cairn.fuse.wire.InitNegotiation;
+import dev.cairn.fuse.wire.OlderKernel;
 import dev.cairn.linux.Libc;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.mount.Submitter;
@@ -61,7 +62,8 @@ public final class FuseSession {
         }
 
         CachePolicy cache() {
-            var cache = exclusive() ? CachePolicy.exclusive() : CachePolicy.shared(locks.leaseEndNanos);
+            var cache = locks == null ? CachePolicy.exclusive()
+                    : locks.exclusive ? CachePolicy.exclusive(locks.leaseEndNanos) : CachePolicy.shared(locks.leaseEndNanos);
             return mount.changesMayFailLate() ? cache.asking() : cache;
         }
     }
@@ -221,6 +223,10 @@ public final class FuseSession {
         return rings == null ? Transport.DEV_FUSE : Transport.IO_URING;
     }
 
+    public InitNegotiation negotiated() {
+        return calls.settings.negotiated();
+    }
+
     /// How many requests have come since it began.
     public long requests() {
         return calls.requests();
@@ -299,6 +305,7 @@ public final class FuseSession {
             try {
                 negotiated = InitNegotiation.of(in, IN_HEADER_BYTES, n - IN_HEADER_BYTES, settings.cache(), settings.mount().acl(),
                         !settings.exclusive() && !settings.mount().localLocks(), rings);
+                negotiated = OlderKernel.assumed().limit(negotiated);
                 body = negotiated.write(out, OUT_HEADER_BYTES);
             } catch (IOException e) {
                 refused = e;
@@ -308,6 +315,7 @@ public final class FuseSession {
             long written = Libc.write(mount.fd(), out, OUT_HEADER_BYTES + body);
             if (refused != null) throw refused;
             if (written < 0) throw new IOException("the kernel refused the reply to INIT: " + Libc.reason((int) -written));
+            log.info("{}: FUSE 7.{} with capabilities 0x{}", mount.point(), negotiated.minor(), Long.toHexString(negotiated.flags()));
             return negotiated;
         }
     }

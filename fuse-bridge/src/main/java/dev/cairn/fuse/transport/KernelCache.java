@@ -39,7 +39,7 @@ public final class KernelCache {
 
     /// No cached name counts any more, also of what is not there: each is looked up when it is next used. Waits for nobody.
     public void namesChanged() {
-        // Such a kernel caches no names of a shared volume.
+        // Such a kernel caches no names of a shared volume, and others only until the lease ends.
         if (minor < MINOR_EPOCH) return;
         long result = Libc.write(fd, notice(NOTIFY_INC_EPOCH, OUT_HEADER_BYTES), OUT_HEADER_BYTES);
         if (result < 0 && !isGone(-result)) log.error("names have changed; what the kernel has cached stays wrong until it asks again: {}",

@@ -13,34 +13,42 @@ import java.util.function.LongSupplier;
 /// @param names  whether that goes for names as well
 /// @param shared others change files too. Otherwise the kernel keeps pages until told to drop them, so a file that was just
 ///               written is read back without a request
-public record CachePolicy(LongSupplier nanos, boolean names, boolean shared) {
+/// @param nameNanosMax a shorter time for names; null if there is none
+public record CachePolicy(LongSupplier nanos, boolean names, boolean shared, LongSupplier nameNanosMax) {
     /// Eleven days and a half: for ever, and far from every overflow in the kernel's jiffies.
     private static final long FOR_EVER = 1_000_000_000_000_000L;
 
     /// Of a mount that has the volume for itself.
     public static CachePolicy exclusive() {
-        return new CachePolicy(() -> FOR_EVER, true, false);
+        return new CachePolicy(() -> FOR_EVER, true, false, null);
+    }
+
+    /// Of such a mount with a lease, after which it may lose its uncommitted changes. Their names must end with the lease, unless the
+    /// kernel can be told to forget them: see [#with].
+    public static CachePolicy exclusive(LongSupplier leaseEndNanos) {
+        return new CachePolicy(() -> FOR_EVER, true, false, shared(leaseEndNanos).nanos);
     }
 
     /// @param leaseEndNanos when the lease ends, as [System#nanoTime]
     public static CachePolicy shared(LongSupplier leaseEndNanos) {
-        return new CachePolicy(() -> Math.max(0, leaseEndNanos.getAsLong() - System.nanoTime()), true, true);
+        return new CachePolicy(() -> Math.max(0, leaseEndNanos.getAsLong() - System.nanoTime()), true, true, null);
     }
 
     /// The kernel remembers what it reads, and asks for everything else: for mounts on which a change can have been made and
     /// still fail, since it did not become durable. The kernel believes then that nothing has changed.
     public CachePolicy asking() {
-        return new CachePolicy(() -> 0, false, shared);
+        return new CachePolicy(() -> 0, false, shared, null);
     }
 
     /// What this kernel cannot be told to forget it does not remember.
     public CachePolicy with(InitNegotiation negotiated) {
-        return !shared || negotiated.minor() >= FuseProtocol.MINOR_EPOCH ? this : new CachePolicy(nanos, false, true);
+        if (negotiated.minor() >= FuseProtocol.MINOR_EPOCH) return new CachePolicy(nanos, names, shared, null);
+        return shared ? new CachePolicy(nanos, false, true, null) : this;
     }
 
-    /// A number that changes well before what is told now expires: on a shared volume about every two seconds.
+    /// A number that changes well before what is told now expires: under a lease about every two seconds.
     public int period() {
-        return shared ? (int) (System.nanoTime() >> 31) : 0;
+        return shared || nameNanosMax != null ? (int) (System.nanoTime() >> 31) : 0;
     }
 
     long attributeNanos() {
@@ -54,6 +62,6 @@ public record CachePolicy(LongSupplier nanos, boolean names, boolean shared) {
     }
 
     long nameNanos() {
-        return names ? nanos.getAsLong() : 0;
+        return names ? (nameNanosMax == null ? nanos : nameNanosMax).getAsLong() : 0;
     }
 }

@@ -32,6 +32,25 @@ final class KnownInodesTest {
     }
 
     @Test
+    void an_inode_with_a_stale_name_is_abandoned_once_when_no_call_can_be_using_it() {
+        var nowNanos = new long[1];
+        var users = new InodeUsers(true, () -> nowNanos[0]);
+        long[] inos = {7, 8, 9, 10, 2000};
+        for (long ino : inos) known.given(ino, 0, false);
+        known.takeCached(0, 1023);
+        for (long ino : inos) if (ino != 10) known.unlinked(ino);
+        users.touch(8);
+        users.add(9, 1);
+        assertThat(new InodeUsers(false, () -> 0).ifUnused(7, known::abandon)).as("where the kernel judges").isFalse();
+        for (long unused : new long[] {7, 8, 9}) {
+            nowNanos[0] += InodeUsers.PERIOD.toNanos();
+            if (unused == 9) users.add(9, -1);
+            assertThat(LongStream.of(inos).filter(ino -> users.ifUnused(ino, known::abandon))).containsExactly(unused);
+            assertThat(known.forget(unused, 1)).as("deleted a second time").isFalse();
+        }
+    }
+
+    @Test
     void a_linked_one_is_forgotten_and_stays() {
         known.given(7, 0, false);
         assertThat(known.unlinked(7)).isFalse();

@@ -14,6 +14,8 @@ import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.CpuLatencyTest;
 import dev.cairn.fuse.transport.DeviceReaders;
 import dev.cairn.fuse.transport.Transport;
+import dev.cairn.fuse.wire.FuseProtocol;
+import dev.cairn.fuse.wire.OlderKernel;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountCalls;
 import dev.cairn.linux.MountTable;
@@ -567,7 +569,8 @@ class FuseMountTest {
     @Test
     void the_kernel_forgets_inodes_when_it_knows_too_many() throws Exception {
         var release = System.getProperty("os.version").split("\\D");
-        assumeTrue(Integer.parseInt(release[0]) * 100 + Integer.parseInt(release[1]) >= 618, "needs Linux 6.18");
+        assumeTrue(Integer.parseInt(release[0]) * 100 + Integer.parseInt(release[1]) >= 618
+                && OlderKernel.assumed().minor() >= FuseProtocol.MINOR_PRUNE, "needs Linux 6.18");
         for (int i = 0; i < 40; i++) Files.createFile(Files.createDirectory(at.resolve("dir" + i)).resolve("file"));
         Awaitility.await().atMost(Duration.ofSeconds(30)).pollInterval(Duration.ofMillis(10)).until(() -> {
             session.calls.coherence.pruneAbove(20);

@@ -20,6 +20,13 @@ final class CachePolicyTest {
     }
 
     @Test
+    void an_older_kernel_keeps_no_name_of_changes_that_an_exclusive_mount_may_have_lost() {
+        var lapsed = CachePolicy.exclusive(() -> System.nanoTime() - 1);
+        assertThat(lapsed.with(kernel(43)).nameNanos()).isZero();
+        assertThat(lapsed.with(kernel(44)).nameNanos()).isPositive();
+    }
+
+    @Test
     void names_that_the_kernel_cannot_be_told_to_forget_are_not_remembered() {
         var shared = CachePolicy.shared(() -> System.nanoTime() + Duration.ofHours(1).toNanos());
         assertThat(shared.with(kernel(43)).nameNanos()).isZero();

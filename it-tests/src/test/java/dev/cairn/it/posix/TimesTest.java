@@ -3,10 +3,13 @@ package dev.cairn.it.posix;
 import static dev.cairn.it.posix.Linux.*;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.fuse.wire.FuseProtocol;
+import dev.cairn.fuse.wire.OlderKernel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.function.ToLongFunction;
+import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.Test;
 
 /// utimensat, and which call changes which time of which inode.
@@ -186,6 +189,7 @@ class TimesTest extends PosixTest {
         var before = Instant.now().minusSeconds(1);
         var file = file("f", 0600, "text");
         var born = root.stat(file).btime();
+        Assumptions.assumeTrue(OlderKernel.assumed().sends(FuseProtocol.STATX), "FUSE has no time of birth before Linux 6.6");
         assertThat(born).isBetween(before, Instant.now().plusSeconds(1));
         ok(root.utimens(file, 11, 12, 13, 14, 0));
         ok(root.chmod(file, 0644));

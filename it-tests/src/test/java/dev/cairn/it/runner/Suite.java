@@ -1,5 +1,6 @@
 package dev.cairn.it.runner;
 
+import dev.cairn.fuse.wire.OlderKernel;
 import dev.cairn.it.runner.Outcome.Result;
 import dev.cairn.it.runner.Plan.TestClass;
 import java.io.File;
@@ -125,6 +126,9 @@ final class Suite {
         var process = new ProcessBuilder(command(job, properties, results)).directory(new File(job.module()));
         // No test may ask a cloud's metadata service for credentials.
         process.environment().put("AWS_EC2_METADATA_DISABLED", "true");
+        String kernel = "-D" + OlderKernel.PROPERTY + "=";
+        process.command().stream().filter(word -> word.startsWith(kernel))
+                .forEach(word -> process.environment().put(OlderKernel.VARIABLE, word.substring(kernel.length())));
         String trouble = execute(process, log);
         List<Outcome> outcomes = new ArrayList<>(Files.readAllLines(results).stream().map(Outcome::parse).toList());
         if (trouble != null || (outcomes.isEmpty() && !options.names().isEmpty())) {
