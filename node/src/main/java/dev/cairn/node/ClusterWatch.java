@@ -51,6 +51,7 @@ final class ClusterWatch implements AutoCloseable {
 
     private record Heard(MountsSeen seen, long atNanos) {}
 
+    final Departure departure;
     private final LocalVolume volume;
     private final VolumeHealth health;
     private final Supplier<NodeStatus> status;
@@ -74,6 +75,7 @@ final class ClusterWatch implements AutoCloseable {
         this.health = health;
         this.status = status;
         this.advice = advice;
+        departure = new Departure(volume, health);
         howToStart = new StateDirectory(volume.config.state()).howToStartService()
                 .orElse("'cairn up --state STATE DIR' starts slot " + volume.config.slot().orElse(0));
         summaries = volume.exchange().summaries();
@@ -101,9 +103,19 @@ final class ClusterWatch implements AutoCloseable {
             if (mayBeCluster()) {
                 askCopies().thenRun(this::scrubIfRebuilt);
             }
-            publish(status.get().report());
-            volume.exchange().exchange(volume.server(), false);
+            departure.serveOthers(() -> guarded(() -> exchange(false)));
+            exchange(false);
         });
+    }
+
+    private CompletableFuture<Void> exchange(boolean wantsAll) {
+        publish(status.get().report());
+        return volume.exchange().exchange(volume.server(), wantsAll);
+    }
+
+    /// See [Departure#awaitOthers].
+    void awaitOtherMounts() {
+        guarded(() -> departure.awaitOthers(() -> await(exchange(true), ANSWER_WITHIN)));
     }
 
     /// Asks the server, the volume and, from a node without a slot, a slot. A slot has heard from the others within the last second.
@@ -173,6 +185,7 @@ final class ClusterWatch implements AutoCloseable {
         if (volume.server().slots().isPresent()) {
             summary.setSlot(own.getSlot()).addAllSlots(health.slots()).setHowToStart(advice.get().complete(howToStart));
         }
+        departure.addTo(summary);
         long nowSeconds = Instant.now().getEpochSecond();
         volume.mounted().ifPresent(mount -> {
             summary.addAllWaits(waits(mount.status()));

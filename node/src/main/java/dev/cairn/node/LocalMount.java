@@ -12,6 +12,7 @@ import dev.cairn.proto.TreeCounts;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.mount.MountEvent;
 import dev.cairn.transaction.mount.MountStatus;
 import dev.cairn.transaction.mount.Operation;
 import io.micrometer.core.instrument.Meter;
@@ -140,6 +141,16 @@ final class LocalMount {
         for (var tree : wrong)
             registered.client().run("recount", Operation.Hold.MODIFY, tx -> TreeUsage.recount(tx, tree.getDir(), tree.getGroup()), ENDED_WITHIN,
                     () -> "the usage of directory " + tree.getDir() + " cannot be counted");
+    }
+
+    /// See [MountEvent.HoldChanges].
+    void holdChanges(boolean held) {
+        registered.mount().submit(new MountEvent.HoldChanges(held));
+    }
+
+    /// Done with null, or with the reason why the commit has failed.
+    CompletableFuture<Errno> startCommit() {
+        return registered.client().startCommit();
     }
 
     /// Everything done so far is durable when it returns.

@@ -21,7 +21,7 @@ import org.slf4j.LoggerFactory;
 
 /// One node while it runs. Its parts start in this order, so that whoever finds the HTTP address finds a node that can say
 /// how far it is: HTTP, volume (devices, quorum slot), mounts. They stop in the reverse one, so that nothing is lost:
-/// mounts (which commits), quorum slot, devices, HTTP.
+/// mounts (which commits), quorum slot, devices, HTTP. The slot and the devices stay for the other nodes' mounts: see [Departure].
 final class Node implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Node.class);
 
@@ -133,6 +133,7 @@ final class Node implements AutoCloseable {
             volume.cancelMounting();
             awaitStart(CANCELLED_WITHIN);
         }
+        if (lazy && cluster != null) cluster.departure.begin();
         var dir = wanted;
         var uncommitted = dir == null ? Optional.<String>empty() : takeAway(dir, lazy);
         endWith(uncommitted.isEmpty() ? 0 : 1);
@@ -202,7 +203,7 @@ final class Node implements AutoCloseable {
             conditions.add(lost ? new Condition(Condition.Name.MOUNT_ENDED, dir + " is not mounted any more") : starting(dir + " is being mounted"));
         if (started.getCount() > 0) conditions.add(new Condition(Condition.Name.STARTING, "it is about to mount"));
         else if (dir == null && !config.mounts().isEmpty())
-            conditions.add(new Condition(Condition.Name.NOT_MOUNTED, "the volume is not mounted"));
+            conditions.add(new Condition(Condition.Name.NOT_MOUNTED, "the volume is not mounted" + (cluster == null ? "" : cluster.departure.waitText())));
         return new NodeStatus(advice().complete(NodeStatus.of(report, conditions).report().toBuilder()).build());
     }
 
@@ -247,6 +248,7 @@ final class Node implements AutoCloseable {
         started.countDown();
         history.close();
         try {
+            if (cluster != null && wanted == null) cluster.awaitOtherMounts();
             if (cluster != null) cluster.close();
             var open = volume;
             if (open != null) {

@@ -89,11 +89,12 @@ public final class NodeRunner {
                 + ": 'cairn status --state STATE' says what it does"));
     }
 
-    // TERM is what service managers send and INT what a terminal does: both end the node in good order. The first one starts
+    // TERM is what service managers send and INT what a terminal does; the end of a login brings TERM and HUP.
+    // All end the node in good order. The first one starts
     // that, the second finds it under way. Heard from before the first mount on, for whoever sees one may use it.
     private static void onSignals(CompletableFuture<Node> started) {
         var stopping = new AtomicBoolean();
-        for (var name : new String[] {"TERM", "INT"}) {
+        for (var name : new String[] {"TERM", "INT", "HUP"}) {
             Signal.handle(new Signal(name), signal -> {
                 if (!stopping.compareAndSet(false, true)) return;
                 Thread.ofPlatform().name("cairn-stop").start(() -> {
@@ -107,6 +108,7 @@ public final class NodeRunner {
                         return;
                     }
                     try {
+                        if (node.volume().mounted().isPresent()) Shutdown.awaitPrograms();
                         node.stop(true);    // nobody is there to be told that the mount is in use
                     } catch (IOException | RuntimeException e) {
                         LOG.error("could not unmount and commit cleanly: {}", e.getMessage());

@@ -118,6 +118,7 @@ public final class MountCore {
                 if (failure == null) openFiles.cancelLock(waiter);
                 operations.endCancelled();
             }
+            case MountEvent.HoldChanges(boolean held) -> operations.holdChanges(held);
             case MountEvent.Stop(var done) -> commit(outcome -> farewell(() -> done.accept(outcome)));
             case MountEvent.Start(long refusedRid) -> registration.register(refusedRid);
             case MountEvent.Connected _ -> session.resend(Duration.ZERO);

@@ -17,7 +17,7 @@ import java.util.function.Consumer;
 public sealed interface MountEvent permits Operation, MountEvent.Commit, MountEvent.FindUsers, MountEvent.FileLocking, MountEvent.Ask,
         MountEvent.StopWaiting, MountEvent.Cancel, MountEvent.Stop, MountEvent.Start, MountEvent.Connected, MountEvent.Heard,
         MountEvent.Tick, MountEvent.CommitWritten, MountEvent.WritesLost, MountEvent.MergeEnded, MountEvent.FromAllocator,
-        MountEvent.CopyEnded, MountEvent.Resume, MountEvent.Broken {
+        MountEvent.CopyEnded, MountEvent.Resume, MountEvent.Broken, MountEvent.HoldChanges {
     /// Commits everything done so far (fsync, sync, umount). `done` is called once, with null or the error, when all of it is durable.
     record Commit(Consumer<Errno> done) implements MountEvent {}
 
@@ -37,6 +37,9 @@ public sealed interface MountEvent permits Operation, MountEvent.Commit, MountEv
 
     /// A caller has been killed. Its request for a file lock ends, and so do cancelled operations that wait for the server or a lock.
     record Cancel(long waiter) implements MountEvent {}
+
+    /// While the server is about to go, changes wait as they do without a lease: they could not be committed any more.
+    record HoldChanges(boolean held) implements MountEvent {}
 
     /// Commits, says farewell to the server; `done` as for [Commit]. No operation may come any more.
     record Stop(Consumer<Errno> done) implements MountEvent {}

@@ -59,6 +59,7 @@ final class Operations {
     private boolean over;
     /// A snapshot is being made: see [Cuts].
     private boolean changesPaused;
+    private boolean changesHeld;
     /// Why an attempt that had succeeded could not be kept; the mount has to fail.
     RuntimeException broken;
 
@@ -101,7 +102,7 @@ final class Operations {
             end(operation, lacking, Errno.EIO);
             return;
         }
-        boolean serves = registration.serving() && registration.leaseHolds();
+        boolean serves = registration.serving() && registration.leaseHolds() && !(changesHeld && beginsChange(operation));
         boolean allocates = operation.hold().compareTo(Operation.Hold.MAY_ALLOCATE) >= 0;
         if (operation.isNonBlocking() && (!serves || pauses(operation) || (allocates && slowDown.isDue()))) {
             end(operation, lacking, Errno.EAGAIN);
@@ -339,11 +340,21 @@ final class Operations {
         return waits.sendAway().stream().map(Parked::operation).toList();
     }
 
+    /// See [MountEvent.HoldChanges].
+    void holdChanges(boolean held) {
+        changesHeld = held;
+        if (!held) resume(Kind.LEASE);
+    }
+
     // ---- the pause for a snapshot
 
     /// A write that has been planned is finished: a commit may be waiting for it.
+    private static boolean beginsChange(Operation operation) {
+        return operation.hold() != Operation.Hold.READ && operation.pin() == null && !operation.passesPause();
+    }
+
     private boolean pauses(Operation operation) {
-        return changesPaused && operation.hold() != Operation.Hold.READ && operation.pin() == null && !operation.passesPause();
+        return changesPaused && beginsChange(operation);
     }
 
     void pauseChanges() {

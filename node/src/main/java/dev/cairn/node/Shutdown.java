@@ -1,0 +1,59 @@
+package dev.cairn.node;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.concurrent.locks.LockSupport;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// The shutdown of this machine by systemd.
+final class Shutdown {
+    static final Duration PROGRAMS_WITHIN = Duration.ofSeconds(15);
+    private static final Logger LOG = LoggerFactory.getLogger(Shutdown.class);
+    private static final Duration LOOK_AGAIN = Duration.ofMillis(250);
+
+    private Shutdown() {}
+
+    static boolean isUnderWay() {
+        try {
+            return Systemctl.isBooted() && Systemctl.run("show", "--property=SystemState", "--value").equals("stopping");
+        } catch (IOException e) {
+            LOG.info("cannot tell whether the machine shuts down: {}", e.getMessage());
+            return false;
+        }
+    }
+
+    /// Logins and services get their signal together with the node. What they save then would land in the bare mount point. An order
+    /// of units cannot help, because at boot it would keep logins waiting for the other machines.
+    static void awaitPrograms() {
+        if (!isUnderWay()) {
+            return;
+        }
+        long endNanos = System.nanoTime() + PROGRAMS_WITHIN.toNanos();
+        try {
+            do {
+                LockSupport.parkNanos(LOOK_AGAIN.toNanos());
+            } while (areProgramsEnding() && System.nanoTime() - endNanos < 0);
+        } catch (IOException e) {
+            LOG.info("cannot tell whether programs are still ending: {}", e.getMessage());
+        }
+    }
+
+    private static boolean areProgramsEnding() throws IOException {
+        var units = Systemctl.run("list-units", "--state=deactivating", "--type=service,scope", "--plain", "--full", "--no-legend").lines()
+                .map(line -> "/" + line.strip().split(" ", 2)[0]).filter(unit -> !unit.startsWith("/cairn")).toList();
+        // A login's scope may hold this node as well, so the processes count.
+        return !units.isEmpty() && ProcessHandle.allProcesses().filter(process -> !process.equals(ProcessHandle.current()))
+                .map(Shutdown::controlGroups).anyMatch(groups -> units.stream().anyMatch(groups::contains));
+    }
+
+    private static String controlGroups(ProcessHandle process) {
+        try {
+            return Files.readString(Path.of("/proc/" + process.pid() + "/cgroup"));
+        } catch (IOException ended) {
+            return "";
+        }
+    }
+}
