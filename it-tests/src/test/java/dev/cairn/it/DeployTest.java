@@ -93,15 +93,16 @@ class DeployTest {
     }
 
     @Test
-    void a_package_needs_a_maintainer_and_a_recent_runtime() {
+    void a_package_needs_no_maintainer_and_only_warns_of_an_old_runtime() {
         var tree = SOURCE_TREE + """
                 mkdir -p deploy; cp "$REPOSITORY/deploy/package" deploy/
                 export GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_SYSTEM=/dev/null DEBEMAIL= PACKAGER=
                 printf 'JAVA_VERSION="25.0.1"\\nJAVA_VERSION_DATE="2025-10-21"\\n' >../jdk/release
+                for tool in asciidoctor objdump dpkg-deb; do ln -sf /bin/false ../jdk/bin/$tool; done
                 """;
-        assertThat(run(tree + "deploy/package deb || echo exit $?")).contains("needs a maintainer", "exit 1");
-        assertThat(run(tree + "PACKAGER='A Builder <builder@example.org>' deploy/package deb || echo exit $?"))
-                .contains("JDK 25.0.1 of 2025-10-21", "--old-runtime", "exit 1");
+        // The stand-in for the JDK gets as far as the runtime.
+        assertThat(run(tree + "deploy/package deb || true")).contains("warning: the JDK 25.0.1 of 2025-10-21", "linking the Java runtime");
+        assertThat(run(tree + "deploy/package --old-runtime deb || true")).contains("linking the Java runtime").doesNotContain("warning");
     }
 
     @Test
