@@ -30,6 +30,7 @@ final class Node implements AutoCloseable {
     private final NodeConfig config;
     private final StateDirectory state;
     private final MountPoints mountPoints;
+    private final TierAgents agents;
     final PrometheusMeterRegistry meters = new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
     final HistoryRecorder history = new HistoryRecorder(this::status, meters);
     private final long startedNanos = System.nanoTime();
@@ -48,6 +49,7 @@ final class Node implements AutoCloseable {
         this.mountPoints = mountPoints;
         this.config = config;
         this.state = state;
+        agents = new TierAgents(state);
     }
 
     /// Returns when the configured mount serves.
@@ -76,6 +78,7 @@ final class Node implements AutoCloseable {
             node.started.countDown();
             node.cluster.announce();
             node.cluster.refresh();
+            node.agents.start(volume);
             return node;
         } catch (IOException | RuntimeException | Error e) {
             try {
@@ -155,7 +158,13 @@ final class Node implements AutoCloseable {
     private Optional<String> takeAway(Path dir, boolean lazy) throws IOException {
         // A scrub that has just finished is known only to this mount.
         if (cluster != null) cluster.announce();
-        var uncommitted = volume().unmount(dir, lazy);
+        Optional<String> uncommitted;
+        agents.pause();
+        try {
+            uncommitted = volume().unmount(dir, lazy);
+        } finally {
+            agents.resume();
+        }
         gone(dir);
         uncommitted.ifPresentOrElse(LOG::error, () -> LOG.info("unmounted {}", dir));
         return uncommitted;
@@ -247,6 +256,7 @@ final class Node implements AutoCloseable {
         }
         started.countDown();
         history.close();
+        agents.close();
         try {
             if (cluster != null && wanted == null) cluster.awaitOtherMounts();
             if (cluster != null) cluster.close();

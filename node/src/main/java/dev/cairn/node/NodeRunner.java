@@ -46,6 +46,7 @@ public final class NodeRunner {
             state.clearFailure();
             try {
                 requireTrusted(config);
+                state.rememberHeap(environment);
                 nodes.register(pid, config.state());
             } catch (IOException e) {
                 state.reportFailure(describe(e));

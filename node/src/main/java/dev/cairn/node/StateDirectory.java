@@ -20,6 +20,7 @@ import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.HexFormat;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.locks.LockSupport;
 import java.util.regex.Pattern;
@@ -27,6 +28,7 @@ import java.util.regex.Pattern;
 /// What one node keeps between its starts, and how other processes find it while it runs.
 /// docs/configuration.md lists the files.
 public record StateDirectory(Path dir) {
+    public static final String HEAP_VARIABLE = "CAIRN_HEAP";
     private static final Pattern SERVICE = Pattern.compile("/etc/cairn/([\\w.-]+)\\.conf");
     private static final SecureRandom RANDOM = new SecureRandom();
     private static final HexFormat HEX = HexFormat.of();
@@ -93,7 +95,8 @@ public record StateDirectory(Path dir) {
             Files.createDirectories(dir.toAbsolutePath().getParent(), PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwxr-xr-x")));
             Files.createDirectories(dir, PosixFilePermissions.asFileAttribute(ownerOnly));
         }
-        TrustedPath.requireWithEntries(dir, List.of("node.conf", "node.log", "journal", "token", "secret", "label", "member.json", "invitations.json"));
+        TrustedPath.requireWithEntries(dir, List.of("node.conf", "node.log", "journal", "token", "secret", "label", "member.json", "invitations.json",
+                "heap", "unit", "devices"));
         // A directory that mkdir(1) has made for the node would show the journal to every user.
         try (var entries = Files.list(dir)) {
             if (entries.findAny().isEmpty() && ThisUser.owns(dir)) Files.setPosixFilePermissions(dir, ownerOnly);
@@ -130,7 +133,20 @@ public record StateDirectory(Path dir) {
         if (file.isPresent()) Files.createSymbolicLink(dir.resolve("origin"), file.get());
     }
 
+    /// The heap for the node's next start: the one that the environment names, or else the last one that was named.
+    public Optional<String> heap(Map<String, String> environment) throws IOException {
+        var heap = environment.getOrDefault(HEAP_VARIABLE, "");
+        if (heap.isEmpty() && Files.exists(dir.resolve("heap"))) heap = Files.readString(dir.resolve("heap"));
+        return Optional.of(heap.strip()).filter(text -> !text.isEmpty());
+    }
+
     // ---- the node's side
+
+    /// Only a running node calls it, so a value that the JVM refuses is never kept.
+    void rememberHeap(Map<String, String> environment) throws IOException {
+        var heap = heap(environment);
+        if (heap.isPresent() && !heap.equals(heap(Map.of()))) store("heap", heap.get() + "\n");
+    }
 
     /// Taken by the node for its whole life; empty when another process has it. Kept until the process ends.
     public Optional<FileLock> lock() throws IOException {

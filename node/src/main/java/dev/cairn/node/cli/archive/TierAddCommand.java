@@ -2,6 +2,8 @@ package dev.cairn.node.cli.archive;
 
 import dev.cairn.block.Formats;
 import dev.cairn.linux.MountTable;
+import dev.cairn.node.BootUnit;
+import dev.cairn.node.MountPoints;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.text.Reason;
@@ -15,6 +17,7 @@ import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Objects;
+import java.util.Optional;
 import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
@@ -75,7 +78,21 @@ final class TierAddCommand extends VolumeCommand.Mounted {
             TierKeyCommand.explain(this, KeyFile.read(Path.of(bucket.key())));
         }
         print("policy     %s", tier.policyFile());
-        print("start      %s", advice().command("tier run %s DIR".formatted(name)));
+        var unit = bootUnit();
+        if (unit.isEmpty()) {
+            print("start      %s", advice().command("tier run %s DIR".formatted(name)));
+            return;
+        }
+        print("agent      starts by itself as %s", unit.get().agent(name));
+        if (!bucket.isDirectory() && environment().variables().keySet().stream().anyMatch(key -> key.startsWith("AWS_"))) {
+            print("warning    the agent does not see this shell's AWS_ variables: put them into /etc/cairn/%s.tier, with mode 600, "
+                    + "and run 'systemctl restart %s'", name, unit.get().agent(name));
+        }
+    }
+
+    private Optional<BootUnit> bootUnit() throws IOException {
+        var node = MountPoints.of(environment().variables()).find(mount(dir));
+        return node.isPresent() ? BootUnit.of(node.get().state()) : Optional.empty();
     }
 
     /// Two tiers in one place would count as two copies. Older versions allowed that in a bucket, so there it is only a warning.

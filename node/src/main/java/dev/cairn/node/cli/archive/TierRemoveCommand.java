@@ -13,7 +13,8 @@ final class TierRemoveCommand extends TierCommand.OfOneTier {
         var tier = tier();
         var report = TierStatusCommand.report(this, mount(dir), false);
         var own = report.getTiersList().stream().filter(one -> one.getName().equals(name)).findFirst().orElseThrow();
-        if (own.getAgentsCount() > 0) throw new CommandFailure("stop its agent first: process " + own.getAgents(0).getPid() + " on " + own.getAgents(0).getNode());
+        if (own.getAgentsCount() > 0) throw new CommandFailure("stop its agent first: process " + own.getAgents(0).getPid() + " on " + own.getAgents(0).getNode()
+                + "; if systemd runs it, use systemctl stop \"cairn*-tier@" + name + ".service\" there");
         if (own.getUnreadableFiles() > 0)
             throw new CommandFailure(own.getUnreadableFiles() + " files cannot be read from this tier: repair or delete them first; 'cairn tier status --all DIR' names them");
         for (var snapshot : snapshots(mount(dir)).getSnapshotsList())

@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.node.BootUnit;
 import dev.cairn.node.Condition;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
@@ -25,6 +26,9 @@ final class DownCommand extends StateCommand {
             description = "Detach the mount even while it is in use; processes with open files get errors.")
     boolean lazy;
 
+    @Option(names = "--no-at-boot", description = "Also undo the option --at-boot of 'up', so that the node stays down.")
+    boolean notAtBoot;
+
     @Override
     public void run() throws IOException {
         if (timeoutSeconds < 1) throw usage("--timeout is " + timeoutSeconds + ": want at least 1");
@@ -32,7 +36,9 @@ final class DownCommand extends StateCommand {
         if (!state.exists()) throw new CommandFailure("there is no volume in " + state.dir(), null, Cairn.NOT_RUNNING);
         var mounts = NodeConfig.load(state.config()).mounts().stream().map(NodeConfig.Mount::dir).toList();
         StaleMounts.release(environment(), progress());
+        if (notAtBoot) new BootSetup(this).disable();
         if (!state.nodeAlive()) {
+            BootUnit.settle(state);
             for (var mount : mounts)
                 if (!Relocation.isCopy(state.config()) && StaleMounts.detach(mount, progress())) print("removed the dead mount at %s", mount);
             print("not running");
@@ -51,6 +57,7 @@ final class DownCommand extends StateCommand {
             throw notInTime(state);
         }
         if (!progress.await(within, () -> "waiting for the node to exit", () -> !state.nodeAlive())) throw notInTime(state);
+        BootUnit.settle(state);
         if (lost.isPresent()) throw new CommandFailure("the node has stopped, " + lost.get());
     }
 

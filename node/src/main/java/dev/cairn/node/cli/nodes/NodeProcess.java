@@ -2,6 +2,7 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.linux.ServiceCalls;
 import dev.cairn.node.Advice;
+import dev.cairn.node.BootUnit;
 import dev.cairn.node.Condition;
 import dev.cairn.node.Format1Conversion;
 import dev.cairn.node.NodeConfig;
@@ -20,6 +21,7 @@ import java.nio.file.StandardCopyOption;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 
 /// Starts a node in the background and waits until its mounts are usable.
@@ -32,7 +34,33 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
     void start() throws IOException {
         state.clearFailure();
         keepLogSmall();
-        var builder = new ProcessBuilder(command());
+        var heap = state.heap(environment.variables());
+        var unit = BootUnit.of(state).filter(BootUnit::isEnabled).filter(_ -> BootUnit.obstacle().isEmpty());
+        if (unit.isPresent()) startAs(unit.get(), heap);
+        else startHere(heap);
+        state.takeWarning().ifPresent(what -> progress.warn(advice().complete(what)));
+    }
+
+    /// The node goes on starting after Ctrl-C, as it would at boot.
+    private void startAs(BootUnit unit, Optional<String> heap) throws IOException {
+        unit.write(environment.variables(), heap);
+        // systemctl ends when the node is ready or has failed.
+        var job = new ProcessBuilder("systemctl", "restart", unit.service()).redirectErrorStream(true)
+                .redirectOutput(ProcessBuilder.Redirect.appendTo(state.log().toFile())).start();
+        try {
+            progress.await(USABLE_WITHIN, () -> "waiting for systemd to start " + unit.service(), () -> !job.isAlive() || state.nodeAlive());
+            awaitUsable();
+        } finally {
+            job.destroy();
+            // A heap that the JVM refuses must not spoil the next boot.
+            var proven = state.heap(Map.of());
+            if (!proven.equals(heap)) unit.write(environment.variables(), proven);
+        }
+    }
+
+    private void startHere(Optional<String> heap) throws IOException {
+        var builder = new ProcessBuilder(command(heap));
+        heap.ifPresent(size -> builder.environment().put(StateDirectory.HEAP_VARIABLE, size));
         builder.redirectInput(ProcessBuilder.Redirect.from(new File("/dev/null")));
         builder.redirectErrorStream(true);
         builder.redirectOutput(ProcessBuilder.Redirect.appendTo(state.log().toFile()));
@@ -51,7 +79,6 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
                 // The hook is running.
             }
         }
-        state.takeWarning().ifPresent(what -> progress.warn(advice().complete(what)));
     }
 
     private static void stop(Process node) {
@@ -147,7 +174,7 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
     }
 
     /// The launcher knows how a node's JVM is to be started; without it, this JVM's own program is started anew.
-    private List<String> command() {
+    private List<String> command(Optional<String> heap) {
         // Out of the session of whoever started this: its terminal closes, and Ctrl-C is not for the node.
         var command = new ArrayList<>(List.of("setsid"));
         var launcher = System.getProperty(LAUNCHER);
@@ -155,7 +182,7 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
             command.add(launcher);
         } else {
             command.add(Path.of(System.getProperty("java.home"), "bin", "java").toString());
-            command.add("-Xmx" + environment.variables().getOrDefault("CAIRN_HEAP", "1g"));
+            command.addAll(List.of(("-Xmx" + heap.orElse("1g")).split("\\s+")));
             command.add("--enable-native-access=ALL-UNNAMED");
             command.add("--sun-misc-unsafe-memory-access=allow");
             command.add("-cp");

@@ -3,6 +3,7 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.Advice;
+import dev.cairn.node.BootUnit;
 import dev.cairn.node.Condition;
 import dev.cairn.node.MountPoints;
 import dev.cairn.node.NodeConfig;
@@ -17,6 +18,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
 import picocli.CommandLine.Command;
@@ -57,6 +59,12 @@ final class UpCommand extends StateCommand {
             description = "auto, dev-fuse or io-uring: how requests travel between kernel and node. Later starts keep it. Default: auto.")
     String transportName;
 
+    @Option(names = "--at-boot", description = "Let systemd run the node and an agent of each tier, now and at every boot. Needs root.")
+    boolean atBoot;
+
+    @Option(names = "--no-at-boot", description = "Undo --at-boot.")
+    boolean notAtBoot;
+
     @Option(names = "--rescue",
             description = "Mount what is left of a damaged volume read-only, and write nothing to its devices or its journal.")
     boolean rescue;
@@ -77,6 +85,10 @@ final class UpCommand extends StateCommand {
         if (dir.startsWith(state.dir()) || state.dir().startsWith(dir))
             throw usage("DIR and STATE lie within each other (" + dir + " and " + state.dir() + ")");
         var cluster = cluster(state);
+        if (atBoot && notAtBoot) throw usage("--at-boot and --no-at-boot exclude each other");
+        if (rescue && (atBoot || notAtBoot)) throw usage("--rescue goes with neither --at-boot nor --no-at-boot");
+        var boot = new BootSetup(this);
+        if (atBoot) boot.requirePossible();
         if (rescue) {
             rescue(state, dir);
             return;
@@ -86,13 +98,17 @@ final class UpCommand extends StateCommand {
         // Two of these commands at once would both make the volume.
         try (var turnstile = FileChannel.open(state.dir().resolve("up.lock"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
                 var _ = turnstile.lock()) {
+            if (notAtBoot) boot.disable();
+            if (!state.nodeAlive()) BootUnit.settle(state);
             cluster.run(dir);
             if (!state.exists()) new NewVolume(environment(), state).make(metaSize, dataSize, dir);
             else if (listen == null && (metaSize != null || dataSize != null))
                 throw usage("there is a volume in " + state.dir() + " already: --meta-size and --data-size are for new ones");
+            if (atBoot) boot.enable(dir);
             bringUp(state, dir, transport);
         }
         report(state, dir);
+        boot.hint().ifPresent(hint -> print("at boot    %s", hint));
         if (listen != null) reportCluster(state, dir);
     }
 
@@ -114,7 +130,7 @@ final class UpCommand extends StateCommand {
         node.order("/disks", NodeProcess.USABLE_WITHIN, OrderReply.newBuilder());
         if (node.status().report().hasSlot())
             print("next       %s", advice().withDir(dir).command("up --join " + InviteCommand.invite(node, InviteCommand.VALID_SECONDS).getToken()
-                    + " --listen ADDR DIR"));
+                    + " --listen ADDR" + (atBoot ? " --at-boot" : "") + " DIR"));
     }
 
     @Override
@@ -153,6 +169,8 @@ final class UpCommand extends StateCommand {
         if (transport != null && config.mounts().stream().anyMatch(mount -> mount.transport() != transport))
             throw new CommandFailure("the node runs with another transport; run '" + commandLine("down") + "' first");
         process.awaitAnswering();
+        if (!state.heap(environment().variables()).equals(state.heap(Map.of())))
+            progress().warn("the running node keeps its heap; for another one, run '" + commandLine("down") + "' first");
         var port = new NodeClient(state.running().orElseThrow(() -> new CommandFailure("the node has just ended; try again")));
         boolean comes = config.mounts().stream().anyMatch(mount -> mount.dir().equals(dir)) && port.status().has(Condition.Name.STARTING);
         var served = servedMounts(port);
@@ -164,6 +182,7 @@ final class UpCommand extends StateCommand {
                 + "; '" + commandLine("down") + "' first, or give another volume a --state of its own");
         prepare(dir);
         remember(state, config, dir, null);
+        new BootSetup(this).refresh();
         port.mount(dir, NodeProcess.USABLE_WITHIN);
         process.awaitUsable();
     }

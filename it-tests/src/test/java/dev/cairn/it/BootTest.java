@@ -1,0 +1,35 @@
+package dev.cairn.it;
+
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import java.io.IOException;
+import java.time.Duration;
+import java.util.Map;
+import org.junit.jupiter.api.BeforeAll;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+
+/// Machines shut down and boot under a real systemd. `hosts.sh` makes them; each drops its copies of other tests' mounts at once.
+@Tag("slow")
+class BootTest {
+    @BeforeAll
+    static void needsNamespaces() {
+        assumeTrue(Networks.arePossible() && TestVolume.shell("test -w \"$(findmnt -nt cgroup2 -o TARGET | head -n 1)\"").code() == 0,
+                "needs root, network namespaces and a writable cgroup2");
+        DebianTool.assumeInstalled("systemd-run", "systemd");
+        DebianTool.assumeInstalled("pgrep", "procps");
+    }
+
+    private static void run(String script) throws IOException {
+        var root = TestVolume.repositoryRoot();
+        try (var scratch = new Scratch()) {
+            System.out.println(TestVolume.run(Duration.ofMinutes(12), Map.of(), "bash",
+                    root + "/it-tests/src/test/resources/dev/cairn/it/" + script, root.toString(), scratch.dir.toString()).orFail().out());
+        }
+    }
+
+    @Test
+    void a_cluster_shuts_down_and_comes_back_by_itself_with_every_closed_file() throws IOException {
+        run("boot.sh");
+    }
+}
