@@ -72,7 +72,7 @@ final class KernelUse {
     }
 
     // A machine without /proc or /sys (or a loop device that just went) has nothing to say here; O_EXCL still guards.
-    private static String text(Path file) {
+    static String text(Path file) {
         if (!Files.exists(file)) return "";
         try {
             return new String(Files.readAllBytes(file), StandardCharsets.ISO_8859_1);

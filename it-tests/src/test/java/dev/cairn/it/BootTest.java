@@ -32,4 +32,9 @@ class BootTest {
     void a_cluster_shuts_down_and_comes_back_by_itself_with_every_closed_file() throws IOException {
         run("boot.sh");
     }
+
+    @Test
+    void disks_are_found_under_other_names() throws IOException {
+        run("renamed-disks.sh");
+    }
 }

@@ -129,6 +129,7 @@ final class LocalVolume {
                 opened.push(local);
                 local.reportRebuiltLabel(state);
                 local.convert(state.journal());
+                new PairNames(state).remember(files, local.label());
                 devices = local;
                 secrets = SecretKeeper.of(local, state, identity.nodeId());
                 if (config.slot().isPresent()) {

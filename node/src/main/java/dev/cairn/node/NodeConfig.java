@@ -215,6 +215,10 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         return new NodeConfig(state, OptionalInt.empty(), new Owned(), mounts, http, false, cacheBytes, logLevel, Optional.empty());
     }
 
+    NodeConfig withVolume(Volume other) {
+        return new NodeConfig(state, slot, other, mounts, http, stopWhenUnmounted, cacheBytes, logLevel, fence);
+    }
+
     NodeConfig withSlot(OptionalInt other) {
         return new NodeConfig(state, other, volume, mounts, http, stopWhenUnmounted, cacheBytes, logLevel, fence);
     }

@@ -5,6 +5,7 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceHealth;
 import dev.cairn.block.Disk;
+import dev.cairn.block.DiskSearch;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
 import dev.cairn.proto.DevicesHeard;
@@ -81,9 +82,11 @@ final class DiskKeeper {
     final DeviceGate gate;
     /// Done when the disk is open, or has been tried in vain.
     final CompletableFuture<Void> tried = new CompletableFuture<>();
-    private final Path path;
+    /// Where the disk was last.
+    private volatile Path path;
     private final Surroundings node;
     private final Thread thread = Thread.ofPlatform().daemon().name("cairn-disk").unstarted(this::run);
+    private volatile boolean hurried;
     private volatile Opening opening;
     private volatile String notOpen;
     private volatile DeviceHealth.Ongoing probing;
@@ -122,16 +125,17 @@ final class DiskKeeper {
 
     private void pause(Duration time) {
         long endNanos = System.nanoTime() + time.toNanos();
-        while (!closing && endNanos - System.nanoTime() > 0) {
+        while (!closing && !hurried && endNanos - System.nanoTime() > 0) {
             LockSupport.parkNanos(endNanos - System.nanoTime());
         }
+        hurried = false;
     }
 
     /// Null when no path leads to the disk.
     private Opening open() {
         String why;
         try {
-            return openAt(path);
+            return openAt(DiskSearch.locate(path, uuid, ""));
         } catch (DeviceException e) {
             why = e.getMessage();
         }
@@ -161,6 +165,7 @@ final class DiskKeeper {
                 gateShut = false;
                 opening = open;
             }
+            path = at;
             notOpen = null;
             node.news.run();
             return open;
@@ -224,6 +229,13 @@ final class DiskKeeper {
         notOpen = open.failure;
         opening = null;
         open.disk.close();
+    }
+
+    /// For a disk that is missing or has failed: tries it at this path, at once.
+    void lookAt(Path other) {
+        path = other;
+        hurried = true;
+        LockSupport.unpark(thread);
     }
 
     /// Null while the disk is not open.

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Disk;
+import dev.cairn.block.DiskSearch;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
 import dev.cairn.proto.CopiesReport;
@@ -43,6 +44,7 @@ public final class OwnDisks implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(OwnDisks.class);
     private static final Duration REPORT_EVERY = Duration.ofMillis(250);
     private static final Duration COMPARE_EVERY = Duration.ofSeconds(1);
+    private static final Duration REOPENED_WITHIN = Duration.ofSeconds(15);
     private static final Duration ANSWER_WITHIN = Duration.ofSeconds(3);
     /// A disk that takes longer does not hold up the node's start or end.
     private static final Duration DISK_WITHIN = Duration.ofSeconds(3);
@@ -106,7 +108,8 @@ public final class OwnDisks implements AutoCloseable {
     }
 
     private DiskKeeper keep(Member.Disk disk) {
-        var keeper = new DiskKeeper(MemberFile.uuid(disk), file.path(disk), surroundings, system);
+        var uuid = MemberFile.uuid(disk);
+        var keeper = new DiskKeeper(uuid, DiskSearch.locate(file.path(disk), uuid, ""), surroundings, system);
         keepers.put(key(disk), keeper);
         onGate.accept(keeper.gate);
         keeper.start();
@@ -160,7 +163,7 @@ public final class OwnDisks implements AutoCloseable {
 
     private void compareIfDue() {
         boolean due = member.getReplacedDevicesCount() > 0 || member.getDisksList().stream()
-                .anyMatch(disk -> !disk.getAdded() || !listed.contains(key(disk)));
+                .anyMatch(disk -> !disk.getAdded() || !listed.contains(key(disk)) || !withPresentPath(disk).equals(disk));
         try {
             if (due) {
                 compare();
@@ -174,6 +177,11 @@ public final class OwnDisks implements AutoCloseable {
         }
     }
 
+    private Member.Disk withPresentPath(Member.Disk disk) {
+        return Optional.ofNullable(keepers.get(key(disk))).map(DiskKeeper::opening)
+                .map(open -> file.entry(MemberFile.uuid(disk), open.path).setAdded(disk.getAdded()).build()).orElse(disk);
+    }
+
     /// Brings the member's file and the chunk map into agreement. Each step can be repeated.
     private synchronized void compare() throws IOException {
         var order = ManageCopies.newBuilder();
@@ -185,7 +193,7 @@ public final class OwnDisks implements AutoCloseable {
         var next = member.toBuilder().clearDisks().clearReplacedDevices();
         for (var disk : member.getDisksList()) {
             if (devices.containsKey(key(disk)) || !disk.getAdded()) {
-                next.addDisks(disk.toBuilder().setAdded(devices.containsKey(key(disk))));
+                next.addDisks(withPresentPath(disk).toBuilder().setAdded(devices.containsKey(key(disk))));
             }
         }
         devices.values().stream().filter(device -> member.getReplacedDevicesList().contains(device.getNr()) && device.getOut()
@@ -221,6 +229,10 @@ public final class OwnDisks implements AutoCloseable {
 
     /// Checks, labels and opens one more disk, and returns when the volume uses it. Nothing is written to a disk that is refused.
     public VolumeDevice add(Path path) throws IOException {
+        var returned = DiskSearch.uuid(path).map(MemberFile::bytes).map(keepers::get).filter(keeper -> keeper.trouble().isPresent());
+        if (returned.isPresent()) {
+            return takeBack(returned.get(), path);
+        }
         ByteString uuid;
         synchronized (this) {
             var devices = devices();
@@ -245,6 +257,19 @@ public final class OwnDisks implements AutoCloseable {
             compare();
         }
         awaitIn(Set.of(uuid));
+        return devices().get(uuid);
+    }
+
+    /// The operator names the new path of a missing disk.
+    private VolumeDevice takeBack(DiskKeeper keeper, Path path) throws IOException {
+        keeper.lookAt(path);
+        long deadline = System.nanoTime() + REOPENED_WITHIN.toNanos();
+        while (keeper.trouble().isPresent() && System.nanoTime() - deadline < 0) {
+            LockSupport.parkNanos(REPORT_EVERY.toNanos());
+        }
+        var uuid = MemberFile.bytes(keeper.uuid);
+        awaitIn(Set.of(uuid));
+        compare();
         return devices().get(uuid);
     }
 

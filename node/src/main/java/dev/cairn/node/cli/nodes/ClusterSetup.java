@@ -6,6 +6,7 @@ import dev.cairn.block.QuorumSlot;
 import dev.cairn.node.Advice;
 import dev.cairn.node.LogSetup;
 import dev.cairn.node.NodeConfig;
+import dev.cairn.node.PairNames;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.StoppedVolume;
 import dev.cairn.node.cli.CommandFailure;
@@ -48,7 +49,7 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
     void run(Path dir) throws IOException {
         var file = new MemberFile(state);
         var founding = new Founding(state);
-        var before = state.exists() ? Optional.of(NodeConfig.load(state.config())) : Optional.<NodeConfig>empty();
+        var before = state.exists() ? Optional.of(PairNames.locate(NodeConfig.load(state.config()))) : Optional.<NodeConfig>empty();
         var pair = before.map(NodeConfig::volume).filter(NodeConfig.Devices.class::isInstance).map(NodeConfig.Devices.class::cast);
         if (!file.exists() && pair.isPresent() && founding.isConverting(pair.get())) {
             founding.finishConversion(pair.get());

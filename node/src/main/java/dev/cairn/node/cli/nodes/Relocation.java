@@ -6,6 +6,7 @@ import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.node.Advice;
 import dev.cairn.node.NodeConfig;
+import dev.cairn.node.PairNames;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.StoppedVolume;
 import dev.cairn.node.cli.CommandFailure;
@@ -39,7 +40,7 @@ final class Relocation {
             throw new CommandFailure("%s is a copy of %s and would write to the same devices; copy the devices too and mount "
                     .formatted(config.state(), written.state()) + "the copies, or remove the original if it has not run since");
         }
-        return config;
+        return PairNames.locate(config);
     }
 
     private static boolean same(Path one, Path other) throws IOException {
@@ -51,9 +52,16 @@ final class Relocation {
         var written = NodeConfig.asWritten(configFile);
         var config = forWriting(configFile);
         var state = new StateDirectory(config.state());
-        if (config.state().equals(written.state()) || state.nodeAlive()) return config;
+        if (state.nodeAlive()) return config;
+        if (config.state().equals(written.state())) {
+            if (config.volume() instanceof NodeConfig.Devices found && !found.equals(written.volume())) {
+                if (configFile.equals(state.config())) state.configure(config);
+                progress.warn("the volume's devices are named %s and %s now".formatted(found.meta(), found.data()));
+            }
+            return config;
+        }
         boolean copy = isCopy(configFile);
-        if (config.volume() instanceof NodeConfig.Devices own && !own.equals(written.volume())) {
+        if (config.volume() instanceof NodeConfig.Devices own && !NodeConfig.load(configFile).volume().equals(written.volume())) {
             separatePorts(own, copy ? Optional.of((NodeConfig.Devices) written.volume()) : Optional.empty(), state);
         }
         state.withdraw();

@@ -2,6 +2,7 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.node.Advice;
 import dev.cairn.node.NodeConfig;
+import dev.cairn.node.PairNames;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
@@ -36,9 +37,9 @@ abstract class StateCommand extends Cairn.Subcommand {
     }
 
     /// The devices of the state directory, for a command that only reads them.
-    NodeConfig.Devices devicesToRead() {
+    NodeConfig.Devices devicesToRead() throws IOException {
         if (!state().exists()) throw new CommandFailure("there is no volume in " + state().dir() + "; name its mount or its devices, or --state");
-        var volume = NodeConfig.load(state().config()).volume();
+        var volume = PairNames.locate(NodeConfig.load(state().config())).volume();
         if (volume instanceof NodeConfig.Devices devices) return devices;
         throw elsewhere(volume);
     }

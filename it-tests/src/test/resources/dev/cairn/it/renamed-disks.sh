@@ -1,0 +1,38 @@
+#!/bin/bash
+# renamed-disks.sh REPOSITORY DIR: disks come back under other names, on a host that sees no other disks. See BootTest.
+set -eEu
+W=$2 SHARED=("$1" "$("$1/cairn" java-home)")
+. "$(dirname "$0")/hosts.sh"
+loops=()
+trap 'end_hosts 2>/dev/null; losetup -d "${loops[@]}"' EXIT
+trap 'echo "line $LINENO has failed"; tail -n 30 "$W/a/root/state/node.log"' ERR
+attach() { loops+=("$(losetup -f --show "$W/$1")"); }
+plug() { cp -a "$1" "/proc/${init[a]}/root${2:-$1}"; }    # DEVICE [NAME]
+
+boot a
+echo "PATH=${1@Q}:\$PATH JAVA_HOME=${SHARED[1]@Q} CAIRN_JAR=${1@Q}/node/target/cairn-node.jar CAIRN_HEAP='256m -XX:TieredStopAtLevel=1'" \
+    >"$W/a/etc/environment"
+truncate -s 512M "$W/meta" "$W/data"
+for file in meta data; do attach $file; done
+meta=${loops[0]} data=${loops[1]}
+
+echo "== a volume on two devices whose names are swapped, beside an old copy"
+plug "$meta" /dev/loop-first
+plug "$data" /dev/loop-second
+on a 'cairn mkfs -Q 0,127.0.0.1,12345 /dev/loop-first /dev/loop-second; rm /dev/loop*'
+cp "$W/data" "$W/copy"
+attach copy
+for loop in "${loops[@]}"; do plug "$loop"; done
+on a "ln -s $meta /dev/loop-first; ln -s $data /dev/loop-second; mkdir /archive
+    cairn mount -o state=/root/state,quorum_slot_nr=0,noexec,metadev_path=/dev/loop-first /dev/loop-second /archive
+    echo text >/archive/file; cairn umount /archive
+    ln -sf $data /dev/loop-first; ln -sf $meta /dev/loop-second
+    cairn up --at-boot /archive; grep text /archive/file; grep '^$data /archive .*noexec' /proc/mounts"
+
+echo "== a cluster's disks: the node finds one, and the operator names one that no search finds"
+on a 'cairn up --listen 127.0.0.1 /archive; cairn down --no-at-boot --state /root/state; rm /dev/loop*; mkdir /dev/elsewhere'
+attach meta
+plug "${loops[3]}"
+plug "$data" /dev/elsewhere/disk
+on a "cairn up /archive; cairn device add /dev/elsewhere/disk /archive; grep text /archive/file
+    grep -w ${loops[3]} /root/state/member.json; grep /dev/elsewhere/disk /root/state/member.json"
