@@ -40,7 +40,7 @@ login b "$up --join $token --listen $(address b)" | grep 'at boot .* up --at-boo
 login c "$up --join $(on a 'cairn invite /archive') --listen $(address c)"
 
 step "a mount in use keeps its node, and a later tier gets an agent"
-for host in b c; do on $host "systemctl mask $agent; cd /archive; cairn up --at-boot /archive" 2>&1 | grep 'at its next start'; done
+for host in b c; do on $host "systemctl mask $agent; exec 3</archive; cairn up --at-boot /archive" 2>&1 | grep 'at its next start'; done
 on a 'mkdir /cold; cairn tier add cold /cold /archive' | grep $agent
 await grep 'agent .* of tier cold' "$W/a/var/log/units"
 
@@ -52,7 +52,7 @@ await_off a b c
 step "they boot in another order, and c gets its address late"
 touch "$W/c/etc/no-network"
 boot c
-await on c 'test -s "$STATE/failure"'
+await on c 'grep "does not have its address" "$STATE/failure"'
 on c 'rm /etc/no-network; systemctl start network'
 boot b a
 for host in a b c; do await on $host 'systemctl is-active cairn-archive'; done

@@ -39,8 +39,7 @@ make_host() (    # HOST
     : >etc/environment
     printf '127.0.0.1 localhost\n127.0.1.1 %s\n' "$1" >etc/hosts
     for other in a b c; do [ $other = "$1" ] || echo "$(address $other) $other" >>etc/hosts; done
-    for target in sysinit basic umount final; do printf '[Unit]\nDefaultDependencies=no\n' >units/$target.target; done
-    cp /lib/systemd/system/{{multi-user,network,network-online,shutdown,exit}.target,systemd-exit.service} units/
+    cp /lib/systemd/system/{{local-fs,sysinit,basic,multi-user,network,network-online,shutdown,umount,final,exit}.target,systemd-exit.service} units/
     mkdir units/multi-user.target.wants units/service.d
     printf '[Service]\nStandardOutput=append:/var/log/units\n' >units/service.d/log.conf
     cat >units/network.service <<END

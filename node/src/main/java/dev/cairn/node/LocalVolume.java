@@ -16,6 +16,7 @@ import dev.cairn.node.member.MemberFile;
 import dev.cairn.node.member.PortProbe;
 import dev.cairn.node.member.RemoteDisks;
 import dev.cairn.proto.Introduce;
+import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.FencingCommand;
 import dev.cairn.quorum.access.MemoryServer;
 import dev.cairn.quorum.access.Neighbours;
@@ -113,6 +114,7 @@ final class LocalVolume {
                 server = new MemoryServer(overlays.state(), mounts.join());
                 opened.push(server::stop);
             } else if (config.volume() instanceof NodeConfig.Owned) {
+                new MemberFile(state).requireAddress();
                 var labels = LabelFile.open(state.label());
                 opened.push(labels);
                 secrets = SecretKeeper.of(labels, state);
@@ -189,7 +191,7 @@ final class LocalVolume {
         } catch (IOException | RuntimeException e) {
             for (var part : opened) close(part, e);
             // A damaged or full journal is nothing unexpected: its message names the file and says what to do.
-            if (e instanceof JournalException) throw new IOException(e.getMessage(), e);
+            if (e instanceof JournalException || e instanceof QuorumException) throw new IOException(e.getMessage(), e);
             throw e;
         }
     }

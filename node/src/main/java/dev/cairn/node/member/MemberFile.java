@@ -8,6 +8,7 @@ import dev.cairn.proto.Member;
 import dev.cairn.text.Json;
 import java.io.IOException;
 import java.net.InetSocketAddress;
+import java.net.ServerSocket;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -32,6 +33,17 @@ public record MemberFile(StateDirectory state) {
         } catch (IOException | IllegalArgumentException e) {
             throw new IOException("%s cannot be read (%s); restore it, or join again with an empty state directory and the same disks"
                     .formatted(file, e.getMessage()), e);
+        }
+    }
+
+    /// At a boot the address may come after the node.
+    public void requireAddress() throws IOException {
+        var address = read().getAddress();
+        try (var socket = new ServerSocket()) {
+            socket.bind(new InetSocketAddress(address, 0));
+        } catch (IOException e) {
+            throw new IOException(("this machine does not have its address %s (%s); bring up its network, or give it another address "
+                    + "with 'cairn up --state STATE --listen ADDR DIR'").formatted(address, e.getMessage()), e);
         }
     }
 
