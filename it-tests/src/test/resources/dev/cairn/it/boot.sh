@@ -69,8 +69,9 @@ shut_down c
 await_off c
 
 step "up starts the unit, or undoes it"
+boot c
 login b 'cairn up --no-at-boot /archive' &
-login a 'cairn up /archive; cairn status' | grep 'starts as cairn-archive.service'
+login a 'cairn up /archive' | grep 'starts as cairn-archive.service'
 wait $!
 on a 'systemctl is-active cairn-archive'
 on b 'pgrep -f "[-]Xmx300m -Xss2m"; test ! -e /etc/systemd/system/cairn-archive.service'
