@@ -98,7 +98,8 @@ class DeployTest {
                 mkdir -p deploy; cp "$REPOSITORY/deploy/package" deploy/
                 export GIT_CONFIG_GLOBAL=/dev/null GIT_CONFIG_SYSTEM=/dev/null DEBEMAIL= PACKAGER=
                 printf 'JAVA_VERSION="25.0.1"\\nJAVA_VERSION_DATE="2025-10-21"\\n' >../jdk/release
-                for tool in asciidoctor objdump dpkg-deb; do ln -sf /bin/false ../jdk/bin/$tool; done
+                for tool in asciidoctor objdump dpkg-deb; do cp /bin/false ../jdk/bin/$tool; done
+                mkdir -p docs node/src/main/resources/META-INF/third-party; touch README.md CONTRIBUTING.md deploy/Manuals.java
                 """;
         // The stand-in for the JDK gets as far as the runtime.
         assertThat(run(tree + "deploy/package deb || true")).contains("warning: the JDK 25.0.1 of 2025-10-21", "linking the Java runtime");

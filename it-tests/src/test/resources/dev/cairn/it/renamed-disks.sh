@@ -4,9 +4,9 @@ set -eEu
 W=$2 SHARED=("$1" "$("$1/cairn" java-home)")
 . "$(dirname "$0")/hosts.sh"
 loops=()
-trap 'end_hosts 2>/dev/null; losetup -d "${loops[@]}"' EXIT
 trap 'echo "line $LINENO has failed"; tail -n 30 "$W/a/root/state/node.log"' ERR
-attach() { loops+=("$(losetup -f --show "$W/$1")"); }
+# An open loop device is detached at its last close, so also when this script is killed.
+attach() { loops+=("$(losetup -f --show "$W/$1")"); exec {held}<"${loops[-1]}"; losetup -d "${loops[-1]}"; }
 plug() { cp -a "$1" "/proc/${init[a]}/root${2:-$1}"; }    # DEVICE [NAME]
 
 boot a
