@@ -152,11 +152,12 @@ public final class ChunkIo {
     ///               so they use this memory and not the caller's
     List<Outcome> run(long version, List<Transfer> transfers, TransferMemory memory) throws DeviceException {
         var outcomes = new ArrayList<Outcome>(transfers.size());
-        long beganNanos = waiting.nowNanos();
         var replies = new ArrayList<CompletableFuture<Void>>();
         for (int i = 0; memory != null && i < transfers.size(); i++) {
             replies.add(ask(version, transfers.get(i), memory));
         }
+        // Only now: a write may have waited for the mount's lease, which is not the device's fault.
+        long beganNanos = waiting.nowNanos();
         for (int i = 0; i < transfers.size(); i++) {
             var transfer = transfers.get(i);
             var outcome = memory == null ? callHere(version, transfer) : await(transfer, replies.get(i), beganNanos);

@@ -58,7 +58,7 @@ public interface BlockDevice extends AutoCloseable {
 
     void flush() throws DeviceException;
 
-    /// Has earlier writes begin their way from a cache of this machine to the device, so that a later flush finds less to do.
+    /// Sends earlier writes from a cache of this machine to the device and waits for them, so that a later flush finds less to do.
     /// A hint: nothing is promised of them, and what fails is told by that flush, too.
     default void startWriteBack() throws DeviceException {}
 

@@ -23,6 +23,8 @@ final class BlockStorage {
     private static final Duration TICK = Duration.ofMillis(100);
     /// A fence that waits for so long gets a line in the log, and another one each time as long.
     private static final Duration STUCK = Duration.ofSeconds(5);
+    /// No fence may refuse a write-back, because the writes of all users wait for it.
+    private static final DeviceCall WRITE_BACK = new DeviceCall(new DeviceUser(0, 0), new DeviceOperation.StartWriteBack(), Duration.ZERO);
 
     /// A `then` is called once, and must not block.
     sealed interface Command {}
@@ -39,6 +41,8 @@ final class BlockStorage {
     /// A step of the discards that wait their turn.
     record ForDiscards(Consumer<Discards> step) implements Command {}
 
+    record Worked(long atNanos) implements Command {}
+
     private record Ended(Transfer transfer, Throwable failureOrNull) implements Command {}
 
     private enum Timer implements Command { DEADLINES, FENCES }
@@ -47,9 +51,11 @@ final class BlockStorage {
     static final class Status {
         private volatile DeviceHealth.Failures failures = DeviceHealth.Failures.NONE;
         private volatile Optional<DeviceQueue.Entry> oldest = Optional.empty();
+        private volatile DeviceHealth.Progress progress = DeviceHealth.Progress.NONE;
 
         DeviceHealth health(Function<DeviceCall, String> words) {
-            return new DeviceHealth(failures, oldest.map(call -> new DeviceHealth.Ongoing(words.apply(call.call()), call.sinceNanos())));
+            return new DeviceHealth(failures, oldest.map(call -> new DeviceHealth.Ongoing(words.apply(call.call()), call.sinceNanos())),
+                    progress);
         }
     }
 
@@ -73,7 +79,7 @@ final class BlockStorage {
     }
 
     /// @param media            the device itself, for each user; only transfers call it
-    /// @param writeBackThreads null for a device of another node, whose own actor starts its write-back
+    /// @param writeBackThreads unused for a device of another node, whose own actor does its write-back
     static Behavior<Command> create(DeviceQueue queue, Discards discards, Function<DeviceUser, BlockDevice> media, Status status,
             Executor writeBackThreads) {
         return Behaviors.setup(context -> Behaviors.withTimers(timers -> {
@@ -94,18 +100,18 @@ final class BlockStorage {
                 }
             }
             case Ended(var transfer, var failure) -> {
-                queue.ended(transfer, failure, failure == null ? 0 : System.nanoTime());
+                queue.ended(transfer, failure, System.nanoTime());
                 status.failures = queue.failures();
-                if (writeBackThreads != null && queue.wantsWriteBack()) {
+                if (queue.wantsWriteBack()) {
                     // Nobody needs the reply, because the next flush meets a failure again.
-                    var start = new DeviceCall(transfer.call().user(), new DeviceOperation.StartWriteBack(), Duration.ZERO);
-                    queue.submit(new Transfer(new Ask(start, writeBackThreads, new CompletableFuture<>())));
+                    queue.submit(new Transfer(new Ask(WRITE_BACK, writeBackThreads, new CompletableFuture<>())));
                 }
             }
             case Fence(long rid, long epoch, var then) -> {
                 queue.fence(rid, epoch, then);
                 keepRunning(Timer.FENCES, STUCK);
             }
+            case Worked(long atNanos) -> queue.worked(atNanos);
             case RequireMap(long version, var then) -> queue.requireMap(version, then);
             case Drain(var which, var then) -> queue.drain(which, then);
             case ForDiscards(var step) -> step.accept(discards);
@@ -117,6 +123,7 @@ final class BlockStorage {
             case Timer.FENCES -> reportFences();
         }
         status.oldest = queue.oldest();
+        status.progress = queue.progress();
     }
 
     private void keepRunning(Timer timer, Duration interval) {

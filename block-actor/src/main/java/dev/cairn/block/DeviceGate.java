@@ -45,8 +45,8 @@ public final class DeviceGate implements DeviceAccess {
         this.threads = threads;
         var discards = new Discards(this, threads);
         pace = discards.pace;
-        var queue = new DeviceQueue(name, blockBytes, isLocal ? Long.MAX_VALUE : REMOTE_BYTES_MAX);
-        storage = system.systemActorOf(BlockStorage.create(queue, discards, media, status, isLocal ? threads : null),
+        var queue = new DeviceQueue(name, blockBytes, isLocal ? Long.MAX_VALUE : REMOTE_BYTES_MAX, isLocal);
+        storage = system.systemActorOf(BlockStorage.create(queue, discards, media, status, threads),
                 "storage-" + UUID.randomUUID(), DispatcherSelector.fromConfig("cairn.calling-thread-dispatcher"));
         stopped = system.getWhenTerminated().toCompletableFuture();
     }
@@ -181,6 +181,11 @@ public final class DeviceGate implements DeviceAccess {
     /// Somebody has waited for something to become durable: discards keep out of the way.
     public void fsynced() {
         pace.fsynced();
+    }
+
+    /// The kernel has seen the disk finish a request, perhaps in the middle of a long call.
+    public void noteProgress() {
+        tell(new BlockStorage.Worked(System.nanoTime()));
     }
 
     public DeviceHealth health() {

@@ -43,7 +43,9 @@ final class DeviceQueue {
     private final String name;
     private final int blockBytes;
     private final long runningBytesMax;
-    /// Calls start in the order of their arrival, so the first one is the oldest.
+    private final boolean writesBack;
+    private final DirtyLimit dirty = new DirtyLimit();
+    /// In the order of their starts.
     private final SequencedSet<Entry> running = new LinkedHashSet<>();
     private final ArrayDeque<Entry> waiting = new ArrayDeque<>();
     private final Set<Entry> abandoned = new HashSet<>();
@@ -52,12 +54,13 @@ final class DeviceQueue {
     private final Map<Long, Long> fenced = new HashMap<>();
     private long runningBytes;
     private long mapVersionMin;
-    /// Written since the last flush or write-back began.
-    private long cachedBytes;
+    private DeviceHealth.Progress progress = DeviceHealth.Progress.NONE;
     private DeviceHealth.Failures failures = DeviceHealth.Failures.NONE;
 
     /// @param runningBytesMax a larger call runs alone
-    DeviceQueue(String name, int blockBytes, long runningBytesMax) {
+    /// @param writesBack      the owner submits a write-back whenever [#wantsWriteBack], so writes may be made to wait for one
+    DeviceQueue(String name, int blockBytes, long runningBytesMax, boolean writesBack) {
+        this.writesBack = writesBack;
         this.name = name;
         this.blockBytes = blockBytes;
         this.runningBytesMax = runningBytesMax;
@@ -67,7 +70,7 @@ final class DeviceQueue {
         var refusal = refusal(entry.call());
         if (refusal != null) {
             entry.fail(refusal);
-        } else if (waiting.size() == WAITING_MAX) {
+        } else if (waiting.size() >= WAITING_MAX && !(isWriteBack(entry) && wantsWriteBack())) {
             entry.fail(new DeviceException("%s: %d calls wait for it already".formatted(name, WAITING_MAX)));
         } else {
             waiting.add(entry);
@@ -99,17 +102,37 @@ final class DeviceQueue {
     }
 
     private void startWhatFits() {
-        while (!waiting.isEmpty() && running.size() < RUNNING_MAX
-                && (runningBytes == 0 || runningBytes + waiting.peek().call().operation().bytes() <= runningBytesMax)) {
-            var entry = waiting.poll();
+        for (var entry = nextToStart(); entry != null; entry = nextToStart()) {
+            waiting.remove(entry);
             running.add(entry);
             var operation = entry.call().operation();
             runningBytes += operation.bytes();
-            if (operation instanceof DeviceOperation.Flush || operation instanceof DeviceOperation.StartWriteBack) {
-                cachedBytes = 0;
+            switch (operation) {
+                case DeviceOperation.Write write when writesBack -> dirty.add(write);
+                case DeviceOperation.Flush _ -> dirty.flushBegan();
+                case DeviceOperation.StartWriteBack _ -> dirty.writeBackBegan();
+                default -> {}
             }
             entry.start();
         }
+    }
+
+    /// Null if no call may start. Reads and flushes pass the changes that wait for the write-back.
+    private Entry nextToStart() {
+        if (waiting.isEmpty() || running.size() >= RUNNING_MAX) {
+            return null;
+        }
+        for (var entry : waiting) {
+            var operation = entry.call().operation();
+            if (!operation.changes() || !dirty.isReached()) {
+                return runningBytes == 0 || runningBytes + operation.bytes() <= runningBytesMax ? entry : null;
+            }
+        }
+        return null;
+    }
+
+    private static boolean isWriteBack(Entry entry) {
+        return entry.call().operation() instanceof DeviceOperation.StartWriteBack;
     }
 
     /// The transfer of a started call has ended.
@@ -119,8 +142,11 @@ final class DeviceQueue {
         running.remove(entry);
         abandoned.remove(entry);
         runningBytes -= entry.call().operation().bytes();
-        if (failure == null && entry.call().operation() instanceof DeviceOperation.Write write) {
-            cachedBytes += write.bytes();
+        if (failure == null) {
+            progress = progress.after(entry.call().operation(), entry.sinceNanos(), nowNanos);
+        }
+        if (isWriteBack(entry)) {
+            dirty.writeBackEnded(nowNanos - entry.sinceNanos());
         }
         // After a fence or a restart of the serving node the device is sound, and the mount reports what it has lost.
         if (failure instanceof DeviceException && !(failure instanceof FencedException || failure instanceof WritesLostException)) {
@@ -133,8 +159,7 @@ final class DeviceQueue {
     /// Whether the device should begin to write its cache back. A flush that had to write gigabytes of one program's stream would
     /// keep another program's fsync waiting for seconds.
     boolean wantsWriteBack() {
-        return cachedBytes >= WRITE_BACK_BYTES
-                && calls().noneMatch(entry -> entry.call().operation() instanceof DeviceOperation.StartWriteBack);
+        return (dirty.windowBytes() >= WRITE_BACK_BYTES || dirty.isReached()) && calls().noneMatch(DeviceQueue::isWriteBack);
     }
 
     /// Fails the calls that are past their deadlines.
@@ -217,6 +242,14 @@ final class DeviceQueue {
 
     Optional<Entry> oldest() {
         return running.isEmpty() ? Optional.empty() : Optional.of(running.getFirst());
+    }
+
+    void worked(long nowNanos) {
+        progress = progress.workedAt(nowNanos);
+    }
+
+    DeviceHealth.Progress progress() {
+        return progress;
     }
 
     DeviceHealth.Failures failures() {

@@ -28,6 +28,9 @@ public final class LocalDevice implements BlockDevice {
 
     private final String name;
     private final int fd;
+    /// Linux reports a failed write-back once for each open file. Waiting on `fd` would take the error away from the next flush.
+    /// Negative for a device without cached writes.
+    private final int writeBackFd;
     private final Libc.Stat stat;
     private final long bytes;
     /// Other nodes have it open, too.
@@ -45,6 +48,8 @@ public final class LocalDevice implements BlockDevice {
     // the writes gone. So one failed flush fails all later ones, until the device is opened again and what is on it is
     // read afresh.
     private volatile String flushFailed;
+    /// Minus errno. Some file systems report a failure only to the first who waits, whatever the descriptor.
+    private volatile int writeBackAnswer;
     private volatile boolean discardUnsupported;
     /// Null where the lock keeps everybody else out, or the devices are shared.
     private volatile DeviceClaim claim;
@@ -62,6 +67,9 @@ public final class LocalDevice implements BlockDevice {
         bytes = size();
         blocks = bytes / blockBytes;
         if (shared) checkShareable();
+        writeBackFd = mode == Mode.READ_WRITE ? Libc.open("/proc/self/fd/" + fd, Libc.O_RDONLY | Libc.O_CLOEXEC) : -1;
+        if (mode == Mode.READ_WRITE && writeBackFd < 0)
+            throw new DeviceException(name + ": cannot be opened again through /proc/self/fd: " + Libc.reason(-writeBackFd));
     }
 
     /// Opens and locks a device in its whole length, without looking at labels; a volume's pair is opened by [VolumeDevices].
@@ -273,6 +281,7 @@ public final class LocalDevice implements BlockDevice {
             if (earlier != null) throw new DeviceException(name + ": an earlier flush failed (" + earlier
                     + "), so writes before it may be lost; nothing is promised until the device is opened again");
             int answer = fdatasync.applyAsInt(fd);
+            if (answer == 0) answer = writeBackAnswer;
             if (answer == 0) return;
             // Not remembered: a shared device has no pages here that the kernel could drop.
             if (isShutOut(-answer)) throw new ShutOutException(name + ": flush: " + Libc.reason(-answer));
@@ -286,10 +295,11 @@ public final class LocalDevice implements BlockDevice {
     // An error of the writing itself is told by the next fdatasync as well.
     @Override
     public void startWriteBack() throws DeviceException {
-        if (shared) return;
+        if (writeBackFd < 0) return;
         enter();
         try {
-            int answer = Libc.startWriteBack(fd);
+            int answer = Libc.writeBack(writeBackFd);
+            if (answer == -Libc.EIO || answer == -Libc.ENOSPC) writeBackAnswer = answer;
             if (answer != 0) throw new DeviceException(name + ": write-back: " + Libc.reason(-answer));
         } finally {
             leave();
@@ -375,6 +385,7 @@ public final class LocalDevice implements BlockDevice {
     // A call that comes too late enters and leaves once more and finds CLOSED again: the descriptor goes only once.
     private void release() {
         if (released.getAndSet(true)) return;
+        if (writeBackFd >= 0) Libc.close(writeBackFd);
         int answer = Libc.close(fd);
         if (answer < 0) LOG.warn("{}: close: {}", name, Libc.reason(-answer));
     }

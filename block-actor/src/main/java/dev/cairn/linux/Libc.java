@@ -27,7 +27,7 @@ public final class Libc {
     public static final int LOCK_SH = 1, LOCK_EX = 2, LOCK_NB = 4;
     public static final int FALLOC_FL_KEEP_SIZE = 1, FALLOC_FL_PUNCH_HOLE = 2;
     public static final int RWF_NOWAIT = 8;
-    private static final int SYNC_FILE_RANGE_WRITE = 2;
+    private static final int SYNC_FILE_RANGE_WRITE_AND_WAIT = 7;
     public static final int AT_EMPTY_PATH = 0x1000, AT_FDCWD = -100;
     public static final long BLKGETSIZE64 = 0x80081272L, BLKDISCARD = 0x1277L;
     private static final int STATX_BASIC_STATS = 0x7ff;
@@ -250,12 +250,12 @@ public final class Libc {
         }
     }
 
-    /// Begins to write what is dirty in the whole file, without waiting for it.
-    public static int startWriteBack(int fd) {
+    /// Writes what is dirty in the whole file, and waits for it. The disk's own cache is not flushed.
+    public static int writeBack(int fd) {
         var errno = errnoMemory();
         try {
             while (true) {
-                int answer = (int) answer((int) SYNC_FILE_RANGE.invokeExact(errno, fd, 0L, 0L, SYNC_FILE_RANGE_WRITE), errno);
+                int answer = (int) answer((int) SYNC_FILE_RANGE.invokeExact(errno, fd, 0L, 0L, SYNC_FILE_RANGE_WRITE_AND_WAIT), errno);
                 if (answer != -EINTR) return answer;
             }
         } catch (Throwable t) {

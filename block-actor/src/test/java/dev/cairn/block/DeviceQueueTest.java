@@ -12,11 +12,14 @@ import org.junit.jupiter.api.Test;
 
 class DeviceQueueTest {
     private static final int BYTES_MAX = 40_000;
+    private static final long SECOND = 1_000_000_000;
     private static final MemorySegment MEMORY = MemorySegment.ofArray(new byte[2 * BYTES_MAX]);
 
-    private DeviceQueue queue = new DeviceQueue("disk", 4096, BYTES_MAX);
+    private DeviceQueue queue = new DeviceQueue("disk", 4096, BYTES_MAX, false);
     private final List<Call> running = new ArrayList<>();
     private long nowNanos;
+    /// What the writes since the last write-back will cost the disk.
+    private long cachedNanos;
 
     private class Call implements DeviceQueue.Entry {
         final DeviceCall call;
@@ -71,7 +74,7 @@ class DeviceQueueTest {
     @Test
     void write_back_is_due_after_a_mebibyte_that_no_flush_has_covered_and_one_runs_at_a_time() {
         var half = new DeviceOperation.Write(0, MemorySegment.ofArray(new byte[(int) DeviceQueue.WRITE_BACK_BYTES / 2]));
-        queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE);
+        queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE, true);
         new Call(1, half, 0).submit().end();
         new Call(1, new DeviceOperation.Flush(), 0).submit().end();
         new Call(1, half, 0).submit().end();
@@ -85,6 +88,74 @@ class DeviceQueueTest {
         assertThat(queue.wantsWriteBack()).isFalse();
         first.end();
         assertThat(queue.wantsWriteBack()).isTrue();
+    }
+
+    /// Writes as fast as the queue allows, to a disk that needs `nanosEach` for a write. Returns the time of each write-back.
+    private List<Long> writeBackNanos(int bytes, long strideBytes, long nanosEach) {
+        var memory = MemorySegment.ofArray(new byte[bytes]);
+        var times = new ArrayList<Long>();
+        for (long at = 0; times.size() < 10; ) {
+            var writeBack = new Call(0, new DeviceOperation.StartWriteBack(), 0).submit();
+            times.add(cachedNanos);
+            cachedNanos = 0;
+            while (running.size() > 1 || new Call(1, new DeviceOperation.Write(at, memory), 0).submit().started) {
+                assertThat(cachedNanos).isLessThan(60 * SECOND);
+                running.getLast().end();
+                cachedNanos += nanosEach;
+                at += strideBytes;
+            }
+            nowNanos += times.getLast();
+            writeBack.end();
+            while (!running.isEmpty()) {
+                running.getLast().end();
+            }
+        }
+        return times;
+    }
+
+    @Test
+    void a_hard_disk_has_about_a_second_of_writes_cached_whether_they_are_sequential_or_scattered() {
+        queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE, true);
+        assertThat(writeBackNanos(1 << 20, 1 << 20, SECOND / 100)).allMatch(nanos -> nanos < SECOND);
+        assertThat(writeBackNanos(4096, 1 << 30, SECOND / 100)).allMatch(nanos -> nanos < 2 * SECOND);
+        assertThat(writeBackNanos(1 << 20, 1 << 20, SECOND / 10).getLast()).isLessThan(SECOND);
+    }
+
+    @Test
+    void a_fast_disk_gets_large_windows_and_its_scattered_writes_do_not_widen_those_of_a_stream() {
+        queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE, true);
+        assertThat(writeBackNanos(4096, 1 << 30, SECOND / 10_000).getLast()).isGreaterThan(SECOND / 4);
+        assertThat(writeBackNanos(1 << 20, 1 << 20, SECOND / 1000)).allMatch(nanos -> nanos < SECOND).anyMatch(nanos -> nanos > SECOND / 4);
+    }
+
+    @Test
+    void a_read_passes_a_write_that_waits_for_the_write_back_and_a_fence_ends_that_write() {
+        queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE, true);
+        for (int i = 0; i < 1000 && new Call(2, write(BYTES_MAX), 0).submit().started; i++) {
+            running.getLast().end();
+        }
+        var held = new Call(1, write(10), 0).submit();
+        assertThat(new Call(1, new DeviceOperation.Read(0, MEMORY, false), 0).submit().started).isTrue();
+        queue.fence(1, 1, () -> {});
+        assertThat(held.started).isFalse();
+        assertThat(held.failure).isInstanceOf(FencedException.class);
+    }
+
+    private boolean isBusyAfter(long seconds, DeviceOperation done) {
+        nowNanos += seconds * SECOND;
+        new Call(1, done, 0).submit().end();
+        var oldest = queue.oldest().map(call -> new DeviceHealth.Ongoing("a call", call.sinceNanos()));
+        return new DeviceHealth(queue.failures(), oldest, queue.progress()).isBusy(nowNanos);
+    }
+
+    @Test
+    void a_disk_is_busy_only_while_calls_wait_and_the_disk_itself_finishes_others() {
+        var writeBack = new DeviceOperation.StartWriteBack();
+        assertThat(isBusyAfter(0, writeBack)).as("no call waits").isFalse();
+        new Call(1, new DeviceOperation.Flush(), 0).submit();
+        assertThat(isBusyAfter(5, write(10))).as("only the page cache works").isFalse();
+        assertThat(isBusyAfter(25, writeBack)).isTrue();
+        assertThat(isBusyAfter(31, writeBack)).as("one call hangs").isFalse();
     }
 
     @Test
@@ -115,7 +186,7 @@ class DeviceQueueTest {
     void in_any_history_each_call_is_answered_and_none_of_a_fenced_mount_outlasts_its_fence() {
         for (int seed = 0; seed < 300; seed++) {
             var random = new SplittableRandom(seed);
-            queue = new DeviceQueue("disk", 4096, BYTES_MAX);
+            queue = new DeviceQueue("disk", 4096, BYTES_MAX, false);
             var calls = new ArrayList<Call>();
             var asked = new HashSet<Long>();
             var holding = new HashSet<Long>();

@@ -5,7 +5,7 @@ import java.util.function.Predicate;
 
 /// The core of a device's actor without the actor, for simulations in other packages.
 public final class SimulatedGate {
-    private final DeviceQueue queue = new DeviceQueue("device", DeviceLabel.DATA_BLOCK_BYTES, Long.MAX_VALUE);
+    private final DeviceQueue queue = new DeviceQueue("device", DeviceLabel.DATA_BLOCK_BYTES, Long.MAX_VALUE, false);
 
     /// @param transfer is told when the call may run, and runs its argument when the call has ended
     public void submit(DeviceCall call, Consumer<Runnable> transfer, Consumer<DeviceException> refused) {

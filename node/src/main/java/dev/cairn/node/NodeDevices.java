@@ -64,8 +64,9 @@ abstract class NodeDevices implements AutoCloseable {
                 conditions.add(new Condition(Condition.Name.DEVICE_ERROR, "%d failures since the node started, the last one %d s ago: %s"
                         .formatted(failures.count(), ago.toSeconds(), failures.last())));
             }
-            health.oldest().filter(call -> call.lasts().compareTo(STALLED_AFTER) > 0).ifPresent(call -> conditions.add(new Condition(
-                    Condition.Name.DEVICE_STALLED, "%s has been going on for %d s".formatted(call.what(), call.lasts().toSeconds()))));
+            health.oldest().filter(call -> call.lasts().compareTo(STALLED_AFTER) > 0 && !health.excuses(call, System.nanoTime()))
+                    .ifPresent(call -> conditions.add(new Condition(Condition.Name.DEVICE_STALLED,
+                            "%s has been going on for %d s".formatted(call.what(), call.lasts().toSeconds()))));
         }
         return conditions;
     }

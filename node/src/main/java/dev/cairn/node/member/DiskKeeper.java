@@ -5,6 +5,7 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceHealth;
 import dev.cairn.block.Disk;
+import dev.cairn.block.DiskActivity;
 import dev.cairn.block.DiskSearch;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
@@ -32,7 +33,7 @@ final class DiskKeeper {
     private static final Logger LOG = LoggerFactory.getLogger(DiskKeeper.class);
     private static final Duration LOOK_AGAIN = Duration.ofMillis(500);
     private static final Duration PROBE_EVERY = Duration.ofSeconds(10);
-    /// A flush of a busy disk takes seconds. Mounts that wait report a slow disk sooner.
+    /// For a disk that shows no progress. Mounts that wait report such a disk sooner.
     private static final Duration STALLED_AFTER = Duration.ofSeconds(20);
     /// A disk that has failed rests for so long, and twice as long each further time.
     private static final Duration REST_MIN = Duration.ofSeconds(5);
@@ -90,6 +91,7 @@ final class DiskKeeper {
     private volatile Opening opening;
     private volatile String notOpen;
     private volatile DeviceHealth.Ongoing probing;
+    private volatile Optional<DiskActivity> activity = Optional.empty();
     private volatile boolean closing;
     /// Guarded by this.
     private boolean gateShut;
@@ -154,6 +156,7 @@ final class DiskKeeper {
     }
 
     private Opening openAt(Path at) throws DeviceException {
+        activity = DiskActivity.of(at);
         var disk = Disk.open(at, node.fsid);
         try {
             var part = disk.identify().filter(found -> found.uuid().equals(uuid))
@@ -249,19 +252,29 @@ final class DiskKeeper {
 
     /// Why the disk cannot be used.
     Optional<String> trouble() {
-        var open = opening;
-        return Optional.ofNullable(open == null ? notOpen : open.failure).or(() -> stalled(Optional.ofNullable(probing)));
+        return failure().or(() -> stalled(Optional.ofNullable(probing)));
     }
 
-    private static Optional<String> stalled(Optional<DeviceHealth.Ongoing> call) {
-        return call.filter(one -> one.lasts().compareTo(STALLED_AFTER) > 0).map(one -> one.what() + " has had no answer");
+    /// As [#trouble], without the waits that may still end well.
+    Optional<String> failure() {
+        var open = opening;
+        return Optional.ofNullable(open == null ? notOpen : open.failure);
+    }
+
+    private Optional<String> stalled(Optional<DeviceHealth.Ongoing> call) {
+        return call.filter(one -> one.lasts().compareTo(STALLED_AFTER) > 0 && !gate.health().excuses(one, System.nanoTime()))
+                .map(one -> one.what() + " has had no answer");
     }
 
     /// @param self has the fields about the node
     Optional<DevicesHeard.Device> report(VolumeDevice self) {
+        if (activity.filter(DiskActivity::hasAdvanced).isPresent()) {
+            gate.noteProgress();
+        }
         return Optional.ofNullable(opening).map(open -> DevicesHeard.Device.newBuilder()
                 .setDevice(self.toBuilder().setUuid(MemberFile.bytes(uuid)).setPath(open.path.toString()).setFirstByte(Disk.FIRST_BYTE)
                         .setEndByte(open.endByte).setOpening(open.id).setGeneration(open.generation))
+                .setBusy(gate.health().isBusy(System.nanoTime()))
                 .setGateVersion(open.gateVersion).setFailure(trouble().or(() -> stalled(gate.health().oldest())).orElse("")).build());
     }
 

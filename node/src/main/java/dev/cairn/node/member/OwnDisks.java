@@ -48,7 +48,7 @@ public final class OwnDisks implements AutoCloseable {
     private static final Duration ANSWER_WITHIN = Duration.ofSeconds(3);
     /// A disk that takes longer does not hold up the node's start or end.
     private static final Duration DISK_WITHIN = Duration.ofSeconds(3);
-    private static final Duration SERVING_WITHIN = Duration.ofSeconds(45);
+    private static final Duration SERVING_WITHIN = Duration.ofSeconds(90);
 
     private final MemberFile file;
     private final DeviceLabel label;
@@ -288,10 +288,12 @@ public final class OwnDisks implements AutoCloseable {
                 if (out.isEmpty()) {
                     return;
                 }
-                if (out.get().trouble().isPresent()) {
-                    throw new IOException(out.get().trouble().get());
+                if (out.get().failure().isPresent()) {
+                    throw new IOException(out.get().failure().get());
                 }
-                why = "%s: the volume does not use it yet%s".formatted(out.get().gate.name(), trouble == null ? "" : " (" + trouble + ")");
+                why = out.get().trouble().map(stall -> stall + ": stop what else keeps the disk busy, or look at the kernel's log for it")
+                        .orElse("%s: the volume does not use it yet%s"
+                                .formatted(out.get().gate.name(), trouble == null ? "" : " (" + trouble + ")"));
             } catch (QuorumException e) {
                 why = e.getMessage();
             }

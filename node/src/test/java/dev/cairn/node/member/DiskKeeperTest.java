@@ -81,5 +81,6 @@ class DiskKeeperTest {
         keeper.start();
         Awaitility.await().atMost(PATIENCE).until(() -> keeper.trouble().isPresent());
         assertThat(keeper.trouble()).contains(dir.resolve("disk") + ": opening it has had no answer");
+        assertThat(keeper.failure()).as("what ends the wait of a command").isEmpty();
     }
 }

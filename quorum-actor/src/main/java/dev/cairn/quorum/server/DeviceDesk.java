@@ -1,6 +1,7 @@
 package dev.cairn.quorum.server;
 
 import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.chunks.ChunkIo;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.DevicesHeard;
@@ -15,6 +16,8 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.function.LongSupplier;
 import java.util.stream.Stream;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /// Puts owned devices out and in, and fences mounts at their gates.
 ///
@@ -24,6 +27,7 @@ import java.util.stream.Stream;
 /// a version in which it is out. So when a device comes in, no call that was abandoned can land any more. A mount that is given up hears
 /// of no newer version, so it is fenced when each device has confirmed one or is out.
 final class DeviceDesk {
+    private static final Logger LOG = LoggerFactory.getLogger(DeviceDesk.class);
     /// Six reports of its node.
     static final Duration SILENCE = Duration.ofMillis(1500);
     /// A device that mounts wait for stays out for so long, and twice as long each time that this happens again soon.
@@ -38,6 +42,7 @@ final class DeviceDesk {
     private static final class Watch {
         long heardAtTick;
         long gateVersion;
+        boolean busy;
         long heldUntilTick;
         long holdTicks;
         long generationAtTick;
@@ -115,9 +120,10 @@ final class DeviceDesk {
     }
 
     /// A mount has waited too long for these. A device that has the only copy of something stays in, because all would wait for it then.
+    /// So does a busy one: its writers have to slow down, or their data would lack a copy.
     void slow(DecisionDraft draft, List<Integer> numbers) {
         for (var device : ownedAndIn()) {
-            if (numbers.contains(device.getNr()) && !maps.map().isNeeded(device.getNr())) {
+            if (numbers.contains(device.getNr()) && !watch(device).busy && !maps.map().isNeeded(device.getNr())) {
                 var watch = watch(device);
                 boolean again = watch.holdTicks > 0 && ticks - watch.heldUntilTick < HOLD_MAX.dividedBy(tick);
                 watch.holdTicks = again ? Math.min(2 * watch.holdTicks, HOLD_MAX.dividedBy(tick)) : HOLD_MIN.dividedBy(tick);
@@ -146,6 +152,7 @@ final class DeviceDesk {
 
     private void putOut(DecisionDraft draft, VolumeDevice.Builder device, String why) {
         if (!device.getOut()) {
+            LOG.warn("{} is out, because {}", ChunkIo.describe(device.build()), why);
             device.setOutSinceUnixSeconds(unixSeconds.getAsLong());
         }
         maps.change(draft, ChunkMapDelta.newBuilder().addDevices(device.setOut(true).setWhyOut(why).setSinceVersion(maps.nextVersion())));
@@ -180,6 +187,7 @@ final class DeviceDesk {
         var reported = heard.getDevice();
         var watch = watch(device);
         watch.heardAtTick = ticks;
+        watch.busy = heard.getBusy();
         if (reported.getOpening() != device.getOpening()) {
             watch.gateVersion = 0;
             openedAnew(draft, device, reported);

@@ -101,6 +101,18 @@ class DeviceFaultsTest {
         assertThat(bytesOnSick()).isZero();
     }
 
+    @Test
+    void a_disk_that_a_mount_waits_for_stays_in_while_its_node_calls_it_busy() {
+        cluster(0.3, "b", "c");
+        volume.devices.heard(volume.draft, DevicesHeard.newBuilder()
+                .addDevices(DevicesHeard.Device.newBuilder().setDevice(sick()).setBusy(true)).build());
+        volume.devices.slow(volume.draft, List.of(SICK));
+        assertThat(sick().getOut()).isFalse();
+        volume.returns(SICK);
+        volume.devices.slow(volume.draft, List.of(SICK));
+        assertThat(sick().getOut()).isTrue();
+    }
+
     private void fault() {
         cluster(0.3, "b", "c");
         live(16, Fault.REFUSES_WRITES, OFTEN);

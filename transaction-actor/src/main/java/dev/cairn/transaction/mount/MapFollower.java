@@ -21,7 +21,7 @@ import org.slf4j.LoggerFactory;
 /// Keeps the mount's chunk map up to date, tells the server how far the mount has followed it, and claims copy jobs, one at a time.
 final class MapFollower {
     private static final Logger LOG = LoggerFactory.getLogger(MapFollower.class);
-    /// A healthy disk under load answers within a second or two.
+    /// The server then puts the device out, unless its node says that it is busy.
     private static final Duration SLOW_AFTER = Duration.ofSeconds(5);
     /// Writes under an old map hold up repair, so they are flushed after this time, unless a commit has come first.
     private static final Duration SETTLE_AFTER = Duration.ofMillis(750);
@@ -56,6 +56,7 @@ final class MapFollower {
     void heard(ServerMessage message) {
         chunks.require(message.getMapVersion(), message.getTerm());
         if (message.hasMapDelta()) {
+            message.getMapDelta().getDevicesList().forEach(this::logChange);
             chunks.follow(message.getMapDelta());
         }
         if (message.getReply().getMapFollowed().hasMap()) {
@@ -63,6 +64,14 @@ final class MapFollower {
         }
         if (chunks.isBehind()) {
             ask(false);
+        }
+    }
+
+    /// The server logs a device that goes out, too, but an operator reads the log of the machine at hand.
+    private void logChange(VolumeDevice device) {
+        var before = chunks.look(map -> map.device(device.getNr()));
+        if (before != null && before.getOut() != device.getOut() && before.getSinceVersion() < device.getSinceVersion()) {
+            LOG.info("the server has put {} {}", ChunkIo.describe(device), device.getOut() ? "out, because " + device.getWhyOut() : "in");
         }
     }
 
