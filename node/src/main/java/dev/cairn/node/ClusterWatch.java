@@ -41,6 +41,8 @@ final class ClusterWatch implements AutoCloseable {
     /// A node asks everybody this often even if nobody looks, so that it has something to show when the server has gone.
     private static final Duration REFRESH_INTERVAL = Duration.ofMinutes(1);
     private static final Duration ANSWER_WITHIN = Duration.ofSeconds(1);
+    /// Behind a slow journal no answer is in time for a look. The server is then asked each second, and an answer counts for so long.
+    private static final Duration SLOW_ANSWER_WITHIN = Duration.ofSeconds(15);
     private static final Duration FAREWELL_WITHIN = Duration.ofMillis(300);
     /// A cluster asks for its copies every second, and any other volume at each refresh.
     private static final Duration CLUSTER_COPIES_CURRENT = Duration.ofSeconds(5);
@@ -103,6 +105,9 @@ final class ClusterWatch implements AutoCloseable {
             if (mayBeCluster()) {
                 askCopies().thenRun(this::scrubIfRebuilt);
             }
+            if (isJournalSlow()) {
+                var _ = askMounts();
+            }
             departure.serveOthers(() -> guarded(() -> exchange(false)));
             exchange(false);
         });
@@ -120,10 +125,24 @@ final class ClusterWatch implements AutoCloseable {
 
     /// Asks the server, the volume and, from a node without a slot, a slot. A slot has heard from the others within the last second.
     CompletableFuture<Void> refresh() {
-        var asked = CompletableFuture.allOf(askCopies(), volume.question().mounts(ANSWER_WITHIN).toCompletableFuture()
-                .thenAccept(seen -> server = Optional.of(new Heard(seen, System.nanoTime()))));
+        var asked = CompletableFuture.allOf(askCopies(), askMounts());
         return volume.server().slots().isPresent() ? CompletableFuture.allOf(asked, readTiers())
                 : CompletableFuture.allOf(asked, readTiers(), volume.exchange().exchange(volume.server(), true));
+    }
+
+    private boolean isJournalSlow() {
+        return summaries.all().stream().filter(node -> node.getAgeMillis() < SLOW_ANSWER_WITHIN.toMillis())
+                .flatMap(node -> node.getConditionsList().stream())
+                .anyMatch(found -> found.getName().equals(Condition.Name.JOURNAL_SLOW.text()));
+    }
+
+    private Duration slack() {
+        return isJournalSlow() ? SLOW_ANSWER_WITHIN : Duration.ZERO;
+    }
+
+    private CompletableFuture<Void> askMounts() {
+        return volume.question().mounts(ANSWER_WITHIN.plus(slack())).toCompletableFuture()
+                .thenAccept(seen -> server = Optional.of(new Heard(seen, System.nanoTime())));
     }
 
     private void scrubIfRebuilt() {
@@ -139,13 +158,13 @@ final class ClusterWatch implements AutoCloseable {
 
     /// A server of Cairn 0.2 refuses the question.
     private CompletableFuture<Void> askCopies() {
-        return volume.question().copies(ANSWER_WITHIN).toCompletableFuture()
+        return volume.question().copies(ANSWER_WITHIN.plus(slack())).toCompletableFuture()
                 .thenAccept(report -> copies = Optional.of(new Copies(report, System.nanoTime())));
     }
 
     /// Empty when the server has not answered lately.
     Optional<CopiesView> copies() {
-        var current = mayBeCluster() ? CLUSTER_COPIES_CURRENT : REFRESH_INTERVAL.multipliedBy(2);
+        var current = mayBeCluster() ? CLUSTER_COPIES_CURRENT.plus(slack()) : REFRESH_INTERVAL.multipliedBy(2);
         return copies.filter(last -> System.nanoTime() - last.atNanos < current.toNanos()).map(last -> view(last.report));
     }
 
@@ -157,12 +176,12 @@ final class ClusterWatch implements AutoCloseable {
 
     /// This node's report with all that the slots, the server and the other nodes say.
     NodeReport.Builder look() {
-        long askedNanos = System.nanoTime();
+        long currentNanos = System.nanoTime() - slack().toNanos();
         await(refresh(), ANSWER_WITHIN);
         var own = status.get().report();
         publish(own);
         var answer = server.map(heard ->
-                new ServerAnswer(heard.seen, Duration.ofNanos(System.nanoTime() - heard.atNanos), heard.atNanos - askedNanos >= 0));
+                new ServerAnswer(heard.seen, Duration.ofNanos(System.nanoTime() - heard.atNanos), heard.atNanos - currentNanos >= 0));
         var report = own.toBuilder().addAllSlots(health.slots());
         answer.filter(ServerAnswer::current).ifPresent(current -> health.describe(report, current.seen()));
         advice.get().complete(report);

@@ -16,7 +16,7 @@ import org.slf4j.LoggerFactory;
 /// has begun, so a crash may cause a second scrub, but loses none.
 final class RebuildScrub {
     private static final Logger LOG = LoggerFactory.getLogger(RebuildScrub.class);
-    private static final Duration ANSWER_WITHIN = Duration.ofSeconds(3);
+    private static final Duration ANSWER_WITHIN = Duration.ofSeconds(15);
 
     private RebuildScrub() {}
 

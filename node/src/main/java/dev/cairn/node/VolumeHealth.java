@@ -87,6 +87,7 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
     List<Condition> conditions() {
         var found = new ArrayList<Condition>();
         addOfSlots(found);
+        volume.server().slowJournalDisks().forEach(what -> found.add(new Condition(Name.JOURNAL_SLOW, what)));
         addOfServer(volume.server().status(), found);
         volume.mounted().ifPresent(mount -> addOfMount(mount, found));
         if (meters.find("cairn.metadata.lost.items").gauges().stream().anyMatch(lost -> lost.value() > 0)) {

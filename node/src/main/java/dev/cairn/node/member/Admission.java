@@ -121,7 +121,7 @@ public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, Q
     }
 
     private List<VolumeDevice> devices() {
-        return new ServerQuestion(node.system(), labels.label().fsid()).manage(ManageCopies.getDefaultInstance(), ANSWER_WITHIN)
+        return new ServerQuestion(node.system(), labels.label().fsid()).manage(ManageCopies.getDefaultInstance(), SETTLED_WITHIN)
                 .getDevicesList().stream().map(CopiesReport.Device::getDevice).toList();
     }
 

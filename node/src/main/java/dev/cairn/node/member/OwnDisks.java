@@ -45,7 +45,8 @@ public final class OwnDisks implements AutoCloseable {
     private static final Duration REPORT_EVERY = Duration.ofMillis(250);
     private static final Duration COMPARE_EVERY = Duration.ofSeconds(1);
     private static final Duration REOPENED_WITHIN = Duration.ofSeconds(15);
-    private static final Duration ANSWER_WITHIN = Duration.ofSeconds(3);
+    /// An answer may wait for two batches of a slow journal.
+    private static final Duration ANSWER_WITHIN = Duration.ofSeconds(15);
     /// A disk that takes longer does not hold up the node's start or end.
     private static final Duration DISK_WITHIN = Duration.ofSeconds(3);
     private static final Duration SERVING_WITHIN = Duration.ofSeconds(90);

@@ -6,6 +6,7 @@ import dev.cairn.quorum.QuorumStatus;
 import dev.cairn.quorum.SlotChange;
 import dev.cairn.quorum.server.ServerStatus;
 import java.time.Duration;
+import java.util.List;
 import java.util.Optional;
 import java.util.function.Consumer;
 import org.apache.pekko.actor.typed.ActorSystem;
@@ -23,6 +24,11 @@ public interface ServerAccess {
 
     /// The volume's slots; empty when this node has none.
     Optional<QuorumStatus> slots();
+
+    /// The disks of this node on which the journal is slow, each in a sentence.
+    default List<String> slowJournalDisks() {
+        return List.of();
+    }
 
     /// Where the server is, in words.
     String where();

@@ -21,6 +21,8 @@ import java.util.concurrent.TimeUnit;
 /// Where other nodes come in: a slot's link port, with all that they may ask there.
 public final class SlotDoor implements AutoCloseable {
     private static final Duration ANSWER_WITHIN = Duration.ofSeconds(1), ASK_AGAIN = Duration.ofMillis(200);
+    /// A question that has been repeated may still be the first to get through a slow journal.
+    private static final Duration LATE_ANSWER_WITHIN = Duration.ofSeconds(15);
     /// While another server is elected there is nobody to ask. After these, the mount opens the device again.
     private static final int QUESTIONS_MAX = 150;
 
@@ -56,13 +58,20 @@ public final class SlotDoor implements AutoCloseable {
     private static CompletionStage<Boolean> admits(ServerAccess access, long fsid, FindMount mount, int questions) {
         // Whoever reads for no mount in particular: blocks say what they are.
         if (mount.getRid() == 0) return CompletableFuture.completedFuture(true);
-        return new ServerQuestion(access.system(), fsid).find(mount, ANSWER_WITHIN).handle((found, failure) -> {
-            if (failure == null && !found.getAskAgain()) return CompletableFuture.completedFuture(found.getKnown());
-            if (questions == 1) return CompletableFuture.<Boolean>failedFuture(
-                    failure != null ? failure : new QuorumException("the slot that served it before may still be writing"));
-            return CompletableFuture.supplyAsync(() -> null, CompletableFuture.delayedExecutor(ASK_AGAIN.toMillis(), TimeUnit.MILLISECONDS))
-                    .thenCompose(_ -> admits(access, fsid, mount, questions - 1));
-        }).thenCompose(answer -> answer);
+        var known = new CompletableFuture<Boolean>();
+        ask(new ServerQuestion(access.system(), fsid), mount, questions, known);
+        return known;
+    }
+
+    private static void ask(ServerQuestion server, FindMount mount, int questions, CompletableFuture<Boolean> known) {
+        server.find(mount, LATE_ANSWER_WITHIN).thenAccept(found -> {
+            if (!found.getAskAgain()) known.complete(found.getKnown());
+        }).toCompletableFuture().copy().orTimeout(ANSWER_WITHIN.toMillis(), TimeUnit.MILLISECONDS).whenComplete((_, failure) -> {
+            if (known.isDone()) return;
+            if (questions == 1) known.completeExceptionally(new QuorumException(
+                    failure != null ? "no server answers" : "the slot that served it before may still be writing", failure));
+            else CompletableFuture.delayedExecutor(ASK_AGAIN.toMillis(), TimeUnit.MILLISECONDS).execute(() -> ask(server, mount, questions - 1, known));
+        });
     }
 
     @Override

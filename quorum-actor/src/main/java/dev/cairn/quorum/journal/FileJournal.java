@@ -38,6 +38,7 @@ final class FileJournal extends Journal {
     private static final JournalEntry CLOSED = JournalEntry.newBuilder().build();
 
     private final Path directory;
+    private final SlowFlushes flushes = new SlowFlushes();
     private final QuorumSlot slot;
     private volatile JournalState state = new JournalState();
     private volatile String trouble;
@@ -245,7 +246,9 @@ final class FileJournal extends Journal {
         if (closed) return CompletableFuture.failedFuture(new JournalException("the journal is closed"));
         if (entry.hasRenew() || isPartOnly(entry.getSaveSnapshot())) return CompletableFuture.completedFuture(state.apply(entry));
         try {
+            long beganNanos = System.nanoTime();
             var reply = log == null ? remember(entry) : entry.hasSaveSnapshot() ? snapshot(entry) : append(entry);
+            flushes.note(directory.toString(), Duration.ofNanos(System.nanoTime() - beganNanos), System.nanoTime());
             if (trouble != null) LOG.info("the journal in {} can be written again", directory);
             trouble = null;
             return CompletableFuture.completedFuture(reply);
@@ -291,6 +294,11 @@ final class FileJournal extends Journal {
     @Override
     CompletableFuture<JournalReply> submitAndFollow(JournalEntry entry) {
         return submit(entry);
+    }
+
+    @Override
+    public Optional<String> slowDisk() {
+        return flushes.trouble(System.nanoTime());
     }
 
     @Override

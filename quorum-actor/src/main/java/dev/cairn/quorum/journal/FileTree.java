@@ -13,6 +13,8 @@ import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.BasicFileAttributes;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.regex.MatchResult;
 import java.util.regex.Pattern;
 
@@ -105,15 +107,34 @@ public final class FileTree {
 
     /// Fsyncs a file, or a directory with everything below it.
     static void syncAll(Path top) throws IOException {
-        try {
-            if (Files.isDirectory(top)) {
-                try (var entries = Files.newDirectoryStream(top)) {
-                    for (var entry : entries) syncAll(entry);
-                }
-            }
-            sync(top);
+        var paths = new ArrayList<Path>();
+        collect(top, paths);
+        syncTogether(paths);
+    }
+
+    private static void collect(Path top, List<Path> paths) throws IOException {
+        paths.add(top);
+        if (!Files.isDirectory(top)) return;
+        try (var entries = Files.newDirectoryStream(top)) {
+            for (var entry : entries) collect(entry, paths);
         } catch (NoSuchFileException _) {
-            // Ratis deletes old segments and images at any time. They need no fsync.
+            paths.remove(top);
         }
+    }
+
+    /// Side by side, because a busy disk takes seconds for each flush, and one flush can serve them all.
+    static void syncTogether(List<Path> paths) throws IOException {
+        var failure = new AtomicReference<IOException>();
+        var synced = paths.stream().map(path -> CompletableFuture.runAsync(() -> {
+            try {
+                sync(path);
+            } catch (NoSuchFileException _) {
+                // Ratis deletes old segments and images at any time. They need no fsync.
+            } catch (IOException e) {
+                failure.compareAndSet(null, e);
+            }
+        }, Thread.ofPlatform().daemon().name("journal-sync")::start)).toList();
+        synced.forEach(CompletableFuture::join);
+        if (failure.get() != null) throw failure.get();
     }
 }

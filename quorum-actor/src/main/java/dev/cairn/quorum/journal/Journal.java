@@ -38,7 +38,7 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
     /// @param directory this slot's journal directory; made when it is missing
     /// @param self the slot of this process
     /// @param slots   of the volume, as its labels say
-    /// @param timeout after which an entry that no majority has acknowledged counts as failed (its fate is unknown)
+    /// @param timeout after which an entry that no majority has acknowledged counts as failed (its fate is unknown); a group with a leader gets longer
     /// @param labels  not used by the only slot of a volume
     public record Settings(Path directory, long fsid, int self, SlotTable slots, Duration timeout, SlotLabels labels) {
         QuorumSlot slot() {
@@ -188,6 +188,23 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
 
     /// How long ago this process' claim of the stream was the latest one for certain. Every event that is taken says so, too.
     public abstract Duration confirmed(String persistenceId);
+
+    /// As [#confirm], for a lease: while entries are too slow for that, [#polled] has the answer.
+    ///
+    /// @param refused runs when the claim is not the latest one any more
+    public void renewLease(String persistenceId, Runnable refused) {
+        confirm(persistenceId).thenAccept(latest -> {
+            if (!latest) refused.run();
+        });
+    }
+
+    /// As [#confirmed], but also by a poll, which leaves no trace that a successor could find.
+    public Duration polled(String persistenceId) {
+        return confirmed(persistenceId);
+    }
+
+    /// Names this slot's disk if its flushes are slow.
+    public abstract Optional<String> slowDisk();
 
     /// How long ago, at least, whoever wrote before the latest claim was last confirmed.
     public abstract Duration sinceFormerWriter();

@@ -33,6 +33,8 @@ final class JournalTuning {
         RaftServerConfigKeys.Rpc.setFirstElectionTimeoutMax(properties, mayStandForElection ? millis(300) : days(11));
         RaftServerConfigKeys.Rpc.setTimeoutMin(properties, millis(500));
         RaftServerConfigKeys.Rpc.setTimeoutMax(properties, millis(1000));
+        // A vote or an entry waits for the other slot's disk. ElectionTimeouts stretches the times above while that is slow.
+        RaftServerConfigKeys.Rpc.setRequestTimeout(properties, millis(30_000));
         // A leader that has lost the others for a moment, or was paused for so long, steps down, and by default it stays away from elections for
         // 10 s. Where only it has the latest entries, nobody leads meanwhile.
         RaftServerConfigKeys.LeaderElection.setLeaderStepDownWaitTime(properties, millis(1000));
@@ -88,8 +90,8 @@ final class JournalTuning {
 
     static RaftProperties client() {
         var properties = new RaftProperties();
-        // The journal retries by itself and asks for the leader again each time.
-        RaftClientConfigKeys.Rpc.setRequestTimeout(properties, millis(1000));
+        // The journal gives a request up by itself when the leader changes.
+        RaftClientConfigKeys.Rpc.setRequestTimeout(properties, millis(30_000));
         return properties;
     }
 

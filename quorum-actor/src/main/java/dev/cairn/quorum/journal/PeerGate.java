@@ -67,6 +67,8 @@ final class PeerGate implements ServerInterceptor {
         private volatile boolean closed;
         /// From the requests. A reply has the term that this slot had before the request.
         private volatile long leaderTerm;
+        /// A pre-vote promises nothing, so its answer need not wait for the disk.
+        private volatile boolean preVote;
         /// The request whose reply [#rewrite] waits for, or null.
         private volatile AppendEntriesRequestProto awaited;
         private volatile AppendEntriesReplyProto heldReply;
@@ -80,6 +82,7 @@ final class PeerGate implements ServerInterceptor {
                 refuse();
                 return;
             }
+            preVote = request instanceof RequestVoteRequestProto asked && asked.getPreVote();
             switch (request) {
                 case RequestVoteRequestProto vote when Survey.isQuestion(vote) -> {
                     sendHeaders(new Metadata());
@@ -201,7 +204,9 @@ final class PeerGate implements ServerInterceptor {
         }
 
         private void grant(RequestVoteReplyProto vote) throws IOException {
-            peer.files.syncTerm();
+            if (!preVote) {
+                peer.syncTerm();
+            }
             // Ratis ignores the vote of a slot with an empty log. A recovering slot has judged by the surveyed log instead.
             var last = Survey.position(vote.getLastEntry()).max(core.target());
             send(vote.toBuilder().setLastEntry(TermIndexProto.newBuilder().setTerm(last.term()).setIndex(last.index())).build());

@@ -142,6 +142,7 @@ final class PeerKeeper {
                 peer.close(CLOSED_WITHIN);
             }
             if (peer.isOpen()) {
+                peer.watchLog(TICK);
                 peer.checkFiles();
                 if (peer.core.phase() == Phase.SURVEYING) {
                     survey();

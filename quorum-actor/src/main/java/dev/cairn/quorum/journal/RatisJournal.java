@@ -14,6 +14,7 @@ import io.netty.util.NetUtil;
 import java.io.IOException;
 import java.net.Socket;
 import java.time.Duration;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -28,6 +29,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.function.BooleanSupplier;
 import java.util.function.Predicate;
 import java.util.logging.Level;
 import java.util.stream.Stream;
@@ -70,6 +72,13 @@ final class RatisJournal extends Journal {
     private static final int PART_BYTES = 1 << 20;
     private static final long RETRY_MILLIS = 20, CARRY_OVER_AGAIN_MILLIS = 500;
     private static final int LISTENS_WITHIN_MILLIS = 500;
+    /// A slot that has a leader waits for slow disks, and so many times as long as the timeout says.
+    private static final int TIMEOUTS_WITH_LEADER = 5;
+    private static final Duration LEADER_CHECK_EVERY = Duration.ofSeconds(1);
+    /// A lease is renewed twice a second, so an older confirmation shows that the last renewal is late.
+    private static final Duration RENEWAL_LATE = Duration.ofMillis(750);
+    /// While polls keep the lease, a renewal's entry only finds out whether the disks have recovered, and delays the next commit.
+    private static final Duration RENEWAL_REST = Duration.ofSeconds(2);
 
     private final Settings settings;
     /// As a peer without files of its own knows it. What a peer's log says goes before.
@@ -86,7 +95,9 @@ final class RatisJournal extends Journal {
     /// Done when the group has what this slot's journal held when it was the only one.
     private final CompletableFuture<Void> carriedOver = new CompletableFuture<>();
     private final Map<String, Long> confirmed = new ConcurrentHashMap<>();
-    private final PeerKeeper keeper;
+    private final Map<String, Long> polled = new ConcurrentHashMap<>();
+    private volatile long answeredNanos = System.nanoTime();
+    final PeerKeeper keeper;
     /// The peer whose state is read. A new peer starts from its image, and a server that replays must not see the state go back.
     private SlotPeer readable;
     private volatile boolean closed;
@@ -247,6 +258,11 @@ final class RatisJournal extends Journal {
     public void processEnded(int slot) {
         if (!keeper.peer().core.mayStandForElection()) return;
         if (voters().stream().mapToInt(QuorumSlot::nr).filter(other -> other != slot).min().orElse(-1) != settings.self()) return;
+        // Ratis flushes its own vote before it returns.
+        Thread.ofPlatform().daemon().name("journal-election").start(() -> succeed(slot));
+    }
+
+    private void succeed(int slot) {
         try {
             var division = server().getDivision(group.getGroupId());
             var leader = division.getInfo().getLeaderId();
@@ -360,14 +376,43 @@ final class RatisJournal extends Journal {
         return send(entry).thenApply(got -> {
             var reply = parse(got);
             if ((entry.hasAppend() || entry.hasRenew()) && reply.getOutcome() == Outcome.DONE)
-                confirmed.merge(entry.getPersistenceId(), asked, (one, other) -> one - other > 0 ? one : other);
+                confirmed.merge(entry.getPersistenceId(), asked, RatisJournal::latest);
+            answeredNanos = System.nanoTime();
             return reply;
         });
     }
 
+    private static long latest(long oneNanos, long otherNanos) {
+        return oneNanos - otherNanos > 0 ? oneNanos : otherNanos;
+    }
+
+    @Override
+    public void renewLease(String persistenceId, Runnable refused) {
+        long asked = System.nanoTime();
+        boolean late = confirmed(persistenceId).compareTo(RENEWAL_LATE) > 0;
+        boolean pollsWork = late && polled(persistenceId).compareTo(RENEWAL_LATE) <= 0;
+        if (!pollsWork || (underWay.isEmpty() && asked - answeredNanos > RENEWAL_REST.toNanos())) super.renewLease(persistenceId, refused);
+        var peer = keeper.peer();
+        if (late && peer.isOpen())
+            peer.poll.ask(voters(), persistenceId, claimed(persistenceId), () -> polled.merge(persistenceId, asked, RatisJournal::latest));
+    }
+
+    @Override
+    public Optional<String> slowDisk() {
+        return keeper.peer().flushes.trouble(System.nanoTime());
+    }
+
+    @Override
+    public Duration polled(String persistenceId) {
+        return Collections.min(List.of(confirmed(persistenceId), age(polled.get(persistenceId))));
+    }
+
     @Override
     public Duration confirmed(String persistenceId) {
-        var at = confirmed.get(persistenceId);
+        return age(confirmed.get(persistenceId));
+    }
+
+    private static Duration age(Long at) {
         return at == null ? Duration.ofSeconds(Long.MAX_VALUE) : Duration.ofNanos(System.nanoTime() - at);
     }
 
@@ -381,12 +426,12 @@ final class RatisJournal extends Journal {
         // A claim that this slot cannot follow up would only depose a server that works.
         var failure = keeper.failure();
         if (failure.isPresent()) return CompletableFuture.failedFuture(failure.get());
-        return carriedOver.copy().orTimeout(settings.timeout().toMillis(), TimeUnit.MILLISECONDS)
+        return bounded(carriedOver.copy())
                 .exceptionallyCompose(this::named).thenCompose(_ -> send(entry))
                 .thenCompose(reply -> {
                     // A follower hears with the next entry that this one counts, else with a heartbeat: half a second that a new server would wait.
                     if (!leadership().leader().equals(OptionalInt.of(settings.self()))) send(renew(entry.getPersistenceId()));
-                    return applied(reply.getLogIndex(), System.nanoTime() + settings.timeout().toNanos()).thenApply(_ -> parse(reply));
+                    return applied(reply.getLogIndex(), System.nanoTime() + settings.timeout().plus(keeper.peer().patience.get()).toNanos()).thenApply(_ -> parse(reply));
                 });
     }
 
@@ -396,9 +441,31 @@ final class RatisJournal extends Journal {
         var answer = new CompletableFuture<RaftClientReply>();
         var message = JournalStateMachine.message(entry);
         underWay.put(answer, message);
-        answer.orTimeout(settings.timeout().toMillis(), TimeUnit.MILLISECONDS).whenComplete((_, _) -> underWay.remove(answer));
+        bounded(answer).whenComplete((_, _) -> underWay.remove(answer));
         attempt(message, answer);
         return answer.exceptionallyCompose(this::named);
+    }
+
+    private <T> CompletableFuture<T> bounded(CompletableFuture<T> answer) {
+        var timeouts = new AtomicInteger();
+        return expiring(answer, settings.timeout(), () -> timeouts.incrementAndGet() < TIMEOUTS_WITH_LEADER && knownLeader() != null);
+    }
+
+    /// Fails the answer with a timeout after the first period at whose end `goesOn` is false.
+    private static <T> CompletableFuture<T> expiring(CompletableFuture<T> answer, Duration period, BooleanSupplier goesOn) {
+        answer.copy().orTimeout(period.toMillis(), TimeUnit.MILLISECONDS).whenComplete((_, _) -> {
+            if (answer.isDone()) return;
+            if (goesOn.getAsBoolean()) expiring(answer, period, goesOn);
+            // Not on the JDK's one timer thread: what follows may close a connection, which takes seconds.
+            else Thread.ofPlatform().daemon().name("journal-timeout").start(() -> answer.completeExceptionally(new TimeoutException()));
+        });
+        return answer;
+    }
+
+    /// Null while this slot is out, or knows of none.
+    private RaftPeerId knownLeader() {
+        var peer = keeper.peer();
+        return peer.isOpen() ? peer.leader() : null;
     }
 
     private <T> CompletableFuture<T> named(Throwable e) {
@@ -443,15 +510,16 @@ final class RatisJournal extends Journal {
         // Past the client's own queue, which one failure closes for good; entries may overtake each other.
         var connections = connections();
         connections.addRaftPeers(votingPeers());
-        return connections.sendRequestAsyncUnordered(request).whenComplete((reply, e) -> {
+        var sent = connections.sendRequestAsyncUnordered(request);
+        return expiring(sent, LEADER_CHECK_EVERY, () -> leader.equals(knownLeader())).whenComplete((reply, e) -> {
             if (e != null || !reply.isSuccess()) leaderGuess.compareAndSet(guess, guess + 1);
             if (e != null) connections.handleException(leader, cause(e), true);
         });
     }
 
-    private RaftPeerId leader(int guess) throws IOException {
+    private RaftPeerId leader(int guess) {
         boolean open = keeper.peer().isOpen();
-        var known = open ? server().getDivision(group.getGroupId()).getInfo().getLeaderId() : null;
+        var known = knownLeader();
         if (known != null) return known;
         if (open && keeper.isSound()) return self;
         var others = votingPeers().stream().map(RaftPeer::getId).filter(id -> !id.equals(self)).toList();

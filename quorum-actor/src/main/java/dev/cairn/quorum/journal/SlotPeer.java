@@ -8,8 +8,10 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -18,6 +20,7 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
+import java.util.stream.Collectors;
 import org.apache.ratis.grpc.GrpcConfigKeys;
 import org.apache.ratis.grpc.GrpcTlsConfig;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
@@ -25,6 +28,7 @@ import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.LeaderElectionManagementRequest;
 import org.apache.ratis.protocol.RaftGroup;
 import org.apache.ratis.protocol.RaftGroupId;
+import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.SnapshotManagementRequest;
 import org.apache.ratis.server.RaftConfiguration;
@@ -50,6 +54,8 @@ final class SlotPeer {
     /// What must be free to begin: the segment that Ratis preallocates, and a little.
     private static final int PROBE_BYTES = 1_100_000;
     private static final int CHECKS_WITHOUT_TERM_MAX = 10;
+    /// A flush that lasts longer is reported without waiting for its end.
+    private static final Duration FLUSH_HANGS_AFTER = Duration.ofSeconds(5);
 
     private final Journal.Settings settings;
     private final RaftPeerId self;
@@ -62,6 +68,14 @@ final class SlotPeer {
     final RaftFiles files;
     final Secret secret;
     final Optional<GrpcTlsConfig> tls;
+    final ClaimPoll poll;
+    final SlowFlushes flushes = new SlowFlushes();
+    final ElectionPatience patience = new ElectionPatience();
+    private final ElectionTimeouts timeouts;
+    /// The fsynced index at the last look, if later entries were waiting then, and for how long it has not moved.
+    private OptionalLong flushingAfter = OptionalLong.empty();
+    private Duration flushingFor = Duration.ZERO;
+    private long watchedIndex;
     private final PeerGate gate;
     private final JournalStateMachine machine;
     private final RaftServer.Division division;
@@ -96,6 +110,8 @@ final class SlotPeer {
         server = RaftServer.newBuilder().setServerId(self).setParameters(parameters).setGroup(group).setOption(RaftStorage.StartupOption.RECOVER)
                 .setProperties(JournalTuning.properties(settings, core.mayStandForElection())).setStateMachineRegistry(_ -> machine).build();
         division = server.getDivision(groupId);
+        timeouts = ElectionTimeouts.install(division, patience);
+        poll = new ClaimPoll(settings, this);
     }
 
     // One thread hears what the other slots say. Ratis looks at who speaks first, and writes what he says later: with several threads, entries
@@ -134,7 +150,60 @@ final class SlotPeer {
 
     /// Whether this term is durable. Ratis raises its term before it writes it, and keeps it when the write fails.
     boolean hasTerm(long term) throws IOException {
-        return term <= fsyncedTerm.get() || term <= fsyncedTerm.accumulateAndGet(files.syncTerm(), Math::max);
+        return term <= fsyncedTerm.get() || term <= syncTerm();
+    }
+
+    /// Makes term and vote durable, and returns that term.
+    long syncTerm() throws IOException {
+        long beganNanos = System.nanoTime();
+        long term = fsyncedTerm.accumulateAndGet(files.syncTerm(), Math::max);
+        flushed(Duration.ofNanos(System.nanoTime() - beganNanos));
+        return term;
+    }
+
+    private void flushed(Duration took) {
+        flushes.note(settings.directory().toString(), took, System.nanoTime());
+        patience.flushed(took, System.nanoTime());
+        if (core.mayStandForElection()) timeouts.endFirstElectionIfSlow();
+    }
+
+    /// Times the flushes of Ratis' log from outside. It counts the looks, so that a pause of the process is not blamed on the disk.
+    void watchLog(Duration sinceLastLook) {
+        long fsynced = fsyncedIndex();
+        if (flushingAfter.equals(OptionalLong.of(fsynced))) {
+            flushingFor = flushingFor.plus(sinceLastLook);
+            if (flushingFor.compareTo(FLUSH_HANGS_AFTER) > 0) flushed(flushingFor);
+        } else {
+            if (fsynced != watchedIndex) flushed(flushingFor.isZero() ? flushingFor : flushingFor.plus(sinceLastLook));
+            flushingFor = Duration.ZERO;
+        }
+        watchedIndex = fsynced;
+        flushingAfter = nextIndex() - 1 > fsynced ? OptionalLong.of(fsynced) : OptionalLong.empty();
+    }
+
+    /// Empty if the log may have a later claim than that of this epoch, or if leader or voters are in doubt.
+    Optional<ClaimPoll.OwnLog> logWithoutLaterClaim(String persistenceId, long epoch) {
+        var holding = holding();
+        var leader = leader();
+        // In this order: the state has all entries up to that index, and the loop looks at the rest.
+        long applied = applied().index();
+        if (!isOpen() || leader == null || holding.lost() || state.epoch(persistenceId) != epoch) return Optional.empty();
+        // Then the leader of this term replaces none of the entries.
+        if (holding.last().term() != holding.term()) return Optional.empty();
+        try {
+            for (long index = applied + 1; index <= holding.last().index(); index++) {
+                var logged = division.getRaftLog().get(index);
+                if (logged == null || !logged.hasStateMachineLogEntry()) return Optional.empty();
+                var entry = RaftFiles.parse(index, logged.getStateMachineLogEntry().getLogData());
+                if (entry.hasClaim() || entry.hasCarryOver()) return Optional.empty();
+            }
+        } catch (IOException e) {
+            LOG.debug("the log cannot be read for a poll", e);
+            return Optional.empty();
+        }
+        var voters = configuration();
+        if (term() != holding.term() || voters.getLogEntryIndex() > applied || !voters.getPreviousPeers().isEmpty()) return Optional.empty();
+        return Optional.of(new ClaimPoll.OwnLog(holding, leader, voters.getCurrentPeers().stream().map(RaftPeer::getId).collect(Collectors.toSet())));
     }
 
     /// Finds the failures that Ratis does not report.
@@ -150,6 +219,11 @@ final class SlotPeer {
 
     long term() {
         return division.getInfo().getCurrentTerm();
+    }
+
+    /// Null while none is known.
+    RaftPeerId leader() {
+        return division.getInfo().getLeaderId();
     }
 
     long fsyncedTerm() {
@@ -218,7 +292,7 @@ final class SlotPeer {
     /// This slot leads, and has not told anybody yet.
     void elected() {
         try {
-            files.syncTerm();
+            syncTerm();
         } catch (IOException e) {
             fail(e);
             throw new UncheckedIOException(e);
@@ -235,9 +309,8 @@ final class SlotPeer {
         // Ratis takes this order only after its start; the first election timeout covers the time until here (JournalTuning).
         if (!core.mayStandForElection())
             server.leaderElectionManagement(LeaderElectionManagementRequest.newPause(ClientId.randomId(), self, groupId, 0));
-        FileTree.sync(files.group());
-        FileTree.sync(files.group().getParent());
-        fsyncedTerm.accumulateAndGet(files.syncTerm(), Math::max);
+        FileTree.syncTogether(List.of(files.group(), files.group().getParent()));
+        syncTerm();
         started = true;
         connectLater();
     }
@@ -261,6 +334,8 @@ final class SlotPeer {
     // would wait as long for its leader, or for the vote that makes one. But nothing reaches a peer while a connection to it is closed: done
     // again and again, that kept two living slots from electing a leader. So it is done for who listens and stays silent, and seldom.
     private void connectAgain() {
+        // A vote that is on its way would be lost with its connection.
+        if (patience.awaitsVotes(System.nanoTime())) return;
         try {
             var info = server.getDivision(groupId).getInfo();
             var followers = info.getRoleInfoProto().getLeaderInfo().getFollowerInfoList();
@@ -364,6 +439,7 @@ final class SlotPeer {
     }
 
     private void closeServer() {
+        poll.close();
         try {
             server.close();
         } catch (IOException e) {

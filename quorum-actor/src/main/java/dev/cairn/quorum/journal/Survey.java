@@ -3,6 +3,8 @@ package dev.cairn.quorum.journal;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.quorum.journal.SlotCore.Holding;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import org.apache.ratis.grpc.GrpcTlsConfig;
 import org.apache.ratis.grpc.GrpcUtil;
@@ -16,7 +18,6 @@ import org.apache.ratis.proto.grpc.RaftServerProtocolServiceGrpc;
 import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
 import org.apache.ratis.thirdparty.io.grpc.ManagedChannel;
-import org.apache.ratis.thirdparty.io.grpc.StatusRuntimeException;
 import org.apache.ratis.thirdparty.io.grpc.netty.NettyChannelBuilder;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -34,20 +35,32 @@ final class Survey {
 
     /// Empty if the slot does not answer.
     static Optional<Holding> ask(QuorumSlot slot, long fsid, Optional<GrpcTlsConfig> tls) {
-        var group = RaftGroupIdProto.newBuilder().setId(RaftGroupId.valueOf(RaftFiles.groupId(fsid)).toByteString());
-        var question = RequestVoteRequestProto.newBuilder().setPreVote(true).setServerRequest(RaftRpcRequestProto.newBuilder()
-                .setRequestorId(NO_CANDIDATE).setReplyId(RatisJournal.peerId(slot).toByteString()).setRaftGroupId(group));
         var channel = connect(slot, tls);
         try {
-            var reply = RaftServerProtocolServiceGrpc.newBlockingStub(channel)
-                    .withDeadlineAfter(ANSWERED_WITHIN_SECONDS, TimeUnit.SECONDS).requestVote(question.build());
-            return Optional.of(new Holding(reply.getTerm(), position(reply.getLastEntry()), reply.getServerReply().getSuccess()));
-        } catch (StatusRuntimeException e) {
-            LOG.debug("slot {} does not answer the survey", slot.nr(), e);
-            return Optional.empty();
+            return ask(channel, slot, fsid).join();
         } finally {
             channel.shutdownNow();
         }
+    }
+
+    static CompletableFuture<Optional<Holding>> ask(ManagedChannel channel, QuorumSlot slot, long fsid) {
+        var group = RaftGroupIdProto.newBuilder().setId(RaftGroupId.valueOf(RaftFiles.groupId(fsid)).toByteString());
+        var question = RequestVoteRequestProto.newBuilder().setPreVote(true).setServerRequest(RaftRpcRequestProto.newBuilder()
+                .setRequestorId(NO_CANDIDATE).setReplyId(RatisJournal.peerId(slot).toByteString()).setRaftGroupId(group));
+        var asked = RaftServerProtocolServiceGrpc.newFutureStub(channel)
+                .withDeadlineAfter(ANSWERED_WITHIN_SECONDS, TimeUnit.SECONDS).requestVote(question.build());
+        var answer = new CompletableFuture<Optional<Holding>>();
+        asked.addListener(() -> {
+            if (asked.state() == Future.State.SUCCESS) {
+                var reply = asked.resultNow();
+                answer.complete(Optional.of(
+                        new Holding(reply.getTerm(), position(reply.getLastEntry()), reply.getServerReply().getSuccess())));
+            } else {
+                LOG.debug("slot {} does not answer the survey: {}", slot.nr(), asked);
+                answer.complete(Optional.empty());
+            }
+        }, Runnable::run);
+        return answer;
     }
 
     static ManagedChannel connect(QuorumSlot slot, Optional<GrpcTlsConfig> tls) {

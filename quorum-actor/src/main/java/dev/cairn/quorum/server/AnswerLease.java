@@ -28,12 +28,17 @@ public interface AnswerLease {
 
     boolean held();
 
+    /// Whether a successor would see from the journal that the lease is held now. See [#sinceFormerAnswers].
+    default boolean isJournalled() {
+        return held();
+    }
+
     /// Starts to renew; never waits.
     void renew();
 
     /// Whether a renewal was refused since this was last asked: another server has begun.
     boolean takeLost();
 
-    /// For how long, at least, no former server can have answered.
+    /// For how long, at least, no former server can have answered under a lease that [is journalled][#isJournalled].
     Duration sinceFormerAnswers();
 }

@@ -256,6 +256,10 @@ final class CutDesk {
         return failure.isEmpty() ? snapshots.trouble() : failure;
     }
 
+    void extendPause(Duration time) {
+        pausedNanos += time.toNanos();
+    }
+
     private String waitText(long nowNanos) {
         return "a snapshot has waited for %d s for node %s to commit its changes: see 'cairn status' on that node"
                 .formatted(Duration.ofNanos(nowNanos - beganNanos).toSeconds(), state.mounts().get(awaited(nowNanos).getFirst()).nodeId);

@@ -58,7 +58,11 @@ final class DecisionDraft {
     }
 
     void send(long rid, ServerMessage.Builder message) {
-        sends.add(message.setRid(rid).setTerm(state.term()).setFormat(state.format()).setMapVersion(state.chunks().version()).build());
+        sends.add(stamped(message).setRid(rid).build());
+    }
+
+    ServerMessage.Builder stamped(ServerMessage.Builder message) {
+        return message.setTerm(state.term()).setFormat(state.format()).setMapVersion(state.chunks().version());
     }
 
     void reply(long rid, long requestNr, ServerReply.Builder reply) {

@@ -2,7 +2,9 @@ package dev.cairn.quorum.server;
 
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.quorum.journal.SlowFlushes;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Function;
 import java.util.function.IntSupplier;
@@ -18,6 +20,7 @@ public final class JournalDevices {
     private final Function<Role, BlockDevice> devices;
     private final IntSupplier slotCount;
     private final AtomicLong terms = new AtomicLong();
+    final SlowFlushes flushes = new SlowFlushes();
     private volatile boolean served;
     private volatile boolean failing;
 
@@ -34,6 +37,11 @@ public final class JournalDevices {
         Function<Role, BlockDevice> guarded = lease == AnswerLease.ALWAYS ? devices
                 : devices.andThen(device -> new LeasedDevice(device, lease, () -> terms.get() == term));
         return new OfTerm(guarded.apply(Role.METADATA), guarded.apply(Role.DATA));
+    }
+
+    /// Names the metadata device if its flushes are slow.
+    public Optional<String> slowDisk() {
+        return flushes.trouble(System.nanoTime());
     }
 
     boolean hasSeveralSlots() {

@@ -57,7 +57,7 @@ final class LeaseDesk {
         termStarted = lastTick = reprieveEnds = nowNanos;
     }
 
-    /// At most half a lease: who lives has to find the new server.
+    /// At most half a lease: who lives has to find the new server, and a former one may have granted half a lease without an entry.
     void olderBy(Duration silence) {
         long nanos = Math.min(silence.toNanos(), settings.lease().toNanos() / 2);
         heardNanos.replaceAll((_, heard) -> heard - nanos);

@@ -117,9 +117,13 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
     // ---- staying
 
     void renewLease(DecisionDraft draft, ServerRequest request, long nowNanos) {
-        draft.reply(request, ServerReply.newBuilder().setLeaseRenewed(LeaseRenewed.newBuilder().setLimitsNr(state.limits().setBy())
-                .setLeaseMillis(settings.lease().toMillis()).setLocks(settings.locks() / state.mountCount())
-                .setClock(clock.now(nowNanos))));
+        draft.reply(request, renewal(nowNanos));
+    }
+
+    ServerReply.Builder renewal(long nowNanos) {
+        return ServerReply.newBuilder().setLeaseRenewed(LeaseRenewed.newBuilder().setLimitsNr(state.limits().setBy())
+                .setLeaseMillis(settings.lease().toMillis()).setLocks(settings.locks() / Math.max(1, state.mountCount()))
+                .setClock(clock.now(nowNanos)));
     }
 
     MountFound.Builder find(DecisionDraft draft, FindMount find, long nowNanos) {

@@ -5,6 +5,7 @@ import dev.cairn.proto.FarewellTaken;
 import dev.cairn.proto.Refused;
 import dev.cairn.proto.RegisterMount;
 import dev.cairn.proto.ServerEvent;
+import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeGeometry;
@@ -143,6 +144,29 @@ public final class ServerCore {
         cuts.advance(draft, nowNanos);
         horizon.answer(draft, lockTable.allKnown());
         return draft.take();
+    }
+
+    /// Renews leases while a batch is on its way to the journal, which may take longer than a lease lasts.
+    interface Renewer {
+        /// Empty if the request has to wait for its turn.
+        Optional<ServerMessage> renew(ServerRequest request, long nowNanos);
+    }
+
+    /// To be called before a batch is decided: the answers tell only what is durable. A mount that the batch gives up gets none.
+    Renewer renewer(long nowNanos) {
+        var message = draft.stamped(ServerMessage.newBuilder());
+        var reply = mounts.renewal(nowNanos);
+        return (request, atNanos) -> {
+            if (request.getProtocol() != PROTOCOL || request.getFsid() != state.geometry().getFsid() || !leases.lives(request.getRid())
+                    || isOfExpelledMount(request)) return Optional.empty();
+            leases.heard(request.getRid(), atNanos);
+            return Optional.of(message.setRid(request.getRid()).setReply(reply.setRequestNr(request.getRequestNr())).build());
+        };
+    }
+
+    /// The server has waited so long for its journal, which is no mount's fault.
+    void waitedForJournal(Duration time) {
+        cuts.extendPause(time);
     }
 
     /// A farewell is always heard, because it spares the others a fence.

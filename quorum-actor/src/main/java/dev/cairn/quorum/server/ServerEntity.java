@@ -13,6 +13,7 @@ import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.function.Consumer;
+import org.apache.pekko.actor.Cancellable;
 import org.apache.pekko.actor.NoSerializationVerificationNeeded;
 import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.Behavior;
@@ -90,6 +91,10 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
     private final ActorRef<FromMount> ingress;
     private final ArrayDeque<FromMount> waiting = new ArrayDeque<>();
     private ActorRef<ServerTerm.Command> term;
+    /// Of the running term; null between terms. The ingress reads it on other threads.
+    private volatile Outbox outbox;
+    /// Not a timer of this actor, whose thread may be inside the journal's flush.
+    private Optional<Cancellable> renewing = Optional.empty();
     private ServerStatus status;
     /// Set by the first term that marks the label: a later one in this process must not be taken in by the old answer.
     private boolean journalBorn;
@@ -133,7 +138,14 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
         this.listener = listener;
         this.timers = timers;
         this.journalBorn = settings.journalBorn;
-        this.ingress = context.messageAdapter(FromMount.class, Arrived::new);
+        var self = context.getSelf();
+        // On a dispatcher that never waits for the journal.
+        this.ingress = context.spawn(Behaviors.<FromMount>receiveMessage(from -> {
+            var current = outbox;
+            if (current != null && from.request().hasRenewLease()) current.renewalArrived(ServerTerm.wayTo(from.replyTo()), from.request());
+            self.tell(new Arrived(from));
+            return Behaviors.same();
+        }), "ingress", DispatcherSelector.fromConfig("cairn.calling-thread-dispatcher"));
         publish(ServerStatus.of(Phase.STARTING, Optional.empty(), settings.slot));
         startTerm();
     }
@@ -157,7 +169,8 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
     private Behavior<Command> startTerm() {
         busy = true;
         lease.takeLost();     // of the term before
-        term = getContext().spawn(ServerTerm.create(settings, journalBorn, lease, getContext().getSelf()),
+        outbox = new Outbox(lease, System::nanoTime);
+        term = getContext().spawn(ServerTerm.create(settings, journalBorn, lease, outbox, getContext().getSelf()),
                 "term-" + ++terms, DispatcherSelector.sameAsParent());
         getContext().watch(term);
         return this;
@@ -172,7 +185,13 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
         publish(began.status);
         getContext().getSystem().receptionist().tell(Receptionist.register(
                 ServerProtocol.serviceKey(settings.fsid()), ingress));
-        timers.startTimerWithFixedDelay(Timer.TICK, ServerSettings.DEFAULT.tick());
+        var tick = ServerSettings.DEFAULT.tick();
+        timers.startTimerWithFixedDelay(Timer.TICK, tick);
+        var ofTerm = outbox;
+        renewing = Optional.of(getContext().getSystem().scheduler().scheduleWithFixedDelay(tick, tick, () -> {
+            lease.renew();
+            ofTerm.flush();
+        }, getContext().getSystem().executionContext()));
         next();
         return this;
     }
@@ -189,6 +208,7 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
         term = null;
         waiting.clear();
         timers.cancel(Timer.TICK);
+        stopRenewing();
         if (status.phase() == Phase.SERVING) getContext().getSystem().receptionist().tell(Receptionist.deregister(
                 ServerProtocol.serviceKey(settings.fsid()), ingress));
         if (status.phase() == Phase.REFUSED) {
@@ -233,7 +253,6 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
             getContext().stop(term);
             return termEnded(term, new JournalException.Superseded("the journal has not renewed its lease"));
         }
-        lease.renew();
         tickDue = true;
         next();
         return this;
@@ -260,7 +279,13 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
         tickDue = false;
     }
 
+    private void stopRenewing() {
+        renewing.ifPresent(Cancellable::cancel);
+        outbox = null;
+    }
+
     private Behavior<Command> stopped() {
+        stopRenewing();
         publish(ServerStatus.of(Phase.STOPPED, Optional.empty(), settings.slot));
         return this;
     }

@@ -19,6 +19,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletionException;
+import java.util.function.Consumer;
 import org.apache.pekko.actor.NoSerializationVerificationNeeded;
 import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.Behavior;
@@ -69,6 +70,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     private final ServerEntity.Settings settings;
     private final boolean journalBorn;
     private final AnswerLease lease;
+    private final Outbox outbox;
     private final ActorRef<ServerEntity.Command> front;
     /// Where each mount's latest request came from: pushes go there.
     private final Map<Long, ActorRef<ToMount>> mounts = new HashMap<>();
@@ -83,12 +85,12 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     private long requests;
     private long batches;
 
-    static Behavior<Command> create(ServerEntity.Settings settings, boolean journalBorn, AnswerLease lease,
-            ActorRef<ServerEntity.Command> front) {
+    static Behavior<Command> create(ServerEntity.Settings settings, boolean journalBorn, AnswerLease lease, Outbox outbox,
+                                    ActorRef<ServerEntity.Command> front) {
         return Behaviors.setup(context -> {
             // Pekko logs each failure of a persistent actor with its stack, at every attempt; the front says it once.
             context.setLoggerName("dev.cairn.quorum.supervision");
-            return unpublished(new ServerTerm(context, settings, journalBorn, lease, front).apply(context));
+            return unpublished(new ServerTerm(context, settings, journalBorn, lease, outbox, front).apply(context));
         });
     }
 
@@ -102,12 +104,13 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     }
 
     private ServerTerm(ActorContext<Command> context, ServerEntity.Settings settings, boolean journalBorn,
-            AnswerLease lease, ActorRef<ServerEntity.Command> front) {
+            AnswerLease lease, Outbox outbox, ActorRef<ServerEntity.Command> front) {
         super(PersistenceId.ofUniqueId(ServerEntity.persistenceId(settings.fsid())));
         this.context = context;
         this.settings = settings;
         this.journalBorn = journalBorn;
         this.lease = lease;
+        this.outbox = outbox;
         this.front = front;
     }
 
@@ -200,7 +203,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         var started = core.startTerm(settings.geometry(), settings.slot(), System.nanoTime());
         var decision = journal.isOnDevicesOnly() && !settings.journalDevices().hasServed() ? started.then(core.directMountsEnded()) : started;
         core.leasesOlderBy(lease.sinceFormerAnswers());
-        return record(state, decision, false, () -> {
+        return record(state, decision, false, (_, _) -> Optional.empty(), () -> {
             followLabels(state);
             // Before anything is served: a volume that has given away space must not look unborn.
             if (!journalBorn) settings.markJournalBorn().run();
@@ -218,18 +221,22 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     }
 
     /// Runs `then` when the decision's events are durable.
-    private Effect<ServerEvent, ServerState> record(ServerState state, Decision decision, boolean tick, Runnable then) {
+    private Effect<ServerEvent, ServerState> record(ServerState state, Decision decision, boolean tick, ServerCore.Renewer meanwhile,
+                                                    Runnable then) {
+        outbox.beginWait(meanwhile);
         var batch = journal.prepare(state, decision.events(), tick);
         var forSlots = journal.forSlots(state, batch, tick);
         var persisted = forSlots.isEmpty() ? Effect().none() : Effect().persist(forSlots);
         return persisted.thenRun(_ -> {
             journal.write(state, batch, tick);
+            core.waitedForJournal(outbox.endWait());
             then.run();
         });
     }
 
     private Effect<ServerEvent, ServerState> work(ServerState state, Work work) {
         long now = System.nanoTime();
+        var renewer = core.renewer(now);
         var decision = Decision.NOTHING;
         batches++;
         for (var from : work.requests) {
@@ -240,7 +247,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         }
         if (work.tick) decision = decision.then(core.tick(now));
         decision.fences().forEach(this::fence);
-        return carryOut(state, decision, work.tick);
+        return carryOut(state, decision, work.tick, renewer);
     }
 
     // A second order for the same mount does no harm: the first may have failed.
@@ -258,17 +265,18 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
             if (!fenced.mount.askOnly()) core.notFenced(rid, cause).ifPresent(LOG::error);
             return Effect().none();
         }
+        var renewer = core.renewer(System.nanoTime());
         var decision = core.shutOut(settings.fencing().shutOut()).then(core.fenced(rid));
         decision.fences().forEach(this::fence);
         if (decision.events().isEmpty()) return Effect().none();
-        return record(state, decision, false, () -> {
+        return record(state, decision, false, renewer, () -> {
             send(decision.sends());
             mounts.remove(rid);
         });
     }
 
-    private Effect<ServerEvent, ServerState> carryOut(ServerState state, Decision decision, boolean tick) {
-        return record(state, decision, tick, () -> done(state, decision, tick));
+    private Effect<ServerEvent, ServerState> carryOut(ServerState state, Decision decision, boolean tick, ServerCore.Renewer renewer) {
+        return record(state, decision, tick, renewer, () -> done(state, decision, tick));
     }
 
     private void done(ServerState state, Decision decision, boolean tick) {
@@ -282,18 +290,16 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     }
 
     private void send(List<ServerMessage> messages) {
-        if (!messages.isEmpty() && !lease.held()) {
-            LOG.warn("{} answers are not sent: the journal has not confirmed lately that this server is the latest one",
-                    messages.size());
-            return;
-        }
         for (var message : messages) {
             var mount = mounts.get(message.getRid());
             // Known from before this term, and silent since: it will ask.
-            if (mount == null) continue;
-            if (mount.path().address().hasLocalScope()) mount.tell(new ToMount(message));
-            else MessageParts.split(message).forEach(part -> mount.tell(new ToMount(part)));
+            if (mount != null) outbox.send(wayTo(mount), message);
         }
+    }
+
+    static Consumer<ServerMessage> wayTo(ActorRef<ToMount> mount) {
+        return mount.path().address().hasLocalScope() ? message -> mount.tell(new ToMount(message))
+                : message -> MessageParts.split(message).forEach(part -> mount.tell(new ToMount(part)));
     }
 
     private ServerStatus status(ServerState state) {

@@ -177,10 +177,14 @@ final class TermJournal {
     private void sync(ServerState state, List<ServerEvent> batch) {
         written = true;
         journal.add(batch);
+        long beganNanos = System.nanoTime();
         attempt(() -> {
             journal.sync(state);
             return null;
         });
+        if (!batch.isEmpty()) {
+            node.flushes.note(devices.metadata().name(), Duration.ofNanos(System.nanoTime() - beganNanos), System.nanoTime());
+        }
     }
 
     // A mark that lags is safe, so the server goes on without it.

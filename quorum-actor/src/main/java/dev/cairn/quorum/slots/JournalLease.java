@@ -28,15 +28,18 @@ final class JournalLease implements AnswerLease {
 
     @Override
     public boolean held() {
+        return journal.join().polled(persistenceId).compareTo(HELD) < 0;
+    }
+
+    @Override
+    public boolean isJournalled() {
         return journal.join().confirmed(persistenceId).compareTo(HELD) < 0;
     }
 
     /// Also while an earlier question has no answer: it may have gone to a leader that is dead.
     @Override
     public void renew() {
-        journal.thenCompose(opened -> opened.confirm(persistenceId)).thenAccept(latest -> {
-            if (!latest) lost.set(true);
-        });
+        journal.thenAccept(opened -> opened.renewLease(persistenceId, () -> lost.set(true)));
     }
 
     @Override

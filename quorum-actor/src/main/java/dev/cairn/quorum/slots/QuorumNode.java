@@ -44,6 +44,7 @@ import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
+import java.util.stream.Stream;
 import org.apache.pekko.actor.typed.ActorSystem;
 import org.apache.pekko.actor.typed.Behavior;
 import org.apache.pekko.actor.typed.Props;
@@ -355,6 +356,11 @@ public final class QuorumNode implements ServerAccess {
     public Optional<String> waitsFor() {
         // The only slot is this one.
         return settings.single() ? Optional.empty() : quorum.waitsFor();
+    }
+
+    @Override
+    public List<String> slowJournalDisks() {
+        return Stream.concat(journal.join().slowDisk().stream(), settings.server.journalDevices().slowDisk().stream()).toList();
     }
 
     @Override

@@ -18,6 +18,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.stream.IntStream;
 import org.apache.ratis.protocol.RaftPeer;
 import org.junit.jupiter.api.AfterEach;
@@ -85,6 +86,25 @@ class RatisJournalTest {
         // It counts now: with it, another one may be missing.
         stop(last);
         assertThat(claim(slots[leader]).getHighestSequenceNr()).isEqualTo(5);
+    }
+
+    @Test
+    void a_poll_confirms_only_the_latest_claim_and_only_with_a_majority() throws Exception {
+        start(0, 1);
+        var wrong = new AtomicInteger();
+        claim(slots[0]);
+        claim(slots[1]);
+        poll(0, wrong);
+        var right = new AtomicInteger();
+        await().atMost(Duration.ofSeconds(60)).until(() -> poll(1, right) > 0);
+        stop(0);
+        await().atMost(Duration.ofSeconds(60)).until(() -> poll(1, wrong) > 0 || slots[1].leadership().leader().isEmpty());
+        assertThat(wrong).hasValue(0);
+    }
+
+    private int poll(int slot, AtomicInteger confirmations) {
+        ((RatisJournal) slots[slot]).keeper.peer().poll.ask(table.all(), ID, slots[slot].claimed(ID), confirmations::incrementAndGet);
+        return confirmations.get();
     }
 
     @Test

@@ -6,11 +6,17 @@ import java.time.Duration;
 final class TestLease implements AnswerLease {
     volatile boolean held = true;
     volatile boolean deposed;
+    volatile boolean onlyPolled;
     private volatile boolean lost;
 
     @Override
     public boolean held() {
         return held;
+    }
+
+    @Override
+    public boolean isJournalled() {
+        return held && !onlyPolled;
     }
 
     @Override

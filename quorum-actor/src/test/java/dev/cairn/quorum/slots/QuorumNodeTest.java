@@ -8,6 +8,7 @@ import dev.cairn.block.QuorumSlot;
 import dev.cairn.proto.CommitLog;
 import dev.cairn.proto.GetSpaceReport;
 import dev.cairn.proto.RegisterMount;
+import dev.cairn.proto.RenewLease;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.quorum.QuorumException;
@@ -34,6 +35,21 @@ class QuorumNodeTest {
     private static ServerReply register(TestNode.Mount mount) throws Exception {
         return mount.ask(mount.request().setRegisterMount(RegisterMount.newBuilder().setNodeId("node").setNodeIncarnation(1))
                 .build());
+    }
+
+    @Test
+    void a_lease_is_renewed_while_the_servers_thread_waits_for_the_metadata_device() throws Exception {
+        try (var node = new TestNode(directory, false)) {
+            var mount = node.mount(11);
+            register(mount);
+            var waiting = node.mount(12);
+            synchronized (node.metadata) {
+                waiting.tell(waiting.request().setRegisterMount(RegisterMount.newBuilder().setNodeId("other").setNodeIncarnation(2)).build());
+                assertThat(mount.ask(mount.request().setRenewLease(RenewLease.getDefaultInstance()).build()).hasLeaseRenewed()).isTrue();
+                assertThat(waiting.heard).isEmpty();
+            }
+            assertThat(waiting.reply(1).hasRegistered()).isTrue();
+        }
     }
 
     @Test

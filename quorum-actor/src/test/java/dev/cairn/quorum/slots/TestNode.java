@@ -3,6 +3,7 @@ package dev.cairn.quorum.slots;
 import static org.awaitility.Awaitility.await;
 
 import com.typesafe.config.ConfigFactory;
+import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.block.TestPorts;
@@ -47,6 +48,8 @@ final class TestNode implements AutoCloseable {
             .setMetadataFirst(4).setDataBlocks(1 << 20).setDataFirst(16).build();
 
     final QuorumNode node;
+    /// Of the latest term. Its calls wait while a test holds its monitor.
+    volatile SimulatedDevice metadata;
     /// Where the mounts of other slots come in.
     private final LinkServer door;
     final AtomicInteger markedBorn = new AtomicInteger();
@@ -65,7 +68,11 @@ final class TestNode implements AutoCloseable {
     }
 
     TestNode(Path directory, boolean journalBorn, MemoryLabels labels, int self, String overrides) {
-        var devices = new JournalDevices(role -> SimulatedDevice.create(role.word(), role.blockBytes(), GEOMETRY.getMetadataBlocks()), () -> 1);
+        var devices = new JournalDevices(role -> {
+            var device = SimulatedDevice.create(role.word(), role.blockBytes(), GEOMETRY.getMetadataBlocks());
+            if (role == DeviceLabel.Role.METADATA) metadata = device;
+            return device;
+        }, () -> 1);
         var server = new ServerEntity.Settings(GEOMETRY, new FixedDevices(), devices, self, journalBorn, markedBorn::incrementAndGet,
                 _ -> CompletableFuture.completedFuture(null));
         var config = ConfigFactory.parseString(overrides);

@@ -56,7 +56,9 @@ final class MapFollower {
     void heard(ServerMessage message) {
         chunks.require(message.getMapVersion(), message.getTerm());
         if (message.hasMapDelta()) {
-            message.getMapDelta().getDevicesList().forEach(this::logChange);
+            if (message.getMapDelta().getVersion() == chunks.version() + 1) {
+                message.getMapDelta().getDevicesList().forEach(this::logChange);
+            }
             chunks.follow(message.getMapDelta());
         }
         if (message.getReply().getMapFollowed().hasMap()) {
@@ -70,7 +72,7 @@ final class MapFollower {
     /// The server logs a device that goes out, too, but an operator reads the log of the machine at hand.
     private void logChange(VolumeDevice device) {
         var before = chunks.look(map -> map.device(device.getNr()));
-        if (before != null && before.getOut() != device.getOut() && before.getSinceVersion() < device.getSinceVersion()) {
+        if (before != null && before.getOut() != device.getOut()) {
             LOG.info("the server has put {} {}", ChunkIo.describe(device), device.getOut() ? "out, because " + device.getWhyOut() : "in");
         }
     }
