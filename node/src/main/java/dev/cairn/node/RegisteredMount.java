@@ -57,7 +57,7 @@ record RegisteredMount(MountClient mount, VolumeClient client, KernelListener li
                 Math.max(1 << 20, Runtime.getRuntime().maxMemory() / DIRTY_PART_OF_HEAP), COMMIT_INTERVAL,
                 Math.max(4, 2 * Runtime.getRuntime().availableProcessors()), SummaryRule.INSTANCE, meters, listener));
         // A machine of a cluster that ended its node would take a vote and disks from the others.
-        BooleanSupplier unlimited = () -> devices.label().owned() || server.waitsFor().isPresent();
+        BooleanSupplier unlimited = () -> devices.label().owned() || server.waitsFor().isPresent() || !server.slowJournalDisks().isEmpty();
         try {
             // A server that refuses to start will not answer later either. Slots that are not there yet are waited for without end:
             // `status` names them.

@@ -49,7 +49,7 @@ public final class OwnDisks implements AutoCloseable {
     private static final Duration ANSWER_WITHIN = Duration.ofSeconds(15);
     /// A disk that takes longer does not hold up the node's start or end.
     private static final Duration DISK_WITHIN = Duration.ofSeconds(3);
-    private static final Duration SERVING_WITHIN = Duration.ofSeconds(90);
+    private static final Duration SERVING_WITHIN = Duration.ofSeconds(70);
 
     private final MemberFile file;
     private final DeviceLabel label;

@@ -42,7 +42,7 @@ class OutboxTest {
         nowNanos += SECOND;
         heard.clear();
         outbox.renewalArrived(heard::add, request().setRenewLease(RenewLease.getDefaultInstance()).build());
-        return heard.stream().map(message -> (long) message.getReply().getLeaseRenewed().getLeaseMillis()).toList();
+        return heard.stream().map(message -> message.getReply().getLeaseRenewed().getLeaseMillis()).toList();
     }
 
     @Test

@@ -144,7 +144,8 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
             var running = state.running();
             if (running.isEmpty()) return Optional.empty();
             var status = new NodeClient(running.get()).status();
-            return status.what(Condition.Name.SLOTS_MISSING).or(() -> status.report().getVolumeMountsList().stream()
+            return status.what(Condition.Name.SLOTS_MISSING).or(() -> status.what(Condition.Name.JOURNAL_SLOW))
+                    .or(() -> status.report().getVolumeMountsList().stream()
                     .map(MountsSeen.Mount::getInTheWay).filter(why -> !why.isEmpty()).findFirst().map(advice()::complete));
         } catch (IOException e) {
             return Optional.empty();
