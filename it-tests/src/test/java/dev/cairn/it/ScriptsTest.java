@@ -30,6 +30,7 @@ class ScriptsTest {
         var present = shapes(Map.of());
         assertThat(recorded("473e7a6").filter(line -> !present.contains(line))).isEmpty();
         assertThat(recorded("0.2").filter(line -> !present.contains(line))).isEmpty();
+        assertThat(recorded("0.3").filter(line -> !present.contains(line))).isEmpty();
         assertThat(recorded("3a8475b").filter(line -> !present.contains(line) && !CONTRADICTION.matcher(line).matches()
                 && !present.contains(line.replaceFirst(" string$", " number")))).isEmpty();
     }

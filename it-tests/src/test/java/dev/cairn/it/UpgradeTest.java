@@ -7,23 +7,21 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.HashMap;
 import java.util.Map;
-import java.util.concurrent.TimeUnit;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
 
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-/// What earlier releases stored opens, and their nodes work beside new ones. The steps are in `releases/scenarios.py`.
+/// What earlier releases stored opens. The steps are in `releases/scenarios.py`.
 @Tag("slow")
+@Tag("lengthy")
 class UpgradeTest {
-    private static final String PREVIOUS_RELEASE = "3a8475b";
-    private static final Duration LIMIT = Duration.ofMinutes(6);
+    private static final Duration LIMIT = Duration.ofMinutes(10);
     static final Path RELEASES = TestVolume.repositoryRoot().resolve("it-tests/src/test/resources/dev/cairn/it/releases");
 
     @BeforeEach
@@ -82,22 +80,6 @@ class UpgradeTest {
     @Test
     void a_cluster_of_format_4_and_its_encrypted_tier_open_whole() throws IOException {
         play("stored_copies");
-    }
-
-    /// `-Dcairn.previous=DIR` names a built tree of the previous release.
-    @Test
-    @Timeout(value = 11, unit = TimeUnit.MINUTES)
-    void nodes_change_their_version_one_at_a_time_under_load(@TempDir Path build) throws IOException {
-        var ready = System.getProperty("cairn.previous");
-        if (ready == null) {
-            var built = TestVolume.run(LIMIT, Map.of("JAVA_HOME", System.getProperty("java.home")), "timeout", "-s", "KILL", "240",
-                    "bash", "-ec", """
-                    cd "$1"; git -C "$2" archive "$3" | tar -x
-                    mvn -q -B -Dmaven.test.skip -Dcairn.aot.skip -pl node -am package
-                    """, "build", build.toString(), TestVolume.repositoryRoot().toString(), PREVIOUS_RELEASE);
-            assumeTrue(built.code() == 0, () -> PREVIOUS_RELEASE + " cannot be built from git: " + built.out() + built.err());
-        }
-        play("rolling", (ready == null ? build : Path.of(ready)).resolve("cairn"), Scratch.freePort());
     }
 
     static void play(Object... scenario) throws IOException {

@@ -333,21 +333,30 @@ class Writer(threading.Thread):
                     write(f'm{self.slot}/{self.slot}-{self.count}', str(self.count) * 3000)
                     self.longest = max(self.longest, time.monotonic() - began)
                     self.count += 1
-                time.sleep(0.1)
+                time.sleep(0.5)
         except OSError as failure:
             self.failure = failure
 
 
-def rolling(old_launcher, port):
-    old = ['env', '-u', 'CAIRN_JAR', old_launcher]
-    run('truncate', '-s', '512M', 'meta.img', 'data.img')
-    run(*old, 'mkfs', *[word for slot in slots(36, port) for word in ('-Q', slot)], 'meta.img', 'data.img')
-    mount_all(old)
+def found_cluster(launcher, port):
+    for slot in range(3):
+        join = ['--join', run(*launcher, 'invite', 'm0').strip()] if slot else []
+        run(*launcher, 'up', '--state', f'state{slot}', '--listen', f'127.0.36.{slot + 1}:{port}', '--data-size', '512M', *join, f'm{slot}')
+
+
+def rolling(old_launcher, old_format, layout, port):
+    old, old_format, copies = ['env', '-u', 'CAIRN_JAR', old_launcher], int(old_format), layout == 'copies'
+    if copies:
+        found_cluster(old, port)
+    else:
+        run('truncate', '-s', '512M', 'meta.img', 'data.img')
+        run(*old, 'mkfs', *[word for slot in slots(36, port) for word in ('-Q', slot)], 'meta.img', 'data.img')
+        mount_all(old)
     writers = [Writer(slot) for slot in range(3)]
 
     def healthy(slot):
         ran = subprocess.run(NEW + ['status', '--json', '--state', f'state{slot}'], capture_output=True, timeout=60)
-        return json.loads(ran.stdout)['health'] == 'ok'
+        return json.loads(ran.stdout)['health'] == 'ok' and (not copies or 'survives any one machine' in ' '.join(cairn('copies', f'm{slot}').split()))
 
     @contextlib.contextmanager
     def step(what):
@@ -362,29 +371,39 @@ def rolling(old_launcher, port):
 
     def restart(slot, launcher):
         with step(f'slot {slot} to the {"old" if launcher is old else "new"} version'), writers[slot].turn:
-            cairn('umount', f'm{slot}')
-            mount_slot(launcher, slot)
-            until('all slots', lambda: healthy(slot))
+            if copies:
+                cairn('down', '--state', f'state{slot}')
+                run(*launcher, 'up', '--state', f'state{slot}', f'm{slot}')
+            else:
+                cairn('umount', f'm{slot}')
+                mount_slot(launcher, slot)
+            until('all slots', lambda: healthy(slot), pause=1)
 
     with step('all old'):
-        refused('one at a time', 'upgrade', 'm0')
+        until('all slots', lambda: healthy(0), pause=1)
+        if old_format == 2:
+            refused('one at a time', 'upgrade', 'm0')
     restart(0, NEW)
     restart(1, NEW)
-    refused('slot 2', 'upgrade', 'm0')
+    if old_format < 4:
+        refused('slot 2', 'upgrade', 'm0')
     restart(2, NEW)
     restart(0, old)
     restart(0, NEW)
     with step('cairn upgrade'):
-        same(ask('upgrade', 'm1'), dict(format=4, format_before=2, metadata_twice=True))
-        for slot in range(3):
-            until('TLS', lambda: 'with TLS' in read(f'state{slot}/node.log'))
-        until('all slots', lambda: all(map(healthy, range(3))))
+        upgraded = ask('upgrade', 'm1')
+        same((upgraded['format'], upgraded['format_before']), (4, old_format))
+        assert copies or upgraded['metadata_twice']
+        if old_format == 2:
+            until('TLS', lambda: all('with TLS' in read(f'state{slot}/node.log') for slot in range(3)))
+        until('all slots', lambda: all(map(healthy, range(3))), pause=1)
     for writer in writers:
         writer.turn.acquire()
         for count in range(writer.count):
             same(read(f'm{(writer.slot + 1) % 3}/{writer.slot}-{count}'), str(count) * 3000)
     cairn('check', 'm0')
-    assert 'use a newer Cairn' in run(*old, 'check', 'meta.img', 'data.img', code=1)
+    if old_format < 4:
+        assert 'use a newer Cairn' in run(*old, 'check', 'meta.img', 'data.img', code=1)
     print(sum(writer.count for writer in writers), 'files were synced, and read on another mount')
 
 

@@ -1,0 +1,45 @@
+package dev.cairn.it;
+
+import java.nio.file.Path;
+import java.time.Duration;
+import java.util.Map;
+
+/// An earlier release, built from this repository's history.
+enum Release {
+    V0_1("3a8475b", 2),
+    V0_2("1a79bb32", 3),
+    V0_3("d301140a", 4);
+
+    /// A commit never changes, so all clones of this user share one build of it.
+    private static final String BUILD = """
+            kept=${XDG_CACHE_HOME:-$HOME/.cache}/cairn-tests/$2
+            mkdir -p "$kept"
+            exec 9<"$kept"
+            flock 9
+            if [ ! -f "$kept/cairn-node.jar" ]; then
+                git -C "$1" cat-file -e "$2" || { echo "this clone lacks $2: run 'git fetch --unshallow'" >&2; exit 1; }
+                rm -rf "$kept/source"
+                mkdir "$kept/source"
+                cd "$kept/source"
+                git -C "$1" archive "$2" | tar -x --exclude='*/src/test/*'
+                mvn -q -B -DskipTests -Dcairn.aot.skip -pl node -am package >&2
+                mv cairn node/target/cairn-node.jar "$kept"
+                rm -rf "$kept/source"
+            fi
+            echo "$kept/cairn"
+            """;
+
+    private final String commit;
+    final int format;
+
+    Release(String commit, int format) {
+        this.commit = commit;
+        this.format = format;
+    }
+
+    /// Fails the test when the release does not build.
+    Path launcher() {
+        return Path.of(TestVolume.run(Duration.ofMinutes(10), Map.of("JAVA_HOME", System.getProperty("java.home")), "bash", "-euc", BUILD,
+                "build", TestVolume.repositoryRoot().toString(), commit).orFail().out().strip());
+    }
+}

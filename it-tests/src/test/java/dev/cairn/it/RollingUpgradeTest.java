@@ -1,0 +1,45 @@
+package dev.cairn.it;
+
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import dev.cairn.node.ThisUser;
+import java.io.IOException;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
+
+/// Three nodes change their version one at a time, while all of them write. The steps are in `releases/scenarios.py`.
+@Tag("slow")
+@Tag("lengthy")
+class RollingUpgradeTest {
+    @BeforeEach
+    void needsRoot() {
+        assumeTrue(ThisUser.isRoot(), "needs root");
+    }
+
+    @Test
+    void sharedDevicesFromVersion01() throws IOException {
+        roll(Release.V0_1, "shared");
+    }
+
+    @Test
+    void sharedDevicesFromVersion02() throws IOException {
+        roll(Release.V0_2, "shared");
+    }
+
+    @Test
+    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
+    void sharedDevicesFromVersion03() throws IOException {
+        roll(Release.V0_3, "shared");
+    }
+
+    @Test
+    void copiesFromVersion03() throws IOException {
+        roll(Release.V0_3, "copies");
+    }
+
+    private static void roll(Release from, String layout) throws IOException {
+        UpgradeTest.play("rolling", from.launcher(), from.format, layout, Scratch.freePort());
+    }
+}
