@@ -137,7 +137,7 @@
             <compilerArgs><arg>-Xlint:all,-processing,-serial,-restricted,-this-escape,-classfile,-preview</arg></compilerArgs>
           </configuration>
         </plugin>
-        <!-- For IDEs and a plain "mvn test". ./test starts the tests itself, two JVMs at a time. -->
+        <!-- For IDEs and a plain "mvn test". ./test starts the tests itself, several JVMs at a time. -->
         <plugin>
           <artifactId>maven-surefire-plugin</artifactId><version>3.5.6</version>
           <configuration>

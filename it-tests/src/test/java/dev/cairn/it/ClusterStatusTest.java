@@ -204,7 +204,6 @@ class ClusterStatusTest {
     }
 
     private static TestVolume.Ran cairn(Object... arguments) {
-        var command = Stream.concat(Stream.of(TestVolume.launcher()), Stream.of(arguments).map(Object::toString));
-        return TestVolume.run(LIMIT, TestVolume.SHORT_LIVED, command.toArray(String[]::new));
+        return TestVolume.cairn(LIMIT, TestVolume.SHORT_LIVED, arguments);
     }
 }

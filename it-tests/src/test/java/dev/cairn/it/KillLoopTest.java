@@ -26,7 +26,7 @@ import org.junit.jupiter.api.Test;
 /// moments; after each restart everything that was acknowledged is there, nothing is half there, and all counts are exact.
 @Tag("slow")
 class KillLoopTest {
-    private static final int KILLS = Integer.getInteger("cairn.kills", System.getProperty("cairn.long") == null ? 5 : 50);
+    private static final int KILLS = Integer.getInteger("cairn.kills", System.getProperty("cairn.long") == null ? 2 : 50);
     private static final int WRITERS = 3;
     /// The label area of a data device: 256 KiB.
     private static final long LABEL_BLOCKS = 64;

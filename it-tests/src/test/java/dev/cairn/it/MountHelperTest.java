@@ -14,7 +14,6 @@ import org.junit.jupiter.api.Timeout;
 /// that nobody else sees and that ends with it.
 @Timeout(180)
 @Tag("slow")
-@Tag("exclusive")
 class MountHelperTest {
     @Test
     void mount_umount_and_fstab_know_fuse_cairn() throws Exception {
@@ -33,7 +32,7 @@ class MountHelperTest {
                 mount -T fstab '%1$s/mnt'
                 echo "mounted $(findmnt -no SOURCE,FSTYPE mnt) $(findmnt -no OPTIONS mnt)"
                 echo text > mnt/file
-                touch -d 2020-01-01 mnt/file; echo 3 > /proc/sys/vm/drop_caches; cat mnt/file >&2; [ "$(stat -c %%x mnt/file)" = "$(stat -c %%y mnt/file)" ]
+                touch -d 2020-01-01 mnt/file; dd if=mnt/file iflag=nocache count=0 status=none; cat mnt/file >&2; [ "$(stat -c %%x mnt/file)" = "$(stat -c %%y mnt/file)" ]
                 mount -T fstab -o remount,ro '%1$s/mnt'
                 ! touch mnt/other 2>&- && echo "read-only"
                 mount -T fstab -o remount,rw '%1$s/mnt'

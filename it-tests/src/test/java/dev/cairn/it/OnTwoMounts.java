@@ -19,6 +19,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /// What tests have that play two machines: one new volume, mounted at `a` and at `b`.
 @Tag("slow")
+@Tag("embedded")
 public abstract class OnTwoMounts {
     @TempDir
     Path directory;

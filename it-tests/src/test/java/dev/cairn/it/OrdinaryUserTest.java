@@ -16,7 +16,6 @@ import org.junit.jupiter.api.Timeout;
 /// Cairn for one who is not root: with fusermount3, or a message that says what is missing.
 @Timeout(300)
 @Tag("slow")
-@Tag("exclusive")
 class OrdinaryUserTest {
     /// In a mount table of its own, so that the device can be one that everybody may open, or nobody, whatever this machine has.
     private static TestVolume.Ran asUser(Scratch scratch, String deviceMode, String script) {

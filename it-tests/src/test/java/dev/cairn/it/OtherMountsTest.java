@@ -10,7 +10,6 @@ import org.junit.jupiter.api.Test;
 
 /// A volume that outlives its mount point: in a bind mount, in another mount namespace, or in a file that is open after `umount -l`.
 @Tag("slow")
-@Tag("exclusive")
 class OtherMountsTest {
     @Test
     void other_mounts_are_named_and_sigterm_commits_all_the_same() throws Exception {

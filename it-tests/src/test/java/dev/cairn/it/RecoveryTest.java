@@ -17,7 +17,6 @@ import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CompletableFuture;
-import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -42,8 +41,7 @@ class RecoveryTest {
     }
 
     private static TestVolume.Ran cairn(Object... arguments) {
-        return TestVolume.run(LIMIT, TestVolume.SHORT_LIVED,
-                Stream.concat(Stream.of(TestVolume.launcher()), Stream.of(arguments)).map(Object::toString).toArray(String[]::new));
+        return TestVolume.cairn(LIMIT, TestVolume.SHORT_LIVED, arguments);
     }
 
     private Path state(String name) {

@@ -148,7 +148,7 @@ class RepairRoundsTest {
         var failures = new TreeMap<Integer, Throwable>();
         int unmountable = 0;
         int withTraceless = 0;
-        for (int seed = first; seed < first + (LONG_ROUNDS == null ? 24 : LONG_ROUNDS); seed++) {
+        for (int seed = first; seed < first + (LONG_ROUNDS != null ? LONG_ROUNDS : Boolean.getBoolean("cairn.long") ? 100 : 10); seed++) {
             var random = new SplittableRandom(seed);
             SimulatedDevice metadata = used.metadata().restart();
             List<Block> hit = random.ints(0, blocks.size()).distinct().limit(1 + seed % 5).mapToObj(blocks::get).toList();

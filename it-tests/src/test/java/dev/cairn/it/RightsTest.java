@@ -12,7 +12,6 @@ import org.junit.jupiter.api.Test;
 
 /// Nobody gets more from a real node than they were given. The stories are in `rights.sh`, and share one volume.
 @Tag("slow")
-@Tag("exclusive")
 class RightsTest {
     private static TestVolume volume;
 

@@ -9,7 +9,6 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -24,6 +23,7 @@ import org.junit.jupiter.api.Timeout;
 /// Several nodes of one volume on this machine: with a quorum slot, with the devices only, with neither.
 @Timeout(300)
 @Tag("slow")
+@Tag("lengthy")
 class SeveralNodesTest {
     private static final Duration LIMIT = Duration.ofSeconds(100);
 
@@ -38,9 +38,7 @@ class SeveralNodesTest {
     }
 
     private static TestVolume.Ran cairn(Object... arguments) {
-        var command = new ArrayList<>(List.of(TestVolume.launcher()));
-        for (var argument : arguments) command.add(argument.toString());
-        return TestVolume.run(LIMIT, TestVolume.SHORT_LIVED, command.toArray(String[]::new));
+        return TestVolume.cairn(LIMIT, TestVolume.SHORT_LIVED, arguments);
     }
 
     private Path state(String name) {

@@ -12,9 +12,12 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.TreeMap;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
+import java.util.stream.Stream;
 import org.awaitility.Awaitility;
 
 /// A volume as a user has it: made, started, mounted and stopped with the `cairn` launcher, on sparse files in a directory of
@@ -30,6 +33,8 @@ public final class TestVolume implements AutoCloseable {
     private static final Path ROOT = repositoryRoot();
     /// Of every mount that is made here; null: what `cairn up` does by itself.
     private static final String TRANSPORT = System.getProperty("cairn.transport");
+    private static final Set<String> IN_THIS_JVM = Set.of("status", "sync", "df", "stat", "fiemap", "walk-inodes", "usage", "snapshot",
+            "scrub", "device", "copies", "resize", "umount", "down");
 
     private final Path base;
     public final Path state;
@@ -101,12 +106,20 @@ public final class TestVolume implements AutoCloseable {
         cairn("down", "--state", state.toString()).orFail();
     }
 
-    /// What the launcher prints and how it ends.
+    /// What a command prints and how it ends.
     public static Ran cairn(String... arguments) {
-        var command = new ArrayList<String>();
-        command.add(launcher());
-        command.addAll(List.of(arguments));
-        return run(Duration.ofSeconds(90), Map.of(), command.toArray(String[]::new));
+        return cairn(Duration.ofSeconds(90), Map.of(), (Object[]) arguments);
+    }
+
+    /// The commands that tests repeat most run in this JVM, because a new one costs a second. `ScriptsTest` gives them to the launcher.
+    static Ran cairn(Duration limit, Map<String, String> environment, Object... arguments) {
+        var words = Stream.of(arguments).map(Object::toString).toArray(String[]::new);
+        if (words.length == 0 || !IN_THIS_JVM.contains(words[0])) {
+            return run(limit, environment, Stream.concat(Stream.of(launcher()), Stream.of(words)).toArray(String[]::new));
+        }
+        return CompletableFuture.supplyAsync(() -> OnTwoMounts.cairn(Path.of("").toAbsolutePath(), words),
+                        task -> Thread.ofPlatform().daemon().start(task))
+                .completeOnTimeout(new Ran(-1, "", " (timed out)"), limit.toSeconds(), TimeUnit.SECONDS).join();
     }
 
     public static String launcher() {
@@ -135,8 +148,10 @@ public final class TestVolume implements AutoCloseable {
         return run(limit, Map.of(), command.toArray(String[]::new));
     }
 
-    /// For nodes that start together on a few CPUs and live for minutes: the optimising compiler would take a third of their time.
-    static final Map<String, String> SHORT_LIVED = Map.of("CAIRN_HEAP", "256m -XX:TieredStopAtLevel=1");
+    /// For nodes that live for a minute: the optimising compiler would take a third of their time, and compiling all that the training
+    /// run has compiled a tenth of their start.
+    public static final String QUICK_START = "-XX:TieredStopAtLevel=1 -XX:+UnlockDiagnosticVMOptions -XX:-AOTReplayTraining";
+    static final Map<String, String> SHORT_LIVED = Map.of("CAIRN_HEAP", "256m " + QUICK_START);
 
     public static Ran run(Duration limit, Map<String, String> environment, String... command) {
         try {

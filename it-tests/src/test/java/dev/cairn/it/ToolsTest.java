@@ -18,7 +18,6 @@ import org.junit.jupiter.api.Timeout;
 /// Programs that people move archives and work with, on one mount: what they read back is what they wrote, metadata included.
 @Timeout(300)
 @Tag("slow")
-@Tag("exclusive")
 class ToolsTest {
     private static TestVolume volume;
 

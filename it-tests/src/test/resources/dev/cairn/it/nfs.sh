@@ -31,7 +31,7 @@ echo local > "$mount/nfs/deep/local"
 
 # The server keeps handles, not names: what was moved and forgotten by the kernel is found.
 mv "$mount/nfs/deep" "$mount/nfs/moved"
-echo 2 > /proc/sys/vm/drop_caches
+mount -i -o remount "$mount"
 nfs-cat "$url/nfs/moved/file$version" | cmp - "$work/in"
 nfs-cp "$work/ganesha.conf" "$url/nfs/moved/second$version" >/dev/null
 cmp "$work/ganesha.conf" "$mount/nfs/moved/second"

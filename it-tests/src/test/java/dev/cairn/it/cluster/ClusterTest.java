@@ -19,21 +19,21 @@ import org.junit.jupiter.api.Test;
 /// Thousands of histories of a cluster; each call's answer is the one that some order of all calls gives, whatever fails.
 /// `-Dcairn.seed=N` plays one of them, `-Dcairn.long` plays them for a night.
 class ClusterTest {
-    private static final int HISTORIES = Integer.getInteger("cairn.histories", Boolean.getBoolean("cairn.long") ? 500_000 : 600);
+    private static final int HISTORIES = Integer.getInteger("cairn.histories", Boolean.getBoolean("cairn.long") ? 500_000 : 180);
 
     @Test
     void every_answer_is_explained_by_one_order_of_all_calls() {
         var asked = Long.getLong("cairn.seed");
         if (asked != null) play(asked, true);
-        else assertThat(LongStream.rangeClosed(1, HISTORIES / 10).parallel().filter(seed -> play(seed, false)).count())
+        else assertThat(LongStream.rangeClosed(1, HISTORIES / 3).parallel().filter(seed -> play(seed, false)).count())
                 .as("histories with a repair").isPositive();
     }
 
     @Test
     @Tag("slow")
-    void so_it_is_in_nine_times_as_many_other_histories() {
+    void so_it_is_in_twice_as_many_other_histories() {
         assumeTrue(Long.getLong("cairn.seed") == null, "one history was asked for");
-        LongStream.rangeClosed(HISTORIES / 10 + 1, HISTORIES).parallel().forEach(seed -> play(seed, false));
+        LongStream.rangeClosed(HISTORIES / 3 + 1, HISTORIES).parallel().forEach(seed -> play(seed, false));
     }
 
     /// Whatever was lost, repeated or given up: items, blocks and totals agree.

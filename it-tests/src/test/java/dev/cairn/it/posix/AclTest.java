@@ -19,7 +19,8 @@ class AclTest extends PosixTest {
     void severalUsers() {
         needsRoot();
         var probe = file("probe", 0600, "");
-        Assumptions.assumeTrue(root.setxattr(probe, ACCESS, forAlice(6, 6, 0, 6, 0), 0) != -EOPNOTSUPP, "no ACLs here");
+        Assumptions.assumeTrue(VolumeUnderTest.isCairn() || root.setxattr(probe, ACCESS, forAlice(6, 6, 0, 6, 0), 0) != -EOPNOTSUPP,
+                "no ACLs here");
     }
 
     /// Tag, permissions and id, three numbers for each entry.

@@ -73,7 +73,7 @@ class AllocateTest extends PosixTest {
     @Test
     void an_allocation_that_fails_half_way_is_seen_as_it_is() {
         needsRoot();
-        Assumptions.assumeTrue(VolumeUnderTest.volume() != null, "fills the volume");
+        Assumptions.assumeTrue(VolumeUnderTest.isCairn(), "fills the volume");
         int direct = kept(root.open(at("f"), O_RDONLY | O_DIRECT, 0));
         root.pwrite(fd, LengthTest.filled(BLOCK, 'x'), 0);
         root.pwrite(fd, LengthTest.filled(BLOCK, 'x'), 100L * BLOCK);

@@ -329,6 +329,6 @@ class ErrnoTest extends PosixTest {
     }
 
     private static void onlyHere() {
-        org.junit.jupiter.api.Assumptions.assumeTrue(VolumeUnderTest.volume() != null, "other file systems may do it");
+        org.junit.jupiter.api.Assumptions.assumeTrue(VolumeUnderTest.isCairn(), "other file systems may do it");
     }
 }

@@ -17,10 +17,6 @@ class HandleTest extends PosixTest {
         needsRoot();    // CAP_DAC_READ_SEARCH
     }
 
-    private static void forgetEverything() throws IOException {
-        Files.writeString(Path.of("/proc/sys/vm/drop_caches"), "3");
-    }
-
     private static String path(int fd) throws IOException {
         return Files.readSymbolicLink(Path.of("/proc/self/fd/" + fd)).toString();
     }
@@ -35,7 +31,7 @@ class HandleTest extends PosixTest {
         assertThat(new String(root.pread(first, 9, 0))).isEqualTo("text");
         closed(first);
         ok(root.rename(at("a/f"), at("b/g")));
-        forgetEverything();
+        VolumeUnderTest.dropCaches();
         int second = kept(root.openByHandle(mount, handle, O_RDWR));
         assertThat(new String(root.pread(second, 9, 0))).isEqualTo("text");
         assertThat(root.pwrite(second, bytes("TEXT"), 0)).isEqualTo(4);
@@ -50,7 +46,7 @@ class HandleTest extends PosixTest {
         var handle = root.handle(at("a/b/c"));
         ok(root.rename(at("a/b"), at("moved")));
         int mount = kept(root.open(dir, O_RDONLY, 0));
-        forgetEverything();
+        VolumeUnderTest.dropCaches();
         int fd = kept(root.openByHandle(mount, handle, O_RDONLY | O_DIRECTORY));
         assertThat(path(fd)).isEqualTo(at("moved/c"));
     }
@@ -63,7 +59,7 @@ class HandleTest extends PosixTest {
         refused(ESTALE, root.openByHandle(mount, handle, O_RDONLY));
         // Neither does it mean whatever is made next.
         file("f", 0600, "other");
-        forgetEverything();
+        VolumeUnderTest.dropCaches();
         refused(ESTALE, root.openByHandle(mount, handle, O_RDONLY));
     }
 }

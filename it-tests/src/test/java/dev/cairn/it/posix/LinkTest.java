@@ -90,7 +90,7 @@ class LinkTest extends PosixTest {
     @Test
     void an_unnamed_file_gets_its_first_name_by_linkat() {
         long made = root.open(dir, O_TMPFILE | O_RDWR, 0640);
-        Assumptions.assumeTrue(made != -EOPNOTSUPP, "a file system need not have O_TMPFILE");
+        Assumptions.assumeTrue(VolumeUnderTest.isCairn() || made != -EOPNOTSUPP, "another file system need not have O_TMPFILE");
         int fd = kept(made);
         assertThat(root.write(fd, bytes("content"))).isEqualTo(7);
         assertThat(root.fstat(fd).nlink()).isZero();
@@ -104,7 +104,7 @@ class LinkTest extends PosixTest {
     void an_unnamed_file_has_owner_and_mode_as_any_other_and_may_be_kept_from_a_name() {
         needsRoot();
         long made = alice.open(dir, O_TMPFILE | O_RDWR, 0640);
-        Assumptions.assumeTrue(made != -EOPNOTSUPP, "a file system need not have O_TMPFILE");
+        Assumptions.assumeTrue(VolumeUnderTest.isCairn() || made != -EOPNOTSUPP, "another file system need not have O_TMPFILE");
         var stat = root.fstat(kept(made));
         assertThat(stat.mode()).isEqualTo(S_IFREG | 0640);
         assertThat(stat.uid()).isEqualTo(ALICE);

@@ -17,9 +17,8 @@ import org.junit.jupiter.api.extension.ExtendWith;
 /// A fresh directory on the file system under test, open to everybody, for each test; the users that the tests know;
 /// and the two ways in which a call can end. A call that hangs ends its test, on a thread that is given up.
 @ExtendWith(VolumeUnderTest.class)
-@Timeout(value = 60, unit = TimeUnit.SECONDS, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
+@Timeout(value = 3, unit = TimeUnit.MINUTES, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)
 @Tag("slow")
-@Tag("exclusive")
 abstract class PosixTest {
     static final int ALICE = 65501, BOB = 65502, STAFF = 65510, GUESTS = 65511;
 

@@ -5,8 +5,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.OlderKernel;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.time.Instant;
 import java.util.function.ToLongFunction;
 import org.junit.jupiter.api.Assumptions;
@@ -40,7 +38,7 @@ class TimesTest extends PosixTest {
         ok(root.symlink("f", at("s")));
         for (var path : new String[] {file, directory, at("s")}) ok(root.utimens(path, 11, 12, 13, 14, AT_SYMLINK_NOFOLLOW));
         var before = root.stat(file);
-        Files.writeString(Path.of("/proc/sys/vm/drop_caches"), "3");
+        VolumeUnderTest.dropCaches();
         assertThat(content(file)).isEqualTo("text");
         names(directory);
         assertThat(root.readlink(at("s"))).isEqualTo("f");
@@ -50,7 +48,7 @@ class TimesTest extends PosixTest {
             assertThat(root.lstat(path).mtime()).as(path).isEqualTo(Instant.ofEpochSecond(13, 14));
         }
         assertThat(first.ctime()).isEqualTo(before.ctime());
-        Files.writeString(Path.of("/proc/sys/vm/drop_caches"), "3");
+        VolumeUnderTest.dropCaches();
         content(file);
         assertThat(root.stat(file).atime()).as("read again, unchanged").isEqualTo(first.atime());
     }
@@ -178,7 +176,7 @@ class TimesTest extends PosixTest {
         var file = file("f", 0600, "text");
         var directory = directory(root, "d", 0700);
         for (var path : new String[] {file, directory}) ok(root.utimens(path, 11, 12, 13, 14, 0));
-        Files.writeString(Path.of("/proc/sys/vm/drop_caches"), "3");
+        VolumeUnderTest.dropCaches();
         assertThat(text(root.pread(opened(file, O_RDONLY | O_NOATIME), 10, 0))).isEqualTo("text");
         root.getdents(opened(directory, O_RDONLY | O_DIRECTORY | O_NOATIME), 1000);
         for (var path : new String[] {file, directory}) assertThat(root.stat(path).atime()).as(path).isEqualTo(Instant.ofEpochSecond(11, 12));

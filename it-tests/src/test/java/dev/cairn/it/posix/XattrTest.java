@@ -74,7 +74,7 @@ class XattrTest extends PosixTest {
     @Test
     void the_largest_value_comes_back_and_a_larger_one_does_not_go_in() {
         var file = file("f", 0600, "");
-        Assumptions.assumeTrue(VolumeUnderTest.volume() != null, "other file systems have other limits");
+        Assumptions.assumeTrue(VolumeUnderTest.isCairn(), "other file systems have other limits");
         var largest = LengthTest.filled(65_536, 'v');
         ok(root.setxattr(file, "user.x", largest, 0));
         assertThat(root.getxattr(file, "user.x")).isEqualTo(largest);

@@ -7,5 +7,14 @@ import java.util.List;
 /// @param name       is unique in a plan, and is also the name of the log
 /// @param selectors  full names of classes, each perhaps with `#` and a pattern for its methods
 /// @param properties `-D` arguments that only this job has
-/// @param exclusive  whether the job needs the machine for itself
-record Job(String module, String name, List<String> selectors, List<String> properties, boolean exclusive) {}
+record Job(String module, String name, List<String> selectors, List<String> properties, Kind kind) {
+    enum Kind {
+        /// It changes or measures the whole machine, so only a deterministic job may run beside it.
+        EXCLUSIVE,
+        /// It starts no node, and its result does not depend on timing.
+        DETERMINISTIC,
+        /// It takes minutes. After a late start it would leave the other CPUs idle at the end.
+        LENGTHY,
+        ORDINARY
+    }
+}

@@ -1,16 +1,21 @@
 package dev.cairn.it.runner;
 
+import dev.cairn.it.runner.Job.Kind;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
+import java.util.function.Predicate;
 import java.util.regex.Pattern;
 
 /// Chooses the tests that a command line asks for, and groups them into jobs.
 final class Plan {
     static final String SLOW = "slow";
-    static final String EXCLUSIVE = "exclusive";
+    private static final String EXCLUSIVE = "exclusive";
+    private static final String LENGTHY = "lengthy";
+    /// The tag of classes whose mounts live in the JVM of the test.
+    private static final String EMBEDDED = "embedded";
     private static final String WHOLE_SYSTEM = "it-tests";
     /// These classes share one volume.
     private static final String POSIX = "dev.cairn.it.posix.";
@@ -19,6 +24,10 @@ final class Plan {
     record TestClass(String module, String name, Set<String> tags) {
         String simpleName() {
             return name.substring(name.lastIndexOf('.') + 1);
+        }
+
+        boolean isOneOf(String... simpleNames) {
+            return List.of(simpleNames).contains(simpleName());
         }
     }
 
@@ -39,13 +48,13 @@ final class Plan {
             List<String> selectors = selectors(type, options);
             if (!selectors.isEmpty()) {
                 jobs.computeIfAbsent(jobName(type),
-                        name -> new Job(type.module(), name, new ArrayList<>(), List.of(), type.tags().contains(EXCLUSIVE)))
+                        name -> new Job(type.module(), name, new ArrayList<>(), List.of(), kind(type)))
                         .selectors().addAll(selectors);
             }
         }
         List<Job> plan = new ArrayList<>(jobs.values());
         if (options.all() && options.names().isEmpty()) {
-            plan.add(overIoUring(classes));
+            plan.addAll(furtherPasses(classes));
         }
         return plan;
     }
@@ -73,10 +82,17 @@ final class Plan {
                 .map(name -> type.name() + (name.contains("#") ? name.substring(name.indexOf('#')) : "")).toList();
     }
 
-    /// A test of the whole system gets a JVM of its own, so that what it leaves behind cannot disturb the next one.
+    private static boolean sharesPosixVolume(TestClass type) {
+        return type.name().startsWith(POSIX) && !type.tags().contains(EXCLUSIVE);
+    }
+
+    /// A test that starts nodes gets a JVM of its own, so that what it leaves behind cannot disturb the next one.
     private static String jobName(TestClass type) {
-        if (type.name().startsWith(POSIX) && type.tags().contains(EXCLUSIVE)) {
+        if (sharesPosixVolume(type)) {
             return WHOLE_SYSTEM + ".posix";
+        }
+        if (type.tags().contains(EMBEDDED)) {
+            return WHOLE_SYSTEM + "." + EMBEDDED;
         }
         boolean slow = type.tags().contains(SLOW);
         if (type.tags().contains(EXCLUSIVE) || type.simpleName().equals("SmokeTest") || (slow && type.module().equals(WHOLE_SYSTEM))) {
@@ -85,13 +101,32 @@ final class Plan {
         return type.module() + (slow ? ".slow" : "");
     }
 
-    /// What depends on the bridge runs a second time, with requests by io_uring.
-    private static Job overIoUring(List<TestClass> classes) {
-        List<String> selectors = classes.stream().filter(Plan::isTest)
-                .filter(type -> type.name().startsWith(POSIX)
-                        ? !Set.of("DifferentialTest", "MountOptionsTest").contains(type.simpleName())
-                        : Set.of("StreamTest", "KillLoopTest").contains(type.simpleName()))
-                .map(TestClass::name).toList();
-        return new Job(WHOLE_SYSTEM, WHOLE_SYSTEM + ".io-uring", selectors, List.of("-Dcairn.transport=io-uring", "-Dcairn.kills=1"), true);
+    private static Kind kind(TestClass type) {
+        if (type.tags().contains(EXCLUSIVE)) {
+            return Kind.EXCLUSIVE;
+        }
+        if (type.tags().contains(LENGTHY) || type.tags().contains(EMBEDDED)) {
+            return Kind.LENGTHY;
+        }
+        return jobName(type).equals(type.module()) ? Kind.DETERMINISTIC : Kind.ORDINARY;
+    }
+
+    /// What depends on the transport, the layout or the kernel runs once more with another one.
+    private static List<Job> furtherPasses(List<TestClass> classes) {
+        return List.of(
+                pass("io-uring", Kind.EXCLUSIVE, classes,
+                        type -> (sharesPosixVolume(type) && !type.isOneOf("DifferentialTest"))
+                                || type.isOneOf("StreamTest", "KillLoopTest"),
+                        "-Dcairn.transport=io-uring", "-Dcairn.kills=1"),
+                // In a cluster the kernel's caches end with the lease, so the counts of requests depend on timing.
+                pass("posix-cluster", Kind.LENGTHY, classes, type -> sharesPosixVolume(type) && !type.isOneOf("RequestCountTest"),
+                        "-Dcairn.posix.cluster=true", "-Dcairn.kernel=6.1"),
+                pass("older-kernel", Kind.ORDINARY, classes, type -> type.isOneOf("CoherenceTest", "SharedViewsTest", "OfflineTest",
+                        "RefusedWritesTest", "RemoteTruncateTest", "MappedTruncateTest", "LossTest"), "-Dcairn.kernel=6.1"));
+    }
+
+    private static Job pass(String name, Kind kind, List<TestClass> classes, Predicate<TestClass> wanted, String... properties) {
+        List<String> selectors = classes.stream().filter(Plan::isTest).filter(wanted).map(TestClass::name).toList();
+        return new Job(WHOLE_SYSTEM, WHOLE_SYSTEM + "." + name, selectors, List.of(properties), kind);
     }
 }

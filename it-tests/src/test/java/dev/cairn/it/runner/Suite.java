@@ -1,6 +1,8 @@
 package dev.cairn.it.runner;
 
 import dev.cairn.fuse.wire.OlderKernel;
+import dev.cairn.it.TestVolume;
+import dev.cairn.it.runner.Job.Kind;
 import dev.cairn.it.runner.Outcome.Result;
 import dev.cairn.it.runner.Plan.TestClass;
 import java.io.File;
@@ -13,11 +15,11 @@ import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Set;
-import java.util.concurrent.Callable;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
+import java.util.concurrent.LinkedBlockingQueue;
+import java.util.concurrent.ThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
@@ -28,16 +30,20 @@ import org.junit.platform.commons.support.AnnotationSupport;
 final class Suite {
     private static final Path LOGS = Path.of("target", "test-logs");
     private static final Path OWN_CLASSES = Path.of("it-tests", "target", "test-classes").toAbsolutePath();
-    /// More would gain little: the tests of the whole system start several JVMs each.
-    private static final int JOBS_AT_ONCE = Math.min(2, Runtime.getRuntime().availableProcessors());
+    /// Tests of the whole system wait for leases and timeouts for much of their time, so three of them keep two CPUs busy.
+    private static final int JOBS_AT_ONCE = Math.min(3, Runtime.getRuntime().availableProcessors() + 1);
+    /// A test's own mount namespace copies the mounts that it sees, and their unmount is then refused. So no job sees another's mounts.
+    private static final List<String> OWN_MOUNTS = List.of("unshare", "--mount");
 
     private final Options options;
     private final Report report = new Report(System.out);
     private final Duration testLimit;
+    private final boolean hasMountNamespaces;
 
-    private Suite(Options options) {
+    private Suite(Options options) throws IOException, InterruptedException {
         this.options = options;
         testLimit = options.sets("cairn.long") ? Duration.ofHours(12) : Duration.ofMinutes(15);
+        hasMountNamespaces = new ProcessBuilder("sh", "-c", String.join(" ", OWN_MOUNTS) + " true").start().waitFor() == 0;
     }
 
     static void main(String[] words) throws Exception {
@@ -93,21 +99,26 @@ final class Suite {
         if (options.rounds() > 1) {
             System.out.printf("round %d of %d%n", round, options.rounds());
         }
-        List<Callable<Void>> shared = new ArrayList<>();
-        if (round == 1 && options.names().isEmpty()) {
-            shared.add(() -> lint(logs.resolve("lint.log")));
-        }
-        jobs.stream().filter(job -> !job.exclusive()).forEach(job -> shared.add(() -> run(job, properties, logs)));
-        try (ExecutorService lanes = Executors.newFixedThreadPool(JOBS_AT_ONCE)) {
-            for (Future<Void> ended : lanes.invokeAll(shared)) {
-                ended.get();
+        var lanes = new ThreadPoolExecutor(1, JOBS_AT_ONCE, 0, TimeUnit.SECONDS, new LinkedBlockingQueue<>());
+        try (lanes) {
+            List<Future<Void>> started = new ArrayList<>();
+            if (round == 1 && options.names().isEmpty()) {
+                started.add(lanes.submit(() -> lint(logs.resolve("lint.log"))));
             }
-        }
-        for (Job job : jobs) {
-            if (job.exclusive()) {
+            ofKinds(jobs, Kind.DETERMINISTIC).forEach(job -> started.add(lanes.submit(() -> run(job, properties, logs))));
+            for (Job job : ofKinds(jobs, Kind.EXCLUSIVE)) {
                 run(job, properties, logs);
             }
+            lanes.setCorePoolSize(JOBS_AT_ONCE);
+            ofKinds(jobs, Kind.LENGTHY, Kind.ORDINARY).forEach(job -> started.add(lanes.submit(() -> run(job, properties, logs))));
+            for (Future<Void> job : started) {
+                job.get();
+            }
         }
+    }
+
+    private static List<Job> ofKinds(List<Job> jobs, Kind... kinds) {
+        return Stream.of(kinds).flatMap(kind -> jobs.stream().filter(job -> job.kind() == kind)).toList();
     }
 
     private Void lint(Path log) throws IOException, InterruptedException {
@@ -129,6 +140,10 @@ final class Suite {
         String kernel = "-D" + OlderKernel.PROPERTY + "=";
         process.command().stream().filter(word -> word.startsWith(kernel))
                 .forEach(word -> process.environment().put(OlderKernel.VARIABLE, word.substring(kernel.length())));
+        if (!options.sets("cairn.long") && !job.name().endsWith(".posix")) {
+            // Most nodes live for seconds, too. The POSIX tests and the long forms have the flags that users have.
+            process.environment().putIfAbsent("CAIRN_HEAP", "1g " + TestVolume.QUICK_START);
+        }
         String trouble = execute(process, log);
         List<Outcome> outcomes = new ArrayList<>(Files.readAllLines(results).stream().map(Outcome::parse).toList());
         if (trouble != null || (outcomes.isEmpty() && !options.names().isEmpty())) {
@@ -151,7 +166,10 @@ final class Suite {
                 "-Djunit.jupiter.execution.timeout.default=" + testLimit.toMinutes() + "m",
                 "-Djunit.jupiter.extensions.autodetection.enabled=true",
                 "-Djunit.jupiter.execution.timeout.threaddump.enabled=true", "-Djqwik.database="));
-        if (!options.includesSlow()) {
+        if (hasMountNamespaces) {
+            command.addAll(0, OWN_MOUNTS);
+        }
+        if (!options.sets("cairn.long")) {
             // These JVMs live for seconds: the optimising compiler would cost more time than it saves.
             command.addAll(List.of("-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC"));
         }

@@ -1,10 +1,10 @@
 package dev.cairn.it.stress;
 
-
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.block.MetadataBlock;
 import dev.cairn.block.VolumeDevices;
+import dev.cairn.fuse.wire.OlderKernel;
 import dev.cairn.it.Scratch;
 import dev.cairn.it.TestVolume;
 import dev.cairn.linux.MountCalls;
@@ -110,7 +110,9 @@ final class PairNodes extends Nodes {
         var builder = new ProcessBuilder(TestVolume.launcher(), "node", state(node).config().toString()).redirectErrorStream(true)
                 .redirectOutput(ProcessBuilder.Redirect.appendTo(state(node).log().toFile()));
         // The optimising compiler would take a third of a short-lived node's time.
-        builder.environment().put("CAIRN_HEAP", "512m -XX:TieredStopAtLevel=1");
+        builder.environment().put("CAIRN_HEAP", "512m " + TestVolume.QUICK_START);
+        // The other layouts and the long form have all features of this machine's kernel.
+        if (count() > 1 && !Boolean.getBoolean("cairn.long")) builder.environment().putIfAbsent(OlderKernel.VARIABLE, "6.1");
         processes[node] = builder.start();
     }
 
