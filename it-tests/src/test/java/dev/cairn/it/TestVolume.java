@@ -35,6 +35,8 @@ public final class TestVolume implements AutoCloseable {
     private static final String TRANSPORT = System.getProperty("cairn.transport");
     private static final Set<String> IN_THIS_JVM = Set.of("status", "sync", "df", "stat", "fiemap", "walk-inodes", "usage", "snapshot",
             "scrub", "device", "copies", "resize", "umount", "down");
+    /// A real command is no faster. A node's status follows its mount only with the next tick.
+    private static final long COMMAND_START_MILLIS = 500;
 
     private final Path base;
     public final Path state;
@@ -111,14 +113,14 @@ public final class TestVolume implements AutoCloseable {
         return cairn(Duration.ofSeconds(90), Map.of(), (Object[]) arguments);
     }
 
-    /// The commands that tests repeat most run in this JVM, because a new one costs a second. `ScriptsTest` gives them to the launcher.
+    /// The commands that tests repeat most run in this JVM, because a new one costs a second of CPU time. Scripts still use the launcher.
     static Ran cairn(Duration limit, Map<String, String> environment, Object... arguments) {
         var words = Stream.of(arguments).map(Object::toString).toArray(String[]::new);
         if (words.length == 0 || !IN_THIS_JVM.contains(words[0])) {
             return run(limit, environment, Stream.concat(Stream.of(launcher()), Stream.of(words)).toArray(String[]::new));
         }
         return CompletableFuture.supplyAsync(() -> OnTwoMounts.cairn(Path.of("").toAbsolutePath(), words),
-                        task -> Thread.ofPlatform().daemon().start(task))
+                        CompletableFuture.delayedExecutor(COMMAND_START_MILLIS, TimeUnit.MILLISECONDS, Thread.ofPlatform().daemon()::start))
                 .completeOnTimeout(new Ran(-1, "", " (timed out)"), limit.toSeconds(), TimeUnit.SECONDS).join();
     }
 
