@@ -107,7 +107,8 @@ public final class DiskSearch {
     }
 
     private static Optional<UUID> read(Path device) {
-        int fd = Libc.open(device.toString(), Libc.O_RDONLY | Libc.O_CLOEXEC);
+        // A blocking open would close the tray of an optical drive.
+        int fd = Libc.open(device.toString(), Libc.O_RDONLY | Libc.O_NONBLOCK | Libc.O_CLOEXEC);
         if (fd < 0) {
             return Optional.empty();
         }

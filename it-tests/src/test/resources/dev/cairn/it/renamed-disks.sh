@@ -29,10 +29,14 @@ on a "ln -s $meta /dev/loop-first; ln -s $data /dev/loop-second; mkdir /archive
     ln -sf $data /dev/loop-first; ln -sf $meta /dev/loop-second
     cairn up --at-boot /archive; grep text /archive/file; grep '^$data /archive .*noexec' /proc/mounts"
 
-echo "== a cluster's disks: the node finds one, and the operator names one that no search finds"
-on a 'cairn up --listen 127.0.0.1 /archive; cairn down --no-at-boot --state /root/state; rm /dev/loop*; mkdir /dev/elsewhere'
+echo "== a cluster's disks: the node finds one beside its clone, and the operator names one that no search finds"
+on a 'cairn up --listen 127.0.0.1 /archive; timeout 60 sh -c "until grep serial.*meta /root/state/member.json; do sleep 0.2; done"
+    cairn down --no-at-boot --state /root/state; rm /dev/loop*; mkdir /dev/elsewhere'
 attach meta
 plug "${loops[3]}"
+cp "$W/meta" "$W/clone"
+attach clone
+plug "${loops[4]}"
 plug "$data" /dev/elsewhere/disk
 on a "cairn up /archive; cairn device add /dev/elsewhere/disk /archive; grep text /archive/file
     grep -w ${loops[3]} /root/state/member.json; grep /dev/elsewhere/disk /root/state/member.json"

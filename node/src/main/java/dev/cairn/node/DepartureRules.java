@@ -17,18 +17,19 @@ record DepartureRules(List<NodeSummary> nodes, List<SlotReport> slots) {
     /// By then the slot of a node that has said goodbye has ended, and so have all leases.
     private static final Duration REQUEST_VALID = Duration.ofSeconds(60);
 
-    /// Whether a mount can still commit.
+    /// Whether a mount may still be able to commit: a slot that runs can regain its vote.
     boolean hasMajority() {
-        return hasMajorityWithout(NodeSummary::getStopped);
+        return isMajority(SlotReport::getUp, NodeSummary::getStopped);
     }
 
     /// Whether a mount can commit when the nodes that are ready to end have ended.
     boolean keepsMajority() {
-        return hasMajorityWithout(node -> node.getStopped() || (node.getStopping() && node.getMountsCount() == 0));
+        return isMajority(slot -> slot.getUp() && slot.getVotes(),
+                node -> node.getStopped() || (node.getStopping() && node.getMountsCount() == 0));
     }
 
-    private boolean hasMajorityWithout(Predicate<NodeSummary> gone) {
-        return 2 * slots.stream().filter(slot -> slot.getUp() && holder(slot).filter(gone).isEmpty()).count() > slots.size();
+    private boolean isMajority(Predicate<SlotReport> counts, Predicate<NodeSummary> gone) {
+        return 2 * slots.stream().filter(counts).filter(slot -> holder(slot).filter(gone).isEmpty()).count() > slots.size();
     }
 
     /// A machine that was replaced has left a summary with the same slot.

@@ -9,7 +9,7 @@ import java.util.List;
 /// Runs systemctl(1).
 final class Systemctl {
     /// Longer than a node's unit may take to stop.
-    private static final String WITHIN_SECONDS = "200";
+    private static final String WITHIN_SECONDS = "260";
 
     private Systemctl() {}
 

@@ -21,7 +21,7 @@ class DepartureRulesTest {
 
     private static DepartureRules of(NodeSummary.Builder... nodes) {
         return new DepartureRules(Stream.of(nodes).map(NodeSummary.Builder::build).toList(),
-                Stream.of(0, 1, 2).map(nr -> SlotReport.newBuilder().setNr(nr).setUp(true).build()).toList());
+                Stream.of(0, 1, 2).map(nr -> SlotReport.newBuilder().setNr(nr).setUp(true).setVotes(true).build()).toList());
     }
 
     @Test
@@ -30,6 +30,13 @@ class DepartureRulesTest {
         var second = leaving(1).setEndsMajority(true);
         assertThat(of(leaving(0).setStopped(true), second, mounted(2)).holdsChanges()).isTrue();
         assertThat(of(mounted(0), second.setStopped(true), mounted(2)).holdsChanges()).isFalse();
+    }
+
+    @Test
+    void a_slot_that_runs_without_a_vote_keeps_no_majority() {
+        var rules = of(leaving(0), mounted(1), mounted(2));
+        var slots = rules.slots().stream().map(slot -> slot.toBuilder().setVotes(slot.getNr() != 2).build()).toList();
+        assertThat(new DepartureRules(rules.nodes(), slots).keepsMajority()).isFalse();
     }
 
     @Test

@@ -52,6 +52,7 @@ final class DiskKeeper {
         final long id = new SecureRandom().nextLong() | 1;
         final Disk disk;
         final Path path;
+        final String serial;
         final long endByte;
         private volatile long generation;
         private volatile long wantedGeneration;
@@ -64,6 +65,7 @@ final class DiskKeeper {
         private Opening(Disk disk, Path path, long endByte) {
             this.disk = disk;
             this.path = path;
+            serial = DiskSearch.isUnstable(path) ? DiskSearch.serial(path) : "";
             this.endByte = endByte;
         }
 
@@ -85,6 +87,8 @@ final class DiskKeeper {
     final CompletableFuture<Void> tried = new CompletableFuture<>();
     /// Where the disk was last.
     private volatile Path path;
+    /// The search passes over a clone, which may be somebody's backup.
+    private volatile String serial;
     private final Surroundings node;
     private final Thread thread = Thread.ofPlatform().daemon().name("cairn-disk").unstarted(this::run);
     private volatile boolean hurried;
@@ -96,9 +100,10 @@ final class DiskKeeper {
     /// Guarded by this.
     private boolean gateShut;
 
-    DiskKeeper(UUID uuid, Path path, Surroundings node, ActorSystem<?> system) {
+    DiskKeeper(UUID uuid, Path path, String serial, Surroundings node, ActorSystem<?> system) {
         this.uuid = uuid;
         this.path = path;
+        this.serial = serial;
         this.node = node;
         gate = DeviceGate.start(system, new ReopenedDevice(path.toString(), () -> opening));
         gate.requireMap(DeviceCall.ANY_MAP);
@@ -137,7 +142,7 @@ final class DiskKeeper {
     private Opening open() {
         String why;
         try {
-            return openAt(DiskSearch.locate(path, uuid, ""));
+            return openAt(DiskSearch.locate(path, uuid, serial));
         } catch (DeviceException e) {
             why = e.getMessage();
         }
@@ -169,6 +174,7 @@ final class DiskKeeper {
                 opening = open;
             }
             path = at;
+            serial = open.serial;
             notOpen = null;
             node.news.run();
             return open;
@@ -236,6 +242,7 @@ final class DiskKeeper {
 
     /// For a disk that is missing or has failed: tries it at this path, at once.
     void lookAt(Path other) {
+        serial = "";
         path = other;
         hurried = true;
         LockSupport.unpark(thread);

@@ -43,7 +43,8 @@ public record MemberFile(StateDirectory state) {
             socket.bind(new InetSocketAddress(address, 0));
         } catch (IOException e) {
             throw new IOException(("this machine does not have its address %s (%s); bring up its network, or give it another address "
-                    + "with 'cairn up --state STATE --listen ADDR DIR'").formatted(address, e.getMessage()), e);
+                    + "with 'cairn up --state STATE --listen ADDR DIR', and add --join with a new token if the cluster has other machines")
+                    .formatted(address, e.getMessage()), e);
         }
     }
 

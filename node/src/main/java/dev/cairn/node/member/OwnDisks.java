@@ -110,7 +110,8 @@ public final class OwnDisks implements AutoCloseable {
 
     private DiskKeeper keep(Member.Disk disk) {
         var uuid = MemberFile.uuid(disk);
-        var keeper = new DiskKeeper(uuid, DiskSearch.locate(file.path(disk), uuid, ""), surroundings, system);
+        var path = DiskSearch.locate(file.path(disk), uuid, disk.getSerial());
+        var keeper = new DiskKeeper(uuid, path, disk.getSerial(), surroundings, system);
         keepers.put(key(disk), keeper);
         onGate.accept(keeper.gate);
         keeper.start();
@@ -180,7 +181,8 @@ public final class OwnDisks implements AutoCloseable {
 
     private Member.Disk withPresentPath(Member.Disk disk) {
         return Optional.ofNullable(keepers.get(key(disk))).map(DiskKeeper::opening)
-                .map(open -> file.entry(MemberFile.uuid(disk), open.path).setAdded(disk.getAdded()).build()).orElse(disk);
+                .map(open -> file.entry(MemberFile.uuid(disk), open.path).setSerial(open.serial).setAdded(disk.getAdded()).build())
+                .orElse(disk);
     }
 
     /// Brings the member's file and the chunk map into agreement. Each step can be repeated.

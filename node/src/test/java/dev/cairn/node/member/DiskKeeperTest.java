@@ -47,7 +47,7 @@ class DiskKeeperTest {
         var state = new StateDirectory(Files.createDirectory(dir.resolve("state")));
         new Founding(state).create(new QuorumSlot(0, "127.0.0.1", 12345), List.of(disk), OptionalLong.empty());
         var member = new MemberFile(state).read();
-        keeper = new DiskKeeper(MemberFile.uuid(member.getDisks(0)), disk,
+        keeper = new DiskKeeper(MemberFile.uuid(member.getDisks(0)), disk, "",
                 new DiskKeeper.Surroundings(member.getFsid(), Optional.empty(), otherPaths::join, Optional::empty, () -> {}), system);
     }
 
