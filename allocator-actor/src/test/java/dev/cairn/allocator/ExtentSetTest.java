@@ -9,12 +9,15 @@ import java.util.BitSet;
 import java.util.List;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
+import java.util.stream.IntStream;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
 import net.jqwik.api.constraints.IntRange;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.RepetitionInfo;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
 
 class ExtentSetTest {
     @Test
@@ -80,15 +83,20 @@ class ExtentSetTest {
         assertThatThrownBy(() -> ExtentSet.decode(new byte[] {2, 0, 3, 0, 1})).isInstanceOf(IllegalArgumentException.class);
     }
 
+    static IntStream seeds() {
+        return IntStream.rangeClosed(1, Boolean.getBoolean("cairn.long") ? 60 : 8);
+    }
+
     /// Any history of changes and takes does what a plain set of bits would do.
-    @RepeatedTest(60)
-    void behaves_like_a_set_of_bits(RepetitionInfo run) {
-        var random = new SplittableRandom(run.getCurrentRepetition());
+    @ParameterizedTest
+    @MethodSource("seeds")
+    void behaves_like_a_set_of_bits(int seed) {
+        var random = new SplittableRandom(seed);
         int size = 40_000;
         var set = new ExtentSet();
         var bits = new BitSet(size);
         // Every second history is full of holes, so that there are many leaves.
-        if (run.getCurrentRepetition() % 2 == 0)
+        if (seed % 2 == 0)
             for (int b = 0; b < size; b += 2 + random.nextInt(3)) {
                 set.add(b, 1);
                 bits.set(b);

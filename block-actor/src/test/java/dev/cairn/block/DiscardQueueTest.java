@@ -5,9 +5,10 @@ import java.util.BitSet;
 import java.util.List;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
-import org.junit.jupiter.api.RepeatedTest;
-import org.junit.jupiter.api.RepetitionInfo;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
@@ -18,11 +19,16 @@ class DiscardQueueTest {
 
     private static final List<String> CALLERS = List.of("a", "b", "c");
 
+    static IntStream seeds() {
+        return IntStream.rangeClosed(1, Boolean.getBoolean("cairn.long") ? 300 : 40);
+    }
+
     /// A model of single blocks: what is discarded was asked for by the batch's caller and not forgone; nothing asked for is
     /// forgotten. A request's number says whose it is.
-    @RepeatedTest(300)
-    void no_forgone_block_is_discarded_and_no_request_forgotten(RepetitionInfo run) {
-        var random = new SplittableRandom(run.getCurrentRepetition());
+    @ParameterizedTest
+    @MethodSource("seeds")
+    void no_forgone_block_is_discarded_and_no_request_forgotten(int seed) {
+        var random = new SplittableRandom(seed);
         for (int step = 0; step < 500; step++) {
             switch (random.nextInt(4)) {
                 case 0, 1 -> {

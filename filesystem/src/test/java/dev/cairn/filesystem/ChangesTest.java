@@ -24,9 +24,10 @@ import java.util.List;
 import java.util.Map;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
-import org.junit.jupiter.api.RepeatedTest;
-import org.junit.jupiter.api.RepetitionInfo;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
 
 /// Whoever does what the feed says has the same tree in the end, with the same contents: whatever happens while it reads, and however
 /// often it dies and goes on from the last line that it has dealt with.
@@ -115,9 +116,13 @@ class ChangesTest {
         return name.getBytes(StandardCharsets.UTF_8);
     }
 
-    @RepeatedTest(200)
-    void a_copy_kept_by_the_feed_is_the_volume(RepetitionInfo run) {
-        int seed = run.getCurrentRepetition();
+    static IntStream seeds() {
+        return IntStream.rangeClosed(1, Boolean.getBoolean("cairn.long") ? 200 : 40);
+    }
+
+    @ParameterizedTest
+    @MethodSource("seeds")
+    void a_copy_kept_by_the_feed_is_the_volume(int seed) {
         random = new SplittableRandom(seed);
         volume = new MemoryVolume(3000, seed);
         othersSeq = volume.seq + 5;

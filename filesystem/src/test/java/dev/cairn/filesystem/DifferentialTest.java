@@ -29,8 +29,9 @@ import java.util.SplittableRandom;
 import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.function.Supplier;
-import org.junit.jupiter.api.RepeatedTest;
-import org.junit.jupiter.api.RepetitionInfo;
+import java.util.stream.IntStream;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
 
 /// Random calls against the volume and against a model made of maps and byte arrays: the same answers, the same errors, the
 /// same tree in the end, and every index agrees with it.
@@ -67,9 +68,13 @@ class DifferentialTest {
     /// By inode and data_version.
     private final Map<List<Long>, byte[]> archive = new HashMap<>();
 
-    @RepeatedTest(60)
-    void a_volume_is_what_a_model_of_maps_and_arrays_is(RepetitionInfo run) {
-        int seed = run.getCurrentRepetition();
+    static IntStream seeds() {
+        return IntStream.rangeClosed(1, Boolean.getBoolean("cairn.long") ? 60 : 15);
+    }
+
+    @ParameterizedTest
+    @MethodSource("seeds")
+    void a_volume_is_what_a_model_of_maps_and_arrays_is(int seed) {
         random = new SplittableRandom(seed);
         volume = new MemoryVolume(seed % 4 == 0 ? 150 : 4000, seed);
         volume.notReady = seed % 3 == 0 ? 60 : 0;

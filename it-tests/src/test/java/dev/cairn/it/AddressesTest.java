@@ -12,6 +12,7 @@ import org.junit.jupiter.api.Test;
 
 /// The README's three commands on machines with Debian's /etc/hosts, a firewall, and only IPv6.
 @Tag("slow")
+@Tag("cluster")
 class AddressesTest {
     @Test
     void threeMachinesFindEachOtherAndClosedPortsAreNamed() throws IOException {

@@ -11,7 +11,7 @@ import org.junit.jupiter.api.Test;
 
 /// Machines shut down and boot under a real systemd. `hosts.sh` makes them; each drops its copies of other tests' mounts at once.
 @Tag("slow")
-@Tag("lengthy")
+@Tag("cluster")
 class BootTest {
     @BeforeAll
     static void needsNamespaces() {

@@ -24,7 +24,7 @@ import org.junit.jupiter.api.Test;
 
 /// `cairn up --listen` and `--join` on real nodes, from nothing to machines that die with their disks.
 @Tag("slow")
-@Tag("lengthy")
+@Tag("cluster")
 class JoinTest {
     private static final long DISK_BYTES = 512 << 20;
 

@@ -11,7 +11,7 @@ import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
 /// Three nodes change their version one at a time, while all of them write. The steps are in `releases/scenarios.py`.
 @Tag("slow")
-@Tag("lengthy")
+@Tag("cluster")
 class RollingUpgradeTest {
     @BeforeEach
     void needsRoot() {
@@ -40,6 +40,7 @@ class RollingUpgradeTest {
     }
 
     private static void roll(Release from, String layout) throws IOException {
-        UpgradeTest.play("rolling", from.launcher(), from.format, layout, Scratch.freePort());
+        boolean goesBack = from == Release.V0_3 || Boolean.getBoolean("cairn.long");
+        UpgradeTest.play("rolling", from.launcher(), from.format, layout, goesBack, Scratch.freePort());
     }
 }

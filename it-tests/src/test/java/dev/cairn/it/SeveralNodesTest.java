@@ -23,7 +23,7 @@ import org.junit.jupiter.api.Timeout;
 /// Several nodes of one volume on this machine: with a quorum slot, with the devices only, with neither.
 @Timeout(300)
 @Tag("slow")
-@Tag("lengthy")
+@Tag("cluster")
 class SeveralNodesTest {
     private static final Duration LIMIT = Duration.ofSeconds(100);
 

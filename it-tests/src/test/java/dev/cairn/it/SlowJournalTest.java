@@ -15,7 +15,7 @@ import org.junit.jupiter.api.Test;
 
 /// Three machines whose journals take longer for a flush than the server's lease and an election last.
 @Tag("slow")
-@Tag("lengthy")
+@Tag("cluster")
 class SlowJournalTest {
     private static final boolean LONG = System.getProperty("cairn.long") != null;
     private static final int FLUSH_MILLIS = LONG ? 3000 : 1300;

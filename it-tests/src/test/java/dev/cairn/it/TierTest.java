@@ -164,8 +164,7 @@ class TierTest extends OnTwoMounts {
             long before = objects();
             var agents = new ArrayList<Process>();
             for (var mount : List.of(a, b))
-                agents.add(new ProcessBuilder(ProcessHandle.current().info().command().orElseThrow(), "-Xmx256m", "--enable-native-access=ALL-UNNAMED", "-cp", System.getProperty("java.class.path"),
-                        "dev.cairn.node.Main", "tier", "run", "cold", mount.toString()).inheritIO().start());
+                agents.add(new ProcessBuilder(TestVolume.launcher(), "tier", "run", "cold", mount.toString()).inheritIO().start());
             Awaitility.await().atMost(100, TimeUnit.SECONDS).until(() -> objects() > before);
             for (var agent : agents) agent.destroyForcibly().waitFor();
         }

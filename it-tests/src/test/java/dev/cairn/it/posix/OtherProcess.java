@@ -35,7 +35,8 @@ final class OtherProcess implements AutoCloseable {
     OtherProcess() {
         try {
             process = new ProcessBuilder(ProcessHandle.current().info().command().orElseThrow(), "-Xmx64m", "-XX:+UseSerialGC",
-                    "--enable-native-access=ALL-UNNAMED", "-cp", System.getProperty("java.class.path"), OtherProcess.class.getName())
+                    "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC",
+                "--enable-native-access=ALL-UNNAMED", "-cp", System.getProperty("java.class.path"), OtherProcess.class.getName())
                     .redirectError(ProcessBuilder.Redirect.INHERIT).start();
             orders = new ObjectOutputStream(process.getOutputStream());
             orders.flush();

@@ -13,8 +13,8 @@ record Job(String module, String name, List<String> selectors, List<String> prop
         EXCLUSIVE,
         /// It starts no node, and its result does not depend on timing.
         DETERMINISTIC,
-        /// It takes minutes. After a late start it would leave the other CPUs idle at the end.
-        LENGTHY,
+        /// It keeps a cluster for minutes. Such jobs take turns, because the heartbeats of two clusters leave little CPU time for work.
+        CLUSTER,
         ORDINARY
     }
 }

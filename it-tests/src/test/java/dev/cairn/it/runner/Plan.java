@@ -13,7 +13,7 @@ import java.util.regex.Pattern;
 final class Plan {
     static final String SLOW = "slow";
     private static final String EXCLUSIVE = "exclusive";
-    private static final String LENGTHY = "lengthy";
+    private static final String CLUSTER = "cluster";
     /// The tag of classes whose mounts live in the JVM of the test.
     private static final String EMBEDDED = "embedded";
     private static final String WHOLE_SYSTEM = "it-tests";
@@ -105,8 +105,8 @@ final class Plan {
         if (type.tags().contains(EXCLUSIVE)) {
             return Kind.EXCLUSIVE;
         }
-        if (type.tags().contains(LENGTHY) || type.tags().contains(EMBEDDED)) {
-            return Kind.LENGTHY;
+        if (type.tags().contains(CLUSTER)) {
+            return Kind.CLUSTER;
         }
         return jobName(type).equals(type.module()) ? Kind.DETERMINISTIC : Kind.ORDINARY;
     }
@@ -119,7 +119,7 @@ final class Plan {
                                 || type.isOneOf("StreamTest", "KillLoopTest"),
                         "-Dcairn.transport=io-uring", "-Dcairn.kills=1"),
                 // In a cluster the kernel's caches end with the lease, so the counts of requests depend on timing.
-                pass("posix-cluster", Kind.LENGTHY, classes, type -> sharesPosixVolume(type) && !type.isOneOf("RequestCountTest"),
+                pass("posix-cluster", Kind.CLUSTER, classes, type -> sharesPosixVolume(type) && !type.isOneOf("RequestCountTest"),
                         "-Dcairn.posix.cluster=true", "-Dcairn.kernel=6.1"),
                 pass("older-kernel", Kind.ORDINARY, classes, type -> type.isOneOf("CoherenceTest", "SharedViewsTest", "OfflineTest",
                         "RefusedWritesTest", "RemoteTruncateTest", "MappedTruncateTest", "LossTest"), "-Dcairn.kernel=6.1"));

@@ -105,20 +105,35 @@ final class Suite {
             if (round == 1 && options.names().isEmpty()) {
                 started.add(lanes.submit(() -> lint(logs.resolve("lint.log"))));
             }
-            ofKinds(jobs, Kind.DETERMINISTIC).forEach(job -> started.add(lanes.submit(() -> run(job, properties, logs))));
-            for (Job job : ofKinds(jobs, Kind.EXCLUSIVE)) {
+            ofKind(jobs, Kind.DETERMINISTIC).forEach(job -> started.add(lanes.submit(() -> run(job, properties, logs))));
+            if (round == 1 && Boolean.getBoolean("cairn.test.caches")) {
+                recordCaches(logs.resolve("caches.log"));
+            }
+            for (Job job : ofKind(jobs, Kind.EXCLUSIVE)) {
+                run(job, properties, logs);
+            }
+            lanes.setCorePoolSize(JOBS_AT_ONCE - 1);
+            ofKind(jobs, Kind.ORDINARY).forEach(job -> started.add(lanes.submit(() -> run(job, properties, logs))));
+            for (Job job : ofKind(jobs, Kind.CLUSTER)) {
                 run(job, properties, logs);
             }
             lanes.setCorePoolSize(JOBS_AT_ONCE);
-            ofKinds(jobs, Kind.LENGTHY, Kind.ORDINARY).forEach(job -> started.add(lanes.submit(() -> run(job, properties, logs))));
             for (Future<Void> job : started) {
                 job.get();
             }
         }
     }
 
-    private static List<Job> ofKinds(List<Job> jobs, Kind... kinds) {
-        return Stream.of(kinds).flatMap(kind -> jobs.stream().filter(job -> job.kind() == kind)).toList();
+    private static List<Job> ofKind(List<Job> jobs, Kind kind) {
+        return jobs.stream().filter(job -> job.kind() == kind).toList();
+    }
+
+    /// The training run mounts volumes, so it counts as an exclusive job.
+    private void recordCaches(Path log) throws IOException, InterruptedException {
+        Instant began = Instant.now();
+        boolean recorded = execute(new ProcessBuilder("./cairn", "prepare"), log) == null;
+        var outcome = new Outcome(recorded ? Result.PASSED : Result.FAILED, "all", Files.readString(log));
+        report.ended("caches", List.of(outcome), List.of(), log, Duration.between(began, Instant.now()));
     }
 
     private Void lint(Path log) throws IOException, InterruptedException {
@@ -166,7 +181,7 @@ final class Suite {
                 "-Djunit.jupiter.execution.timeout.default=" + testLimit.toMinutes() + "m",
                 "-Djunit.jupiter.extensions.autodetection.enabled=true",
                 "-Djunit.jupiter.execution.timeout.threaddump.enabled=true", "-Djqwik.database="));
-        if (hasMountNamespaces) {
+        if (hasMountNamespaces && job.kind() != Kind.DETERMINISTIC) {
             command.addAll(0, OWN_MOUNTS);
         }
         if (!options.sets("cairn.long")) {

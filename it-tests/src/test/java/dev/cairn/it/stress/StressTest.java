@@ -19,7 +19,7 @@ import org.junit.jupiter.api.Test;
 
 /// Plays shuffled rounds of [Steps]. A step runs on a thread of its own, because nothing interrupts a call into a mount.
 @Tag("slow")
-@Tag("lengthy")
+@Tag("cluster")
 class StressTest {
     private static final boolean LONG = System.getProperty("cairn.long") != null;
     private static final long SEED = Long.getLong("cairn.seed", 1);

@@ -344,7 +344,7 @@ def found_cluster(launcher, port):
         run(*launcher, 'up', '--state', f'state{slot}', '--listen', f'127.0.36.{slot + 1}:{port}', '--data-size', '512M', *join, f'm{slot}')
 
 
-def rolling(old_launcher, old_format, layout, port):
+def rolling(old_launcher, old_format, layout, goes_back, port):
     old, old_format, copies = ['env', '-u', 'CAIRN_JAR', old_launcher], int(old_format), layout == 'copies'
     if copies:
         found_cluster(old, port)
@@ -388,8 +388,9 @@ def rolling(old_launcher, old_format, layout, port):
     if old_format < 4:
         refused('slot 2', 'upgrade', 'm0')
     restart(2, NEW)
-    restart(0, old)
-    restart(0, NEW)
+    if goes_back == 'true':
+        restart(0, old)
+        restart(0, NEW)
     with step('cairn upgrade'):
         upgraded = ask('upgrade', 'm1')
         same((upgraded['format'], upgraded['format_before']), (4, old_format))
@@ -399,6 +400,7 @@ def rolling(old_launcher, old_format, layout, port):
         until('all slots', lambda: all(map(healthy, range(3))), pause=1)
     for writer in writers:
         writer.turn.acquire()
+    for writer in writers:
         for count in range(writer.count):
             same(read(f'm{(writer.slot + 1) % 3}/{writer.slot}-{count}'), str(count) * 3000)
     cairn('check', 'm0')

@@ -6,6 +6,7 @@ import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.stream.IntStream;
 import net.jqwik.api.EdgeCasesMode;
 import net.jqwik.api.ForAll;
 import net.jqwik.api.Property;
@@ -15,16 +16,23 @@ import net.jqwik.api.constraints.Size;
 import org.junit.jupiter.api.RepeatedTest;
 import org.junit.jupiter.api.RepetitionInfo;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
 
 /// Whole histories of a volume: mounts that write, delete, commit, merge, crash and come back, and servers that are replaced.
 /// Every [#step] checks that each block has one place, and every twentieth that reads find what was committed.
 ///
 /// `ClusterTest` plays real mounts through faults. Only these histories fill the volume and check what merging leaves.
 class ServerHistoryTest {
+    static IntStream mergingSeeds() {
+        return IntStream.rangeClosed(1, Boolean.getBoolean("cairn.long") ? 8 : 3);
+    }
+
     /// Long lives without accidents: everything goes down the levels, several jobs at once, in a volume that gets full.
-    @RepeatedTest(8)
-    void merging_never_loses_and_never_revives(RepetitionInfo run) {
-        var volume = new ScriptedMounts(1_000 + run.getCurrentRepetition());
+    @ParameterizedTest
+    @MethodSource("mergingSeeds")
+    void merging_never_loses_and_never_revives(int seed) {
+        var volume = new ScriptedMounts(1_000 + seed);
         for (int i = 0; i < 3; i++) volume.register(i, i);
         for (int step = 0; step < 1_600; step++) {
             if (volume.mounts.size() < 3) volume.register(step, step);
@@ -70,11 +78,16 @@ class ServerHistoryTest {
         assertThat(volume.state.report().getMetadata().getUsed()).isEqualTo(2);
     }
 
+    static IntStream restingSeeds() {
+        return IntStream.rangeClosed(1, Boolean.getBoolean("cairn.long") ? 12 : 4);
+    }
+
     /// Fill a volume, delete what filled it, and the count of free blocks is what it was: whatever happened in between.
-    @RepeatedTest(12)
-    void what_a_volume_takes_when_left_alone_depends_on_its_items_alone(RepetitionInfo run) {
-        var volume = new ScriptedMounts(2_000 + run.getCurrentRepetition());
-        play(volume, 300 + 60 * run.getCurrentRepetition());
+    @ParameterizedTest
+    @MethodSource("restingSeeds")
+    void what_a_volume_takes_when_left_alone_depends_on_its_items_alone(int seed) {
+        var volume = new ScriptedMounts(2_000 + seed);
+        play(volume, 300 + 60 * seed);
         if (volume.mounts.isEmpty()) volume.register(9, 900);
         for (var mount : java.util.List.copyOf(volume.mounts)) volume.commit(mount, false);
         leaveAlone(volume, 600, 1_000_000_000L);

@@ -6,16 +6,22 @@ import dev.cairn.transaction.items.Item;
 import dev.cairn.transaction.items.Key;
 import java.util.SplittableRandom;
 import java.util.TreeMap;
-import org.junit.jupiter.api.RepeatedTest;
-import org.junit.jupiter.api.RepetitionInfo;
+import java.util.stream.IntStream;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
 
 /// Random commits and merges, compared with a map.
 class RunModelTest {
     private final TreeMap<Key, Item> model = new TreeMap<>();
 
-    @RepeatedTest(40)
-    void what_is_read_is_what_was_committed_last_whatever_was_merged(RepetitionInfo run) throws Exception {
-        var random = new SplittableRandom(run.getCurrentRepetition());
+    static IntStream seeds() {
+        return IntStream.rangeClosed(1, Boolean.getBoolean("cairn.long") ? 40 : 12);
+    }
+
+    @ParameterizedTest
+    @MethodSource("seeds")
+    void what_is_read_is_what_was_committed_last_whatever_was_merged(int seed) throws Exception {
+        var random = new SplittableRandom(seed);
         var volume = new Volume(2048);
         volume.listsTrimmedBlocks = random.nextBoolean();
         int keys = random.nextBoolean() ? 60 : 600;

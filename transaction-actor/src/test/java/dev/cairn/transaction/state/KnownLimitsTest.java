@@ -23,7 +23,7 @@ class KnownLimitsTest {
 
     @Test
     void one_machine_gets_exactly_what_is_allowed_and_others_an_eighth_more() {
-        for (int seed = 1; seed <= 500; seed++) play(new SplittableRandom(seed), 1 + seed % 4);
+        for (int seed = 1; seed <= (Boolean.getBoolean("cairn.long") ? 500 : 80); seed++) play(new SplittableRandom(seed), 1 + seed % 4);
     }
 
     private void play(SplittableRandom random, int machines) {
