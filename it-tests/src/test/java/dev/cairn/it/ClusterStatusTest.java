@@ -32,6 +32,7 @@ import org.junit.jupiter.api.Test;
 
 /// Three slots and a served mount, as `status`, the metrics and the page show them while nodes leave, die and hang.
 @Tag("slow")
+@Tag("cluster")
 class ClusterStatusTest {
     private static final Duration LIMIT = Duration.ofSeconds(100);
     /// The served mount's directory, and a tier. A page that took the name for markup would have an element `i`.

@@ -23,6 +23,7 @@ import org.junit.jupiter.api.Test;
 
 /// Volumes come back from their two devices, without state directories, without a label, or with an old or damaged journal.
 @Tag("slow")
+@Tag("cluster")
 class RecoveryTest {
     private static final Duration LIMIT = Duration.ofSeconds(100);
     private static final int FILES = 20;

@@ -24,6 +24,7 @@ import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
 /// `cairn secret --new` on real nodes. A node's name says what it has: `slotN`, `devices…` or `served…`.
 @Tag("slow")
+@Tag("cluster")
 class SecretTest {
     private static final Duration LIMIT = Duration.ofMinutes(3);
 

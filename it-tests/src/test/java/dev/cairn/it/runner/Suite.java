@@ -112,7 +112,6 @@ final class Suite {
             for (Job job : ofKind(jobs, Kind.EXCLUSIVE)) {
                 run(job, properties, logs);
             }
-            lanes.setCorePoolSize(JOBS_AT_ONCE - 1);
             ofKind(jobs, Kind.ORDINARY).forEach(job -> started.add(lanes.submit(() -> run(job, properties, logs))));
             for (Job job : ofKind(jobs, Kind.CLUSTER)) {
                 run(job, properties, logs);

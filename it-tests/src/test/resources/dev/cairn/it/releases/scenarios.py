@@ -377,10 +377,10 @@ def rolling(old_launcher, old_format, layout, goes_back, port):
             else:
                 cairn('umount', f'm{slot}')
                 mount_slot(launcher, slot)
-            until('all slots', lambda: healthy(slot), pause=1)
+            until('all slots', lambda: healthy(slot), pause=3)
 
     with step('all old'):
-        until('all slots', lambda: healthy(0), pause=1)
+        until('all slots', lambda: healthy(0), pause=3)
         if old_format == 2:
             refused('one at a time', 'upgrade', 'm0')
     restart(0, NEW)
@@ -397,7 +397,7 @@ def rolling(old_launcher, old_format, layout, goes_back, port):
         assert copies or upgraded['metadata_twice']
         if old_format == 2:
             until('TLS', lambda: all('with TLS' in read(f'state{slot}/node.log') for slot in range(3)))
-        until('all slots', lambda: all(map(healthy, range(3))), pause=1)
+        until('all slots', lambda: all(map(healthy, range(3))), pause=3)
     for writer in writers:
         writer.turn.acquire()
     for writer in writers:
