@@ -71,7 +71,7 @@ class RefusalTest {
         refused(mkfs(slot(), "-f", meta, alias), alias.toString(), "same");
         refused(mkfs("-Q0,127.0.0.1,99999", "-f", meta, data), "99999");
         refused(mkfs("-Q15,127.0.0.1,2000", "-f", meta, data), "15");
-        refused(mkfs("-Q0,[no-host],2000", "-f", meta, data), "no-host", "known host name");
+        refused(mkfs("-Q0,[no-host],2000", "-f", meta, data), "no-host", "is not a host");
         refused(mkfs("-Q0", "-f", meta, data), "NR,ADDR,PORT");
         refused(mkfs(slot(), slot(), "-f", meta, data), "slot 0");
         refused(mkfs("-f", meta, data), "-slot");
