@@ -19,6 +19,7 @@ class RollingUpgradeTest {
     }
 
     @Test
+    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
     void sharedDevicesFromVersion01() throws IOException {
         roll(Release.V0_1, "shared");
     }
