@@ -89,8 +89,9 @@ public final class MemoryBucket implements ObjectStore {
     }
 
     @Override
-    public void retain(String key, Instant until, boolean compliance) {
+    public Instant retain(String key, Instant until, boolean compliance) {
         lockedUntil.merge(key, until, (a, b) -> a.isAfter(b) ? a : b);
+        return until;
     }
 
     /// The keys of all objects that hold or describe contents.

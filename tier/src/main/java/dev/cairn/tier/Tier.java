@@ -21,6 +21,7 @@ import java.util.function.Consumer;
 ///     cairn.hide.srch.kept.TIER = VERSION              the inode has no contents, and can be undeleted without a copy
 ///     cairn.hide.checked.TIER = OBJECT FOUND TRIED SOUND    from format 4 on: see [Checks]
 ///     cairn.hide.locked.TIER = OBJECT UNTIL            from format 4 on: the store has locked the copy until this second
+///     cairn.hide.srch.relock.TIER                      from format 4 on: that lock ends before the retention
 ///
 /// @param index a number from 1 to 255 that no other tier of the volume has
 public record Tier(String name, int index) {
@@ -69,6 +70,10 @@ public record Tier(String name, int index) {
 
     public String damaged() {
         return DAMAGED + name;
+    }
+
+    public String relock() {
+        return "cairn.hide.srch.relock." + name;
     }
 
     private String position() {
@@ -192,8 +197,11 @@ public record Tier(String name, int index) {
         });
     }
 
-    public WriteNotes locked(TierFile file) {
-        return change(file, notes -> notes.put(LOCKED + name, copy(file).object() + " " + file.retainedUntil()));
+    public WriteNotes locked(TierFile file, long untilSeconds) {
+        return change(file, notes -> {
+            notes.put(LOCKED + name, copy(file).object() + " " + untilSeconds);
+            notes.compute(relock(), (_, _) -> untilSeconds < file.retainedUntil() ? "" : null);
+        });
     }
 
     public WriteNotes restoredWithoutCopy(TierFile file) {
@@ -220,7 +228,7 @@ public record Tier(String name, int index) {
     }
 
     private boolean isOurs(String note) {
-        return List.of(TierCopy.attribute(name), lost(), damaged(), KEPT + name, CHECKED + name, LOCKED + name).contains(note)
+        return List.of(TierCopy.attribute(name), lost(), damaged(), relock(), KEPT + name, CHECKED + name, LOCKED + name).contains(note)
                 || note.startsWith(position()) || (note.startsWith("cairn.hide.srch.totl.") && note.endsWith("." + index + ".0.0"));
     }
 

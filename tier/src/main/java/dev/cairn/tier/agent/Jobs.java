@@ -148,6 +148,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
             KeptInodes.catchUp(context, policy.get().copy());
         }
         new ObjectLocks(context).catchUp();
+        new ObjectLocks(context).renew();
         return false;
     }
 

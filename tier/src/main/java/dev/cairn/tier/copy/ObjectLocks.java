@@ -34,6 +34,17 @@ public record ObjectLocks(TierContext context) {
         context.state().create(CAUGHT_UP);
     }
 
+    /// Gives the files to batches whose copies had a lock that could not be extended, and that has ended.
+    public void renew() throws IOException {
+        var queue = context.batches().new Queue();
+        context.volume().having(context.tier().relock(), ino -> {
+            var file = context.volume().file(ino);
+            return file == null || context.tier().lockedUntil(file) >= context.nowSeconds()
+                    || !CopyRules.needsLock(context.tier(), file, context.nowSeconds()) || queue.add(Batches.changed(ino));
+        });
+        queue.flush();
+    }
+
     void lock(Batch batch, Collection<Long> inos) throws IOException {
         if (inos.isEmpty() || !context.store().hasObjectLock()) {
             return;
@@ -60,15 +71,18 @@ public record ObjectLocks(TierContext context) {
         }
     }
 
-    /// Returns false if the file has another copy by now.
+    /// Returns false if the file has another copy by now, or if only a batch can remember that its lock is too short.
     private boolean lock(TierFile file, boolean compliance, Map<String, Long> lockedUntil) throws IOException {
         var until = Instant.ofEpochSecond(Math.min(file.retainedUntil(), Instant.MAX.getEpochSecond()));
+        long endSeconds = file.retainedUntil();
         for (var key : context.tier().copy(file).keys()) {
             if (lockedUntil.getOrDefault(key, 0L) < file.retainedUntil()) {
-                context.store().retain(key, until, compliance);
-                lockedUntil.put(key, file.retainedUntil());
+                var end = context.store().retain(key, until, compliance);
+                lockedUntil.put(key, end.isBefore(until) ? end.getEpochSecond() : file.retainedUntil());
             }
+            endSeconds = Math.min(endSeconds, lockedUntil.get(key));
         }
-        return !context.volume().hasFormat(Formats.V4) || context.volume().note(file.ino(), context.tier().locked(file));
+        return context.volume().hasFormat(Formats.V4) ? context.volume().note(file.ino(), context.tier().locked(file, endSeconds))
+                : endSeconds == file.retainedUntil();
     }
 }

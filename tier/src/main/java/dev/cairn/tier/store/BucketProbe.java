@@ -6,6 +6,8 @@ import dev.cairn.tier.store.ObjectStore.Contents;
 import dev.cairn.tier.store.StoreException.Kind;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;
+import java.time.LocalDate;
+import java.time.ZoneOffset;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
@@ -131,6 +133,11 @@ public final class BucketProbe {
                         + "locked: allow s3:GetBucketObjectLockConfiguration if you want that");
                 case DISABLED -> { }
             }
+            store.defaultRetention().ifPresent(lock -> warnings.add(
+                    "the bucket itself locks each new object in %s mode, today's until %s. %s".formatted(
+                            lock.compliance() ? "compliance" : "governance", LocalDate.ofInstant(lock.until(), ZoneOffset.UTC),
+                            lock.compliance() ? "Nobody can delete it before that, and a longer lock in governance mode is set only then"
+                                    : "A shorter lock does not turn it into compliance mode")));
         } catch (StoreException e) {
             warnings.add("cannot ask whether the bucket has Object Lock: " + e.getMessage());
         }
@@ -158,7 +165,8 @@ public final class BucketProbe {
     }
 
     private void checkVersions() {
-        var advice = "deleted copies stay and cost money: add a lifecycle rule NoncurrentVersionExpiration";
+        var advice = "deleted copies stay and cost money: add a lifecycle rule NoncurrentVersionExpiration, "
+                + "with ExpiredObjectDeleteMarker";
         try {
             var versioning = failures.call("", () -> client.getBucketVersioning(get -> get.bucket(bucket.name())));
             if (versioning.status() == BucketVersioningStatus.ENABLED) {

@@ -9,6 +9,7 @@ import java.io.BufferedReader;
 import java.io.BufferedWriter;
 import java.io.ByteArrayInputStream;
 import java.io.ByteArrayOutputStream;
+import java.io.EOFException;
 import java.io.IOException;
 import java.io.InputStreamReader;
 import java.io.OutputStreamWriter;
@@ -26,6 +27,7 @@ import java.util.SortedMap;
 import java.util.TreeMap;
 import java.util.UUID;
 import java.util.function.BiConsumer;
+import java.util.function.Consumer;
 import java.util.regex.Pattern;
 import java.util.stream.Gatherers;
 import java.util.stream.StreamSupport;
@@ -130,7 +132,7 @@ public final class Catalogue {
         } catch (Unsupported e) {
             throw e;
         } catch (IOException e) {
-            throw new IOException(store + "/" + key + " cannot be read: " + e.getMessage(), e);
+            throw new IOException(store + "/" + key + " cannot be read: " + (e instanceof EOFException ? "it ends too early" : e.getMessage()), e);
         }
     }
 
@@ -167,7 +169,7 @@ public final class Catalogue {
             });
         for (var key : CatalogueTree.keys(unlisted))
             // Another agent may have written or deleted both since the first listing.
-            if (isLost(key))
+            if (KeyKinds.isCatalogue(key) && isLost(key))
                 unreadable.found(key, new StoreException(StoreException.Kind.GONE, store + "/" + key + " is missing: somebody has deleted a part of the catalogue", null));
         int done = 0;
         for (var key : CatalogueTree.keys(sizes)) {
@@ -183,7 +185,9 @@ public final class Catalogue {
                 }
             } catch (IOException e) {
                 if (e instanceof StoreException trouble && (trouble.mayWorkLater() || trouble.kind() == StoreException.Kind.COLD)) throw e;
-                unreadable.found(key, e);
+                // A stray file has no lines to lose, and is not Cairn's to delete.
+                if (KeyKinds.isCatalogue(key)) unreadable.found(key, e);
+                else settled.remove(key);
             }
         }
         return settled;
@@ -215,8 +219,17 @@ public final class Catalogue {
     /// new one goes on in the same place.
     public static SortedMap<String, Instant> volumes(ObjectStore store) throws StoreException {
         var volumes = new TreeMap<String, Instant>();
-        store.list(PREFIX, object -> volumes.merge(object.key().split("/")[1], object.stored(), (a, b) -> a.isAfter(b) ? a : b));
+        store.list(PREFIX, object -> {
+            if (KeyKinds.isCatalogue(object.key())) volumes.merge(object.key().split("/")[1], object.stored(), (a, b) -> a.isAfter(b) ? a : b);
+        });
         return volumes;
+    }
+
+    /// Lists the objects below `catalogue/` whose names no agent has made.
+    public static void strays(ObjectStore store, Consumer<String> each) throws StoreException {
+        store.list(PREFIX, object -> {
+            if (!KeyKinds.isCatalogue(object.key())) each.accept(object.key());
+        });
     }
 
     /// Puts the objects together when there are many small ones: as much again has been written since the last time.

@@ -236,10 +236,12 @@ final class CompressedStore implements ObjectStore {
     }
 
     @Override
-    public void retain(String key, Instant until, boolean compliance) throws StoreException {
+    public Instant retain(String key, Instant until, boolean compliance) throws StoreException {
+        var ends = new ArrayList<Instant>();
         for (var stored : storedAs(key)) {
-            inner.retain(stored, until, compliance);
+            ends.add(inner.retain(stored, until, compliance));
         }
+        return Collections.min(ends);
     }
 
     @Override

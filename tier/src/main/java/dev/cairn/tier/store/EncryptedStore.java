@@ -33,21 +33,20 @@ final class EncryptedStore implements StreamingStore {
     /// @param header null until it has been fetched
     private record Head(long storedBytes, byte[] header) {}
 
-    private record KeyringLock(Keyring.Name keyring, Instant until, boolean compliance) {}
-
     private final StreamingStore inner;
     private final Settings settings;
     private final Keyrings keyrings;
+    private final KeyringLocks keyringLocks;
     private final boolean mendsKeyring;
     private final Map<String, Head> heads = Collections.synchronizedMap(new RecentMap<>(OBJECTS_REMEMBERED));
     private volatile Checked checked;
-    private volatile KeyringLock keyringLock;
 
     EncryptedStore(StreamingStore inner, Settings settings, boolean mendsKeyring) {
         this.inner = inner;
         this.settings = settings;
         this.mendsKeyring = mendsKeyring;
         keyrings = new Keyrings(inner);
+        keyringLocks = new KeyringLocks(inner);
     }
 
     /// Reads the key file and the keyring again with each new version of the settings.
@@ -74,7 +73,7 @@ final class EncryptedStore implements StreamingStore {
             var found = keyrings.open(KeyFile.read(Path.of(keyFile)), mendsKeyring ? known : null);
             if (mendsKeyring && !found.unsound().isEmpty()) {
                 keyrings.mend(found);
-                keyringLock = null;
+                keyringLocks.forget();
             }
             return found;
         } catch (StoreException e) {
@@ -120,6 +119,7 @@ final class EncryptedStore implements StreamingStore {
             }
         });
         heads.remove(key);
+        keyringLocks.followDefault(keys.newest());
     }
 
     private static OutputStream streamTo(Sink sink) {
@@ -253,22 +253,16 @@ final class EncryptedStore implements StreamingStore {
 
     /// The keyring is locked for as long as any object that needs it.
     @Override
-    public void retain(String key, Instant until, boolean compliance) throws StoreException {
+    public Instant retain(String key, Instant until, boolean compliance) throws StoreException {
         var keys = keys();
-        var lock = keyringLock;
-        if (keys != null && (lock == null || !lock.keyring.equals(keys.newest()) || lock.until.isBefore(until)
-                || (compliance && !lock.compliance))) {
-            try {
-                for (var copy : keys.newest().objectKeys()) {
-                    inner.retain(copy, until, compliance);
-                }
-            } catch (StoreException e) {
-                settings.expire();
-                throw e.mayWorkLater() ? e : new StoreException(Kind.OTHER, "cannot lock the keyring: " + e.getMessage(), e);
-            }
-            keyringLock = new KeyringLock(keys.newest(), until, compliance);
+        Instant keyringEnd;
+        try {
+            keyringEnd = keys == null ? until : keyringLocks.retain(keys.newest(), until, compliance);
+        } catch (StoreException e) {
+            settings.expire();
+            throw e.mayWorkLater() ? e : new StoreException(Kind.OTHER, "cannot lock the keyring: " + e.getMessage(), e);
         }
-        inner.retain(key, until, compliance);
+        return Collections.min(List.of(keyringEnd, inner.retain(key, until, compliance)));
     }
 
     @Override

@@ -188,9 +188,8 @@ final class Keyrings {
         }
         var all = list();
         for (var older : all.headMap(all.lastKey(), false).values()) {
-            var lock = store.retention(older.getFirst().key());
-            for (var copy : lock.isEmpty() ? List.<String>of() : all.lastKey().objectKeys()) {
-                store.retain(copy, lock.get().until(), lock.get().compliance());
+            for (var copy : older) {
+                new KeyringLocks(store).inherit(all.lastKey(), copy.key());
             }
         }
     }

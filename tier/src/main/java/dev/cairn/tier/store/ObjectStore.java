@@ -41,7 +41,8 @@ public interface ObjectStore extends AutoCloseable {
     /// Has the store refuse to delete or replace an object before a date, or before 99 years have passed. It never shortens a lock.
     ///
     /// @param compliance whether the lock also holds against the bucket's administrator
-    default void retain(String key, Instant until, boolean compliance) throws StoreException {
+    /// @return `until`, or the earlier end of a lock in compliance mode that a weaker one must not extend: call again after that end
+    default Instant retain(String key, Instant until, boolean compliance) throws StoreException {
         throw new StoreException(StoreException.Kind.OTHER, this + " has no Object Lock", null);
     }
 

@@ -67,17 +67,25 @@ record S3Failures(Bucket bucket) {
             case "InvalidStorageClass" -> of(Kind.OTHER, "", "has no storage class " + bucket.storageClass() + ": choose another one", e);
             case "RequestTimeTooSkewed" -> of(Kind.DENIED, "", "refuses the time of this machine " + said + ": set its clock", e);
             case "InvalidAccessKeyId", "XAdminUserNotFound", "ExpiredToken", "InvalidToken" -> denied(said, e);
+            // These come with 400 or 409, or inside the 200 that answers the completion of an upload.
+            case "RequestTimeout", "IncompleteBody", "OperationAborted", "InternalError", "SlowDown", "ServiceUnavailable" ->
+                    failing(said, e);
             case "QuotaExceeded" -> full(said, e);
             case "AuthorizationHeaderMalformed", "IllegalLocationConstraintException", "InvalidRegionName" -> wrongRegion(said, e);
             default -> switch (e.statusCode()) {
                 case 301 -> wrongRegion(said, e);
                 case 401, 403 -> denied(said, e);
                 case 404 -> of(Kind.OTHER, "", "was not found " + said + ": check the endpoint, the URL and the access key", e);
-                case 408, 429, 500, 502, 503, 504 -> of(Kind.UNREACHABLE, "", "is overloaded or failing " + said + ": agents try again", e);
+                case 408, 429 -> failing(said, e);
                 case 507 -> full(said, e);
-                default -> of(Kind.OTHER, "", "refused a request " + said, e);
+                default -> e.statusCode() >= 500 && e.statusCode() != 501 ? failing(said, e)
+                        : of(Kind.OTHER, "", "refused a request " + said, e);
             };
         };
+    }
+
+    private StoreException failing(String said, S3Exception e) {
+        return of(Kind.UNREACHABLE, "", "is overloaded or failing " + said + ": agents try again", e);
     }
 
     private StoreException denied(String said, S3Exception e) {

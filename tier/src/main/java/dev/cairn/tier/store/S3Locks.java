@@ -3,12 +3,16 @@ package dev.cairn.tier.store;
 import dev.cairn.tier.store.StreamingStore.Retention;
 import java.time.Duration;
 import java.time.Instant;
+import java.time.OffsetDateTime;
+import java.time.ZoneOffset;
 import java.time.temporal.ChronoUnit;
+import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import software.amazon.awssdk.services.s3.S3Client;
+import software.amazon.awssdk.services.s3.model.DefaultRetention;
 import software.amazon.awssdk.services.s3.model.ObjectLockEnabled;
 import software.amazon.awssdk.services.s3.model.ObjectLockRetentionMode;
 
@@ -17,7 +21,7 @@ final class S3Locks {
     private static final Logger LOG = LoggerFactory.getLogger(S3Locks.class);
     /// S3 retains for a hundred years at most.
     private static final Duration RETENTION_MAX = Duration.ofDays(99 * 365);
-    /// A bucket can get Object Lock later, but never loses it.
+    /// A bucket can get Object Lock later, and its default retention can change.
     private static final Duration ASK_AGAIN_AFTER = Duration.ofMinutes(10);
     private static final Set<String> NO_LOCK_CODES = Set.of("ObjectLockConfigurationNotFoundError", "NoSuchObjectLockConfiguration");
 
@@ -33,6 +37,9 @@ final class S3Locks {
     private final S3Failures failures;
     private State state = State.DISABLED;
     private Instant asked = Instant.EPOCH;
+    /// Null if the bucket has none.
+    private DefaultRetention rule;
+    private volatile boolean warnedOfWeakLock;
 
     S3Locks(Bucket bucket, S3Client client, S3Failures failures) {
         this.bucket = bucket;
@@ -41,22 +48,33 @@ final class S3Locks {
     }
 
     synchronized boolean isEnabled() throws StoreException {
-        if (state != State.ENABLED && Instant.now().isAfter(asked.plus(ASK_AGAIN_AFTER))) {
+        if (Instant.now().isAfter(asked.plus(ASK_AGAIN_AFTER))) {
             var now = ask();
             if (now == State.UNKNOWN && state != now) {
                 LOG.warn("{}: copies of retained files are not locked: the credentials lack s3:GetBucketObjectLockConfiguration",
                         bucket.url());
             }
-            state = now;
+            // No bucket loses its Object Lock.
+            state = state == State.ENABLED ? state : now;
             asked = Instant.now();
         }
         return state == State.ENABLED;
+    }
+
+    synchronized Optional<Retention> byDefault() throws StoreException {
+        if (!isEnabled() || rule == null || rule.mode() == null) {
+            return Optional.empty();
+        }
+        var until = OffsetDateTime.now(ZoneOffset.UTC).plusYears(Objects.requireNonNullElse(rule.years(), 0))
+                .plusDays(Objects.requireNonNullElse(rule.days(), 0));
+        return Optional.of(new Retention(until.toInstant(), rule.mode() == ObjectLockRetentionMode.COMPLIANCE));
     }
 
     State ask() throws StoreException {
         try {
             var found = failures.call("", () -> client.getObjectLockConfiguration(get -> get.bucket(bucket.name())))
                     .objectLockConfiguration();
+            rule = found == null || found.rule() == null ? null : found.rule().defaultRetention();
             return found != null && found.objectLockEnabled() == ObjectLockEnabled.ENABLED ? State.ENABLED : State.DISABLED;
         } catch (StoreException e) {
             if (NO_LOCK_CODES.contains(S3Failures.code(e)) || S3Failures.isUnsupported(e)) {
@@ -84,24 +102,33 @@ final class S3Locks {
         }
     }
 
-    /// S3 refuses an earlier date and a weaker mode, so the lock that is there is read first.
-    void retain(String key, Instant until, boolean compliance) throws StoreException {
+    /// S3 refuses an earlier date and a weaker mode, so the lock that is there is read first. An object has one lock, so the
+    /// mode of one and the later date of the other would make a lock that nobody has asked for and nobody can end.
+    Instant retain(String key, Instant until, boolean compliance) throws StoreException {
         var now = Instant.now();
         if (!until.isAfter(now)) {
-            return;
+            return until;
         }
         var latest = now.plus(RETENTION_MAX).truncatedTo(ChronoUnit.DAYS);
         var date = until.isAfter(latest) ? latest : until.plusNanos(999_999_999).truncatedTo(ChronoUnit.SECONDS);
         var had = retention(key).orElse(null);
-        var wanted = had == null ? new Retention(date, compliance)
-                : new Retention(had.until().isAfter(date) ? had.until() : date, compliance || had.compliance());
-        if (wanted.equals(had)) {
-            return;
+        if (had != null && had.compliance() && !compliance && had.until().isBefore(date)) {
+            return had.until();
+        }
+        var wanted = new Retention(date, compliance);
+        if (had != null && (had.until().isAfter(date) || (had.until().equals(date) && (had.compliance() || !compliance)))) {
+            if (compliance && !had.compliance() && !warnedOfWeakLock) {
+                warnedOfWeakLock = true;
+                LOG.warn("{}/{} stays in governance mode, because its lock is longer than the one that is wanted in compliance mode: "
+                        + "shorten the bucket's default retention", bucket.url(), key);
+            }
+            return until;
         }
         try {
             failures.call(key, () -> client.putObjectRetention(put -> put.bucket(bucket.name()).key(bucket.prefix() + key)
                     .retention(lock -> lock.retainUntilDate(wanted.until())
                             .mode(wanted.compliance() ? ObjectLockRetentionMode.COMPLIANCE : ObjectLockRetentionMode.GOVERNANCE))));
+            return until;
         } catch (StoreException e) {
             boolean changesMode = had != null && had.compliance() != wanted.compliance();
             throw explained(e, "s3:PutObjectRetention" + (changesMode ? ", and make compliance the bucket's default mode" : ""));

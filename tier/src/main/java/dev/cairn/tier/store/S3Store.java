@@ -9,6 +9,7 @@ import java.net.HttpURLConnection;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -211,13 +212,15 @@ public final class S3Store implements StreamingStore {
         call("", () -> {
             for (var object : client.listObjectsV2Paginator(list -> list.bucket(bucket.name()).prefix(full(prefix))).contents())
                 // Gateways on a file system list its directories, too.
-                if (!object.key().endsWith("/")) each.accept(new StoredObject(object.key().substring(bucket.prefix().length()), object.size(), object.lastModified()));
+                if (!object.key().endsWith("/") && !KeyKinds.isLitter(object.key().substring(bucket.prefix().length())))
+                    each.accept(new StoredObject(object.key().substring(bucket.prefix().length()), object.size(), object.lastModified()));
             return null;
         });
     }
 
     @Override
-    public void delete(List<String> keys) throws StoreException {
+    public void delete(List<String> wanted) throws StoreException {
+        var keys = withoutMissing(wanted);
         var refused = new ArrayList<StoreException>();
         for (int from = 0; from < keys.size(); from += KEYS_AT_ONCE) {
             var some = keys.subList(from, Math.min(keys.size(), from + KEYS_AT_ONCE));
@@ -226,6 +229,24 @@ public final class S3Store implements StreamingStore {
             deletesOneByOne = true;
         }
         if (!refused.isEmpty()) throw refused.getFirst();
+    }
+
+    /// Callers name every object that a copy can have. A bucket with versions would keep a delete marker for each one that never existed.
+    private List<String> withoutMissing(List<String> keys) throws StoreException {
+        var stems = keys.stream().map(KeyKinds::stem).filter(stem -> !stem.isEmpty()).distinct().toList();
+        if (stems.isEmpty() || !mayKeepVersions()) return keys;
+        var present = new HashSet<String>();
+        for (var stem : stems) list(stem, object -> present.add(object.key()));
+        return keys.stream().filter(key -> present.contains(key) || KeyKinds.stem(key).isEmpty()).toList();
+    }
+
+    private boolean mayKeepVersions() throws StoreException {
+        try {
+            return call("", () -> client.getBucketVersioning(get -> get.bucket(bucket.name()))).status() != null;
+        } catch (StoreException e) {
+            if (e.kind() == Kind.UNREACHABLE) throw e;
+            return !S3Failures.isUnsupported(e);
+        }
     }
 
     /// @return false when the server does not take DeleteObjects
@@ -277,8 +298,13 @@ public final class S3Store implements StreamingStore {
     }
 
     @Override
-    public void retain(String key, Instant until, boolean compliance) throws StoreException {
-        locks.retain(key, until, compliance);
+    public Instant retain(String key, Instant until, boolean compliance) throws StoreException {
+        return locks.retain(key, until, compliance);
+    }
+
+    @Override
+    public Optional<Retention> defaultRetention() throws StoreException {
+        return locks.byDefault();
     }
 
     @Override

@@ -18,11 +18,16 @@ interface StreamingStore extends ObjectStore {
 
     record Retention(Instant until, boolean compliance) {}
 
-    /// As [#put]. The source is called once, on the caller's thread, and gives at most `bytesMax` bytes.
+    /// As [#put]. The source is called on the caller's thread, only once for file contents, and gives at most `bytesMax` bytes.
     void write(String key, long bytesMax, Source source) throws IOException;
 
     /// The lock that an object has now.
     default Optional<Retention> retention(String key) throws StoreException {
+        return Optional.empty();
+    }
+
+    /// The lock that the store itself would give to an object that is stored now.
+    default Optional<Retention> defaultRetention() throws StoreException {
         return Optional.empty();
     }
 

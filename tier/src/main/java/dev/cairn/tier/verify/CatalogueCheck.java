@@ -93,6 +93,11 @@ final class CatalogueCheck {
         if (pass.getCatalogueDamagedObjects() + pass.getCatalogueWrongInodes() > 0) {
             mend();
         }
+        Catalogue.strays(context.store(), key -> {
+            if (pass.getCatalogueTrouble().isEmpty()) {
+                pass.setCatalogueTrouble(context.store() + "/" + key + " is not an object of Cairn's: move it elsewhere");
+            }
+        });
     }
 
     private void read() throws IOException {

@@ -138,11 +138,12 @@ final class ModelStore implements ObjectStore {
     }
 
     @Override
-    public void retain(String key, Instant until, boolean compliance) throws StoreException {
+    public Instant retain(String key, Instant until, boolean compliance) throws StoreException {
         if (size(key) < 0) {
             throw new StoreException(Kind.GONE, key + " is missing", null);
         }
         lockedUntil.merge(key, until, (a, b) -> a.isAfter(b) ? a : b);
+        return until;
     }
 
     @Override

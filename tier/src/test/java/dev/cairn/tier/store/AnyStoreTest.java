@@ -18,6 +18,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.time.temporal.ChronoUnit;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -25,6 +26,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Function;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
@@ -225,7 +227,7 @@ class AnyStoreTest {
     }
 
     @Test
-    void a_lock_is_extended_and_never_shortened_or_weakened() throws IOException {
+    void a_lock_is_extended_and_never_shortened_or_stricter_for_longer_than_asked() throws IOException {
         assertThat(store.hasObjectLock()).isFalse();
         refuse("GET object-lock", 403, "AccessDenied");
         assertThat(store.probe().warnings().toString()).contains("s3:GetBucketObjectLockConfiguration");
@@ -243,8 +245,10 @@ class AnyStoreTest {
         store.retain("a", date.minusSeconds(100), false);
         assertThat(server.locks).containsEntry("a", new Lock("GOVERNANCE", date));
         store.retain("a", date.minusSeconds(100), true);
-        store.retain("a", date.plusSeconds(1), false);
-        assertThat(server.locks).containsEntry("a", new Lock("COMPLIANCE", date.plusSeconds(1)));
+        assertThat(server.locks).containsEntry("a", new Lock("GOVERNANCE", date));
+        store.retain("a", date, true);
+        assertThat(store.retain("a", Instant.MAX, false)).isEqualTo(date);
+        assertThat(server.locks).containsEntry("a", new Lock("COMPLIANCE", date));
         refuse("PUT retention", 403, "AccessDenied");
         assertThatThrownBy(() -> store.retain("a", Instant.MAX, true)).hasMessageContaining("allow s3:PutObjectRetention");
         server.odd.clear();
@@ -263,13 +267,79 @@ class AnyStoreTest {
             assertThat(layered.size("packs/1.1")).isEqualTo(3);
             assertThat(server.thaws).isEmpty();
             layered.retain("packs/1.1", Instant.MAX, true);
-            assertThat(server.locks.keySet()).hasSize(4).isEqualTo(server.objects.keySet());
+            assertThat(server.locks.keySet()).hasSize(3).containsAll(withoutSecondKeyrings());
             assertThat(layered.thaw("packs/1.1")).isEqualTo(Thaw.COMING);
             assertThat(server.thaws).containsOnlyKeys("packs/1.1.zst");
         }
         refuse("POST delete", 403, "AccessDenied");
         assertThat(Stores.changeKey(encrypted, KeyFile.create(dir.resolve("next")).path(), () -> {})).isPresent();
-        assertThat(server.locks.keySet()).hasSize(6).isEqualTo(server.objects.keySet());
+        assertThat(server.locks.keySet()).hasSize(4).containsAll(withoutSecondKeyrings());
+    }
+
+    private List<String> withoutSecondKeyrings() {
+        return server.objects.keySet().stream().filter(key -> !key.matches("cairn-keys/.*2")).toList();
+    }
+
+    @Test
+    void the_keyring_outlasts_the_default_retention_of_new_objects_and_a_longer_one_in_the_other_mode() throws IOException {
+        server.hasObjectLock = true;
+        server.odd.put("GET object-lock", _ -> Answer.ok("<Result><ObjectLockEnabled>Enabled</ObjectLockEnabled><Rule><DefaultRetention>"
+                + "<Mode>COMPLIANCE</Mode><Days>2</Days></DefaultRetention></Rule></Result>"));
+        var encrypted = Stores.prepare(bucket.withKey(KeyFile.create(dir.resolve("key")).path().toString()),
+                found -> assertThat(found.warnings().toString()).contains("locks each new object in compliance mode"));
+        var copies = StoreFixture.keys(store, Keyring.PREFIX);
+        var later = Instant.now().plus(Duration.ofDays(900)).truncatedTo(ChronoUnit.SECONDS);
+        try (var layered = Stores.open(encrypted)) {
+            layered.put("packs/1.1", SMALL);
+            layered.retain("packs/1.1", later, false);
+        }
+        assertThat(server.locks.get(copies.getFirst()).mode()).isEqualTo("COMPLIANCE");
+        assertThat(Duration.between(Instant.now(), server.locks.get(copies.getFirst()).until()).toHours()).isBetween(48L, 49L);
+        assertThat(server.locks).containsEntry(copies.getLast(), new Lock("GOVERNANCE", later));
+    }
+
+    @Test
+    void a_bucket_with_versions_gets_no_delete_marker_for_an_object_that_never_existed() throws IOException {
+        server.versioned = true;
+        var asked = new AtomicReference<String>();
+        server.odd.put("POST delete", request -> {
+            asked.set(request.body());
+            return server.usual(request);
+        });
+        try (var layered = Stores.open(bucket)) {
+            layered.put("files/2/1.1", SMALL);
+            layered.put("files/2/1.11", SMALL);
+            layered.delete(List.of("files/2/1.1.sums", "files/2/1.1.map", "files/2/1.1"));
+        }
+        assertThat(asked.get()).containsOnlyOnce("<Key>");
+        assertThat(server.objects).containsOnlyKeys("files/2/1.11");
+    }
+
+    @ParameterizedTest
+    @CsvSource({"400,RequestTimeout", "400,IncompleteBody", "524,Timeout"})
+    void a_stalled_line_does_not_end_an_upload(int status, String code) throws IOException {
+        refuse("PUT", status, code);
+        afterPause = server.odd::clear;
+        store.put("files/2/1.1.sums", SMALL);
+        assertThat(troubles).singleElement().asString().contains(code, "an upload waits");
+    }
+
+    @Test
+    void a_stray_object_is_no_volume_spoils_no_catalogue_and_is_not_deleted() throws IOException {
+        var strays = List.of("catalogue/1/notes", "catalogue/2024/photo.jpg", "catalogue/desktop.ini");
+        for (var key : Stream.concat(strays.stream(), Stream.of("catalogue/.DS_Store", "catalogue/1/@eaDir/a")).toList()) {
+            store.put(key, SMALL);
+        }
+        var catalogue = new Catalogue(store, "1");
+        catalogue.write(List.of(CatalogueInode.newBuilder().setIno(2).setMode(0100600).build()));
+        assertThat(Catalogue.volumes(store)).containsOnlyKeys("1");
+        catalogue.compact(dir);
+        try (var tree = CatalogueTree.read(catalogue, dir, (_, _) -> {})) {
+            assertThat(tree.inode(2)).isNotNull();
+        }
+        var found = new ArrayList<String>();
+        Catalogue.strays(store, found::add);
+        assertThat(found).isEqualTo(strays);
     }
 
     @Test
