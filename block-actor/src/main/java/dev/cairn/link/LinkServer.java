@@ -14,9 +14,11 @@ import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.time.Duration;
 import java.util.HashSet;
+import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.TimeUnit;
 import javax.net.ssl.SSLException;
 import org.slf4j.Logger;
@@ -28,12 +30,15 @@ public final class LinkServer implements AutoCloseable {
     /// They encrypt and copy; what blocks runs elsewhere.
     private static final int THREADS = 2;
     private static final Duration LOG_AGAIN = Duration.ofMinutes(10);
+    static final int GREETINGS_MAX = 256;
 
     private final LinkSettings settings;
     /// What it shows of itself: made for the first guest, since most nodes have none while they start.
     private Identity identity;
     private final EventLoopGroup threads = Wire.threads(THREADS, "cairn-link-server");
     private final Set<Link> links = ConcurrentHashMap.newKeySet();
+    /// The connections that have not proved the secret yet, the oldest first.
+    private final Queue<Channel> greeting = new ConcurrentLinkedQueue<>();
     private final Channel listening;
     private final Set<String> logged = new HashSet<>();
     private long loggedSinceNanos = System.nanoTime();
@@ -79,7 +84,12 @@ public final class LinkServer implements AutoCloseable {
         var met = new CompletableFuture<Link>();
         Wire.prepare(channel, self.tls.newHandler(channel.alloc()), Secret.Side.SERVER, settings, self.certificate, met);
         var from = Wire.text(channel.remoteAddress());
+        greeting.add(channel);
+        // The oldest one goes, so that idle connections keep no node out.
+        var oldest = greeting.size() > GREETINGS_MAX ? greeting.poll() : null;
+        if (oldest != null) oldest.close();
         met.whenComplete((link, error) -> {
+            greeting.remove(channel);
             if (error != null) {
                 if (isNews(channel.remoteAddress(), error)) LOG.warn("no link for {}: {}", from, error.getMessage());
                 return;

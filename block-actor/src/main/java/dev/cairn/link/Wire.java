@@ -44,6 +44,7 @@ final class Wire {
     /// More than this is sent to nobody who does not take it.
     static final WriteBufferWaterMark UNSENT_MAX = new WriteBufferWaterMark(32 << 20, 64 << 20);
     private static final int GREETING_MAX = 4096;
+    private static final int GREETING_SILENCES = 6;
     private static final String GONE = "it closed the connection before the greeting was over";
 
     private Wire() {}
@@ -59,6 +60,11 @@ final class Wire {
         var frames = new FrameReader(GREETING_MAX);
         channel.pipeline().addLast(tls, new IdleStateHandler(silence, silence / 4, 0, TimeUnit.MILLISECONDS), frames,
                 new Greeter(side, settings, own, tls, frames, met));
+        // A peer that sends a byte now and then is never silent.
+        var deadline = channel.eventLoop().schedule(() -> {
+            if (met.completeExceptionally(new LinkException("it does not finish its greeting"))) channel.close();
+        }, GREETING_SILENCES * silence, TimeUnit.MILLISECONDS);
+        met.whenComplete((_, _) -> deadline.cancel(false));
     }
 
     static String text(SocketAddress address) {

@@ -1,11 +1,18 @@
 package dev.cairn.link;
 
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
+
 import com.google.protobuf.StringValue;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.net.InetSocketAddress;
 import java.net.ServerSocket;
+import java.net.Socket;
+import java.net.SocketTimeoutException;
 import java.time.Duration;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ArrayBlockingQueue;
@@ -19,10 +26,6 @@ import java.util.stream.IntStream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static org.awaitility.Awaitility.await;
 
 @Tag("slow")
 class LinkTest {
@@ -201,6 +204,30 @@ class LinkTest {
             client.close();
             second.ended().toCompletableFuture().get(30, TimeUnit.SECONDS);
             assertThat(second.how().provesExit()).isTrue();
+        }
+    }
+
+    @Test
+    void unfinished_greetings_are_limited_and_keep_no_node_out() throws Exception {
+        server = LinkServer.start(settings(1, 1, Duration.ofMinutes(5), services), local(0));
+        var idle = new ArrayList<Socket>();
+        try {
+            for (int i = 0; i <= LinkServer.GREETINGS_MAX; i++) idle.add(new Socket(InetAddress.getLoopbackAddress(), server.port()));
+            assertThat(ask(connect(1, 1, Duration.ofMinutes(5)), "hello")).isEqualTo("you said hello");
+            // Each thread of the server has an oldest connection. TLS alone would close them only after ten seconds.
+            await().atMost(Duration.ofSeconds(8)).until(() -> isClosed(idle.get(0)) || isClosed(idle.get(1)));
+        } finally {
+            for (var socket : idle) socket.close();
+        }
+    }
+
+    private static boolean isClosed(Socket socket) throws IOException {
+        socket.setSoTimeout(10);
+        try {
+            socket.getInputStream().readAllBytes();
+            return true;
+        } catch (SocketTimeoutException e) {
+            return false;
         }
     }
 }
