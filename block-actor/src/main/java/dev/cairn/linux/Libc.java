@@ -23,7 +23,8 @@ public final class Libc {
     public static final int O_RDONLY = 0, O_WRONLY = 1, O_RDWR = 2, O_EXCL = 0x80, O_CLOEXEC = 0x80000,
             O_DIRECT = Architecture.choose(0x4000, 0x10000),
             O_TMPFILE = Architecture.choose(0x410000, 0x404000);
-    public static final int O_NOATIME = 0x40000;
+    public static final int O_NOATIME = 0x40000, O_DIRECTORY = Architecture.choose(0x10000, 0x4000),
+            O_NOFOLLOW = Architecture.choose(0x20000, 0x8000);
     public static final int LOCK_SH = 1, LOCK_EX = 2, LOCK_NB = 4;
     public static final int FALLOC_FL_KEEP_SIZE = 1, FALLOC_FL_PUNCH_HOLE = 2;
     public static final int O_NONBLOCK = 04000;
@@ -36,7 +37,7 @@ public final class Libc {
     public static final int EPERM = 1, ENOENT = 2, EINTR = 4, EIO = 5, ENXIO = 6, EBADF = 9, EAGAIN = 11, EACCES = 13,
             EBUSY = 16, ENODEV = 19, ENOTDIR = 20, EISDIR = 21, EINVAL = 22, ENOTTY = 25, ETXTBSY = 26, EFBIG = 27,
             ENOSPC = 28, EROFS = 30, ELOOP = 40, EBADE = 52, ENOSYS = 38, EOPNOTSUPP = 95, ECONNABORTED = 103, ENOTCONN = 107, EDQUOT = 122,
-            ECANCELED = 125;
+            ECANCELED = 125, EBADMSG = 74, ESTALE = 116, EUCLEAN = 117;
 
     private static final MethodHandle OPEN = variadic("open", 2, JAVA_INT, ADDRESS, JAVA_INT, JAVA_INT);
     private static final MethodHandle IOCTL = variadic("ioctl", 2, JAVA_INT, JAVA_INT, JAVA_LONG, ADDRESS);
@@ -264,6 +265,23 @@ public final class Libc {
         }
     }
 
+    /// Bound when first asked for, as [ByHandle] is.
+    private static final class Caches {
+        static final int POSIX_FADV_DONTNEED = 4;
+        static final MethodHandle FADVISE = call("posix_fadvise", JAVA_INT, JAVA_INT, JAVA_LONG, JAVA_LONG, JAVA_INT);
+        static final MethodHandle SYNCFS = call("syncfs", JAVA_INT, JAVA_INT);
+    }
+
+    /// Drops the clean pages of a whole file from the page cache.
+    public static int dropCache(int fd) {
+        // This call returns its errno.
+        return -run("posix_fadvise", (errno, _) -> (int) Caches.FADVISE.invokeExact(errno, fd, 0L, 0L, Caches.POSIX_FADV_DONTNEED));
+    }
+
+    public static int syncfs(int fd) {
+        return runRepeating("syncfs", (errno, _) -> (int) Caches.SYNCFS.invokeExact(errno, fd));
+    }
+
     public static int punchHole(int fd, long offset, long bytes) {
         return runRepeating("fallocate", (errno, _) ->
                 (int) FALLOCATE.invokeExact(errno, fd, FALLOC_FL_PUNCH_HOLE | FALLOC_FL_KEEP_SIZE, offset, bytes));
@@ -375,6 +393,10 @@ public final class Libc {
             case EROFS -> "is read-only (EROFS)";
             case ELOOP -> "too many symbolic links (ELOOP)";
             case EBADE -> "reserved by another machine (EBADE)";
+            case ENOSYS -> "not supported (ENOSYS)";
+            case EBADMSG -> "bad message, or a wrong checksum (EBADMSG)";
+            case ESTALE -> "stale file handle (ESTALE)";
+            case EUCLEAN -> "structure needs cleaning (EUCLEAN)";
             case EOPNOTSUPP -> "not supported (EOPNOTSUPP)";
             case ECONNABORTED -> "the connection was aborted (ECONNABORTED)";
             case ENOTCONN -> "nobody answers there any more (ENOTCONN)";

@@ -94,5 +94,5 @@ cd /
 trap - EXIT
 kill_nodes
 [ "$kind" != power-cut ] || dd if=/dev/zero of="$state/data.img" bs=4K seek="$block" count=1 conv=notrunc status=none
-tar -C "$work" -cS --exclude node.log --exclude token --exclude secret "$name" | zstd -19 -qfo "$here/$name.tar.zst"
+tar -C "$work" -cS --exclude node.log --exclude token --exclude secret --exclude .reserve "$name" | zstd -19 -qfo "$here/$name.tar.zst"
 rm -r "$work"

@@ -59,6 +59,8 @@ final class DirectoryProbe {
             works.add("%s free on %s (%s)".formatted(Bytes.human(Files.getFileStore(root).getUsableSpace()), mount.dir(), mount.type()));
             if (IN_MEMORY.contains(mount.type())) {
                 warnings.add(root + " is in memory: the next boot loses the only copy of every released file");
+            } else if (DirectoryStore.isLtfs(mount)) {
+                warnings.add(root + " is on tape, which Cairn is not made for: each object costs an index, and the drive will seek a lot");
             } else if (mount.dir().getParent() == null) {
                 warnings.add(root + " is on this machine's root file system: if a disk or a share belongs there, mount it first");
             }

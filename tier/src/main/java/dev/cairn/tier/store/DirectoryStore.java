@@ -8,10 +8,10 @@ import static java.nio.file.StandardOpenOption.WRITE;
 
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
+import dev.cairn.linux.MountTable;
 import dev.cairn.linux.TreeCalls;
 import dev.cairn.tier.store.StoreException.Kind;
 import java.io.IOException;
-import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.nio.channels.FileChannel;
 import java.nio.file.DirectoryIteratorException;
@@ -29,14 +29,16 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.UUID;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/// A directory as a store, for a NAS, a removable disk or LTFS. An object is the file whose path is its key.
+/// A directory as a store, for a NAS or a removable disk. An object is the file whose path is its key.
 ///
 ///     cairn-store      the marker: "cairn-store 1 ID"
 ///     partial/UUID     an object while it is written, from its first byte to its last. It is flushed, and then renamed
+///     partial/.reserve see [Reserve]
 ///
 /// A bare mount point looks like a store that has lost everything. So each call opens the directory, checks the marker, and then works
 /// through that descriptor, which means the same file system even if it is unmounted meanwhile.
@@ -46,22 +48,27 @@ final class DirectoryStore implements StreamingStore {
     private static final Pattern MARKER_TEXT = Pattern.compile("cairn-store 1 ([0-9a-f-]{36})\n");
     private static final Pattern KEY = Pattern.compile("[^./\\x00][^/\\x00]*(/[^./\\x00][^/\\x00]*)*");
     private static final String PARTIAL = "partial";
-    /// File servers and their clients leave such files everywhere.
-    private static final Pattern FOREIGN_NAME = Pattern.compile("[.@#].*|Thumbs\\.db|lost\\+found");
+    private static final String RESERVE = PARTIAL + "/.reserve";
     private static final Duration LEFT_BEHIND_AFTER = Duration.ofDays(1);
     /// The JDK keeps a buffer of the size of the largest transfer for each thread.
     private static final int TRANSFER_BYTES = 1 << 20;
     private static final int BLOCK_BYTES = 4096;
-    private static final int RENAME_TRIES = 5;
+    private static final int TRIES = 5;
 
     private final Path root;
     private final String id;
     private final Waits waits;
+    private final Supplier<MountTable> mounts;
     private final String slow;
     private volatile Instant lookedForLeftBehind = Instant.EPOCH;
 
     /// @param id what the marker must say; empty: any directory with a marker or a catalogue is accepted, such as the copy of a bucket
     DirectoryStore(Path root, String id, Waits waits) {
+        this(root, id, waits, MountTable::read);
+    }
+
+    DirectoryStore(Path root, String id, Waits waits, Supplier<MountTable> mounts) {
+        this.mounts = mounts;
         this.root = root;
         this.id = id;
         this.waits = waits;
@@ -81,11 +88,12 @@ final class DirectoryStore implements StreamingStore {
         return id;
     }
 
-    private static Optional<String> markedId(Path dir) throws IOException {
+    static Optional<String> markedId(Path dir) throws IOException {
         try (var in = Files.newInputStream(dir.resolve(MARKER))) {
             var text = MARKER_TEXT.matcher(new String(in.readNBytes(BLOCK_BYTES), US_ASCII));
             if (!text.matches()) {
-                throw new IOException("its file " + MARKER + " is damaged, or a newer version of Cairn wrote it");
+                throw new IOException("its file " + MARKER + " is damaged, or a newer version of Cairn wrote it; "
+                        + "docs/tier.md says how to write it again");
             }
             return Optional.of(text.group(1));
         } catch (NoSuchFileException _) {
@@ -113,7 +121,8 @@ final class DirectoryStore implements StreamingStore {
     }
 
     private Held hold() throws StoreException {
-        int fd = call(() -> Libc.open(FileNames.text(root), TreeCalls.O_PATH | Libc.O_CLOEXEC));
+        // O_PATH alone triggers no automount.
+        int fd = call(() -> Libc.open(FileNames.text(root), TreeCalls.O_PATH | Libc.O_DIRECTORY | Libc.O_CLOEXEC));
         if (fd < 0) {
             var why = fd == -Libc.ENOENT ? "is not mounted, or does not exist" : "cannot be opened, " + Libc.reason(-fd);
             throw failure(Kind.NO_BUCKET, "", why + ": mount its file system", null);
@@ -140,21 +149,58 @@ final class DirectoryStore implements StreamingStore {
     public void write(String key, long bytesMax, Source source) throws IOException {
         try (var dir = hold()) {
             deleteLeftBehind(dir);
-            var partial = dir.file(PARTIAL + "/" + UUID.randomUUID());
-            try {
-                try (var file = call(() -> create(partial))) {
-                    source.writeTo(bytes -> append(file, bytes));
-                    run(() -> file.force(true));
-                }
-                run(() -> publish(dir, partial, dir.file(key)));
-            } catch (IOException | RuntimeException e) {
-                try {
-                    Files.deleteIfExists(partial);
-                } catch (IOException stays) {
-                    e.addSuppressed(stays);
-                }
-                throw e;
+            var reserve = new Reserve(dir.path().resolve(RESERVE));
+            boolean isCopy = !KeyKinds.stem(key).isEmpty();
+            if (isCopy) {
+                run(reserve::fill);
             }
+            for (int tries = 1; ; tries++) {
+                try {
+                    store(dir, key, source);
+                    break;
+                } catch (StoreException e) {
+                    boolean full = e.getCause() instanceof IOException cause && isFull(cause);
+                    if (!full || isCopy || tries == TRIES || !call(() -> reserve.free(bytesMax))) {
+                        throw e;
+                    }
+                }
+            }
+            run(() -> writeTapeIndex(dir));
+        }
+    }
+
+    private void store(Held dir, String key, Source source) throws IOException {
+        var partial = dir.file(PARTIAL + "/" + UUID.randomUUID());
+        try {
+            try (var file = call(() -> create(partial))) {
+                source.writeTo(bytes -> append(file, bytes));
+                run(() -> file.force(true));
+            }
+            callAbout(dir, key, () -> {
+                publish(dir, partial, dir.file(key));
+                return null;
+            });
+        } catch (IOException | RuntimeException e) {
+            try {
+                Files.deleteIfExists(partial);
+            } catch (IOException stays) {
+                e.addSuppressed(stays);
+            }
+            throw e;
+        }
+    }
+
+    static boolean isLtfs(MountTable.Entry mount) {
+        return mount.source().matches("ltfs(:.*)?") || mount.type().endsWith("ltfs");
+    }
+
+    /// LTFS ignores the flush of a directory. A name reaches the tape with the next index, minutes later unless somebody asks.
+    private void writeTapeIndex(Held dir) throws IOException {
+        var tape = mounts.get().containing(Files.readSymbolicLink(dir.path())).filter(DirectoryStore::isLtfs);
+        int answer = tape.map(mount -> TreeCalls.setXattr(FileNames.bytes(mount.dir()), "user.ltfs.sync".getBytes(US_ASCII),
+                "1".getBytes(US_ASCII))).orElse(0);
+        if (answer < 0) {
+            throw new IOException("the tape's index was not written: " + Libc.reason(-answer));
         }
     }
 
@@ -182,7 +228,7 @@ final class DirectoryStore implements StreamingStore {
                 break;
             } catch (NoSuchFileException e) {
                 // Another agent has removed the directory with its last object.
-                if (tries == RENAME_TRIES) {
+                if (tries == TRIES) {
                     throw e;
                 }
             }
@@ -234,54 +280,43 @@ final class DirectoryStore implements StreamingStore {
             if (offset + into.byteSize() > size) {
                 throw shorter(key);
             }
-            run(() -> {
-                try (var file = FileChannel.open(dir.file(key), READ, NOFOLLOW_LINKS)) {
-                    fill(key, file, offset, into);
+            long count = callAbout(dir, key, () -> {
+                try {
+                    return UncachedFiles.read(dir.file(key), offset, into);
                 } catch (NoSuchFileException _) {
                     throw gone(key);
-                } catch (IOException e) {
-                    if (DurableFiles.is(e, "input/output error") && answersFromMedium(dir)) {
-                        throw failure(Kind.DAMAGED, key, "cannot be read (input/output error): check the disk or tape", e);
-                    }
-                    throw e;
+                }
+            });
+            if (count < into.byteSize()) {
+                throw shorter(key);
+            }
+        }
+    }
+
+    /// Throws if the disk was unplugged or the server is away, which the kernel's caches hide. The copy of a bucket has no marker to ask.
+    private void requireMedium(Held dir) throws IOException {
+        if (!id.isEmpty() || !Files.notExists(dir.file(MARKER))) {
+            UncachedFiles.read(dir.file(MARKER), 0, MemorySegment.ofArray(new byte[1]));
+        }
+    }
+
+    /// A file is released because of this answer.
+    @Override
+    public long size(String key) throws StoreException {
+        try (var dir = hold()) {
+            run(() -> requireMedium(dir));
+            return size(dir, key) < 0 ? -1 : callAbout(dir, key, () -> {
+                try {
+                    return UncachedFiles.size(dir.file(key));
+                } catch (NoSuchFileException _) {
+                    return -1L;
                 }
             });
         }
     }
 
-    private void fill(String key, FileChannel file, long offset, MemorySegment into) throws IOException {
-        long done = 0;
-        while (done < into.byteSize()) {
-            int count = file.read(into.asSlice(done, Math.min(TRANSFER_BYTES, into.byteSize() - done)).asByteBuffer(), offset + done);
-            if (count < 0) {
-                throw shorter(key);
-            }
-            done += count;
-        }
-    }
-
-    /// Tells a bad sector from a disk that was unplugged or a server that is away. The page cache would hide the latter.
-    private static boolean answersFromMedium(Held dir) {
-        int fd = Libc.open(dir.file(MARKER).toString(), Libc.O_RDONLY | Libc.O_DIRECT | Libc.O_CLOEXEC);
-        if (fd < 0) {
-            return false;
-        }
-        try (var arena = Arena.ofConfined()) {
-            return Libc.pread(fd, arena.allocate(BLOCK_BYTES, BLOCK_BYTES), BLOCK_BYTES, 0) > 0;
-        } finally {
-            Libc.close(fd);
-        }
-    }
-
-    @Override
-    public long size(String key) throws StoreException {
-        try (var dir = hold()) {
-            return size(dir, key);
-        }
-    }
-
     private long size(Held dir, String key) throws StoreException {
-        return call(() -> {
+        return callAbout(dir, key, () -> {
             var found = attributes(dir.file(key));
             if (found.isEmpty()) {
                 // An NFS client remembers that a name is missing until the directory is opened. Another machine may have made it since.
@@ -331,10 +366,19 @@ final class DirectoryStore implements StreamingStore {
             for (var entry : entries) {
                 var name = entry.getFileName().toString();
                 var key = below + name;
-                if (!name.startsWith(begins) || FOREIGN_NAME.matcher(name).matches() || key.equals(MARKER) || key.equals(PARTIAL)) {
+                if (!name.startsWith(begins) || KeyKinds.isLitter(name) || key.equals(MARKER) || key.equals(PARTIAL)) {
                     continue;
                 }
-                var found = call(() -> attributes(entry)).orElse(null);
+                BasicFileAttributes found = null;
+                try {
+                    found = callAbout(dir, key, () -> attributes(entry)).orElse(null);
+                } catch (StoreException e) {
+                    if (e.kind() != Kind.DAMAGED) {
+                        throw e;
+                    }
+                    // Whoever needs the object hears of the damage when it is read.
+                    each.accept(new StoredObject(key, 0, Instant.now()));
+                }
                 if (found != null && found.isDirectory()) {
                     walk(dir, key + "/", "", each);
                 } else if (found != null && found.isRegularFile()) {
@@ -344,10 +388,19 @@ final class DirectoryStore implements StreamingStore {
         } catch (NoSuchFileException _) {
             LOG.trace("{} has no objects below {}", root, below);
         } catch (DirectoryIteratorException e) {
-            throw explained(root, e.getCause());
+            passOver(dir, below, e.getCause());
         } catch (IOException e) {
-            throw explained(root, e);
+            passOver(dir, below, e);
         }
+    }
+
+    /// A listing may go on without the directory of one file. Without any other, it would show an older or an emptier store.
+    private void passOver(Held dir, String below, IOException why) throws StoreException {
+        if (!below.matches("files/.+") || !isDamage(why)) {
+            throw explained(root, why);
+        }
+        run(() -> requireMedium(dir));
+        LOG.warn("{}/{} cannot be listed ({}): check its file system", root, below, DurableFiles.reason(why));
     }
 
     @Override
@@ -358,11 +411,11 @@ final class DirectoryStore implements StreamingStore {
                 var file = dir.file(key);
                 try {
                     // Each large file has a directory of its own.
-                    if (call(() -> Files.deleteIfExists(file)) && key.startsWith("files/")) {
+                    if (callAbout(dir, key, () -> Files.deleteIfExists(file)) && key.startsWith("files/")) {
                         run(() -> removeIfEmpty(file.getParent()));
                     }
                 } catch (StoreException e) {
-                    if (e.kind() != Kind.DENIED) {
+                    if (e.kind() != Kind.DENIED && e.kind() != Kind.DAMAGED) {
                         throw e;
                     }
                     refused = e;
@@ -415,13 +468,37 @@ final class DirectoryStore implements StreamingStore {
         }
     }
 
+    /// As [#call], for one object. A bad sector or inode is that object's damage, as long as the medium answers.
+    private <T> T callAbout(Held dir, String key, Waits.Call<T> call) throws StoreException {
+        return call(() -> {
+            try {
+                return call.run();
+            } catch (IOException e) {
+                if (!isDamage(e)) {
+                    throw e;
+                }
+                requireMedium(dir);
+                throw failure(Kind.DAMAGED, key, "is damaged (" + DurableFiles.reason(e) + "): check the disk and its file system", e);
+            }
+        });
+    }
+
+    private static boolean isDamage(IOException e) {
+        return !(e instanceof StoreException)
+                && DurableFiles.is(e, "input/output error", "structure needs cleaning", "bad message", "not a directory");
+    }
+
+    private static boolean isFull(IOException e) {
+        return DurableFiles.is(e, "no space left", "quota exceeded");
+    }
+
     /// Trouble of the whole directory names no key, because agents log each new text once.
     static StoreException explained(Path root, IOException e) {
         if (e instanceof StoreException known) {
             return known;
         }
         var said = "(" + DurableFiles.reason(e) + "): ";
-        if (DurableFiles.is(e, "no space left", "quota exceeded")) {
+        if (isFull(e)) {
             return new StoreException(Kind.OTHER, root + " is full " + said + "give it more space", e);
         }
         if (DurableFiles.is(e, "read-only file system")) {

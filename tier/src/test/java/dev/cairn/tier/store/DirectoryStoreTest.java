@@ -98,7 +98,7 @@ class DirectoryStoreTest {
             }
         };
         assertThatThrownBy(() -> store.put(KEY, broken)).as("the file's failure is not the store's").isExactlyInstanceOf(IOException.class);
-        assertThat(files(root)).containsExactly(root.resolve("cairn-store"));
+        assertThat(files(root)).containsExactly(root.resolve("cairn-store"), root.resolve("partial/.reserve"));
     }
 
     @Test
@@ -140,5 +140,21 @@ class DirectoryStoreTest {
             return assertThat(waits.trouble()).hasValue("the NAS is silent");
         });
         assertThat(waits.trouble()).isEmpty();
+    }
+
+    @Test
+    void on_ltfs_an_object_is_stored_only_with_the_index_of_the_tape() throws IOException {
+        var mounts = MountTable.parse("9 1 0:9 / " + dir.toRealPath() + " rw - fuse ltfs:/dev/sg3 rw\n");
+        put(new DirectoryStore(root, bucket.id(), new Waits(), () -> mounts), KEY, noise(10));
+        assertThat(Files.readAttributes(dir, "user:*")).containsKey("ltfs.sync");
+    }
+
+    @Test
+    void a_stray_file_in_the_place_of_a_directory_costs_one_object() throws IOException {
+        put(store, "files/8/1.1", noise(10));
+        Files.writeString(root.resolve("files/7"), "stray");
+        assertThat(failure(() -> put(store, KEY, noise(10))).mayWorkLater()).isFalse();
+        failure(() -> store.delete(List.of(KEY, "files/8/1.1")));
+        assertThat(keys(store, "")).containsExactly("files/7");
     }
 }

@@ -12,10 +12,14 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.github.luben.zstd.ZstdInputStream;
+import com.google.crypto.tink.InsecureSecretKeyAccess;
+import com.google.crypto.tink.streamingaead.AesGcmHkdfStreamingKey;
+import com.google.crypto.tink.subtle.Hkdf;
 import dev.cairn.proto.CatalogueInode;
 import dev.cairn.proto.CatalogueName;
 import dev.cairn.tier.store.StoreException.Kind;
 import java.io.IOException;
+import java.io.RandomAccessFile;
 import java.io.SequenceInputStream;
 import java.lang.foreign.MemorySegment;
 import java.nio.ByteBuffer;
@@ -25,6 +29,9 @@ import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
 import java.util.SplittableRandom;
+import javax.crypto.Cipher;
+import javax.crypto.spec.GCMParameterSpec;
+import javax.crypto.spec.SecretKeySpec;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 import org.junit.jupiter.api.io.TempDir;
@@ -177,6 +184,35 @@ class LayersTest {
         for (long offset : new long[] {129L * ObjectStore.PART_BYTES, last}) {
             assertThat(ByteBuffer.wrap(read(store, KEY, offset, 8)).getLong()).isEqualTo(offset);
         }
+    }
+
+    @ParameterizedTest
+    @ValueSource(longs = {1L << 31, 1L << 32, 5L << 30})
+    void an_encrypted_object_is_read_across_the_offset(long boundary) throws Exception {
+        var bucket = bucket(true, false);
+        var keyring = new Keyrings(new DirectoryStore(root, "", new Waits())).open(KeyFile.read(Path.of(bucket.key())), null).keyring();
+        var key = (AesGcmHkdfStreamingKey) keyring.keyset().getPrimary().getKey();
+        // Only the last segments are written, by the description of the format. The header has a salt and a nonce prefix of zeros.
+        var derived = new SecretKeySpec(Hkdf.computeHkdf("HmacSha256",
+                key.getInitialKeyMaterial().toByteArray(InsecureSecretKeyAccess.get()), new byte[32], KEY.getBytes(ISO_8859_1), 32), "AES");
+        int each = SEGMENT - 16;
+        long first = boundary / each - 1;
+        byte[] tail = noise(3 * each);
+        Files.createDirectories(root.resolve(KEY).getParent());
+        try (var file = new RandomAccessFile(root.resolve(KEY).toFile(), "rw")) {
+            file.write(Ciphertext.HEADER_BYTES);
+            file.seek(first * SEGMENT);
+            for (int i = 0; i < 3; i++) {
+                var cipher = Cipher.getInstance("AES/GCM/NoPadding");
+                byte[] nonce = ByteBuffer.allocate(12).putInt(7, (int) first + i).put(11, (byte) (i / 2)).array();
+                cipher.init(Cipher.ENCRYPT_MODE, derived, new GCMParameterSpec(128, nonce));
+                file.write(cipher.doFinal(tail, i * each, each));
+            }
+        }
+        long from = first * each - Ciphertext.HEADER_BYTES;
+        assertThat(Ciphertext.storedBytes(from + tail.length)).isEqualTo(Files.size(root.resolve(KEY)));
+        assertThat(Stores.open(bucket).size(KEY)).isEqualTo(from + tail.length);
+        assertThat(read(Stores.open(bucket), KEY, from, tail.length)).isEqualTo(tail);
     }
 
     /// Each part begins with its offset.
