@@ -38,6 +38,13 @@ public final class Lookups {
         return null;
     }
 
+    public boolean has(String key) throws StoreException {
+        if (!sizes.containsKey(key)) {
+            sizes.put(key, store.size(key));
+        }
+        return sizes.get(key) >= 0;
+    }
+
     /// As [#find], and also notices the cuts that a size does not show. It reads only small pieces, and none that is cold.
     public Tier.Damage confirm(TierCopy copy) throws StoreException {
         var damage = find(copy);

@@ -9,13 +9,16 @@ import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.stage.Fetcher;
 import dev.cairn.tier.stage.StageCore;
 import dev.cairn.tier.store.ObjectStore;
+import dev.cairn.tier.store.Places;
 import dev.cairn.tier.verify.Verifier;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.attribute.FileTime;
 import java.security.SecureRandom;
+import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 
@@ -35,6 +38,8 @@ public final class Agent {
     /// By tier, its `release.copies` as last read.
     private final Map<String, Integer> copies = new HashMap<>();
     private long copiesReadSeconds;
+    /// How many of the other tiers repeat the store of a third one. The releaser sees only those that share its own store.
+    private int twins;
     private Policy policy;
     private FileTime policyRead = FileTime.fromMillis(0);
 
@@ -74,20 +79,26 @@ public final class Agent {
             try {
                 var tiers = TierDirectory.all(dir.path());
                 copies.keySet().retainAll(tiers.stream().map(TierDirectory::name).toList());
+                var places = new ArrayList<String>();
                 for (var tier : tiers) {
                     try {
-                        copies.put(tier.name(), tier.policy().release().copies());
+                        var read = tier.policy();
+                        copies.put(tier.name(), read.release().copies());
+                        places.add(Places.of(read.bucket()));
                     } catch (IOException reportedByThatTier) {
                         copies.putIfAbsent(tier.name(), 2);
                     }
                 }
+                places.removeIf(Places.of(policy.bucket())::equals);
+                twins = places.size() - Set.copyOf(places).size();
                 copiesReadSeconds = context.nowSeconds();
             } catch (IOException e) {
                 context.status().fails(Task.POLICY, e);
                 copies.putIfAbsent("", 2);
             }
         }
-        return copies.values().stream().reduce(1, Math::max);
+        int wanted = copies.values().stream().reduce(1, Math::max);
+        return wanted > 2 ? wanted + twins : wanted;
     }
 
     /// As the file says it now. A mistake in a new text is reported, and the old text holds.

@@ -37,6 +37,7 @@ public final class Releaser {
     private final Tier tier;
     private final SnapshotHold hold = new SnapshotHold();
     private long lookedMillis;
+    private volatile String lastRefusal;
 
     public Releaser(TierContext context) throws IOException {
         this.context = context;
@@ -49,6 +50,14 @@ public final class Releaser {
     ///
     /// @param freeBytesMin what has to be free, even if the policy asks for less
     public boolean round(Policy.Releasing policy, long freeBytesMin) throws IOException {
+        return round(policy, freeBytesMin, false);
+    }
+
+    /// @param waits for the round of another agent, instead of leaving the work to that agent
+    public boolean round(Policy.Releasing policy, long freeBytesMin, boolean waits) throws IOException {
+        if (waits) {
+            context.state().lock(LOCK, true).close();
+        }
         var round = new Round(policy, ReleaseRules.wantedBytes(policy, volume.space(), freeBytesMin));
         if (round.wantedBytes == 0) {
             context.status().works(Task.FREEING);
@@ -61,8 +70,13 @@ public final class Releaser {
                 round.run();
                 lookedMillis = round.more ? 0 : round.beganMillis;
             }
-            return round.more;
+            return round.more || (waits && lock == null);
         }
+    }
+
+    /// Why the last file that was due and could not be released stayed online, in any round. Null if there was none.
+    public String lastRefusal() {
+        return lastRefusal;
     }
 
     private long nowNanos() {
@@ -96,6 +110,7 @@ public final class Releaser {
                 volume.commit();
             }
             if (refusal != null) {
+                lastRefusal = refusal;
                 context.status().fails(Task.FREEING, refusal);
             } else if (!more) {
                 hold.trouble(wantedBytes - freedBytes)
@@ -135,6 +150,7 @@ public final class Releaser {
             var ranges = ReleaseRules.releasable(extents);
             long heldBytes = ReleaseRules.heldBytes(extents);
             if (heldBytes == 0 || !ranges.isEmpty()) {
+                requireSeparateStores(file);
                 if (!confirm(file)) {
                     return;
                 }
@@ -151,6 +167,19 @@ public final class Releaser {
                 volume.note(file.ino(), tier.unlisted(file));
             } else {
                 hold.passed(row, heldBytes, nowNanos() - beganNanos);
+            }
+        }
+
+        /// No key is used twice. So a store that has the object of another tier is that tier's store, under whatever name.
+        private void requireSeparateStores(TierFile file) throws IOException {
+            var suppliers = file.suppliers(file.version());
+            int stores = suppliers.size();
+            for (var other : suppliers) {
+                if (policy.copies() > 1 && !other.equals(tier.name()) && lookups.has(file.copy(other).object())
+                        && --stores < policy.copies()) {
+                    throw new IOException("tier %s has its copy in %s too, and release.copies wants %d stores: add a tier elsewhere"
+                            .formatted(other, context.store(), policy.copies()));
+                }
             }
         }
 

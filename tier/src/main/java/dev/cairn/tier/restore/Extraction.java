@@ -1,12 +1,14 @@
 package dev.cairn.tier.restore;
 
 import static java.nio.file.LinkOption.NOFOLLOW_LINKS;
+import static java.nio.file.StandardOpenOption.CREATE;
 import static java.nio.file.StandardOpenOption.CREATE_NEW;
 import static java.nio.file.StandardOpenOption.WRITE;
 
 import dev.cairn.filesystem.Inode;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
+import dev.cairn.linux.MountTable;
 import dev.cairn.linux.TreeCalls;
 import dev.cairn.linux.TrustedPath;
 import dev.cairn.proto.CatalogueInode;
@@ -23,12 +25,16 @@ import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
+import java.nio.file.DirectoryIteratorException;
+import java.nio.file.FileSystemException;
 import java.nio.file.Files;
+import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.attribute.BasicFileAttributes;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
 import java.util.Map;
+import java.util.Set;
 import java.util.concurrent.Executors;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicLong;
@@ -41,9 +47,14 @@ public final class Extraction {
     private static final int FILES_AT_ONCE = 8;
     private static final int PRIVATE_DIRECTORY = 0700;
     private static final int SET_ID_BITS = 06000;
+    /// Marks the target on a disk that keeps no modes.
+    private static final String MARKER = ".cairn-extract";
+    private static final Set<String> MODES_BY_MOUNT = Set.of("vfat", "exfat", "fuseblk", "ntfs", "ntfs3", "cifs", "smb3");
+    /// With these the user or the disk cannot have an attribute at all.
+    private static final Set<Integer> NOT_POSSIBLE = Set.of(Libc.EPERM, Libc.EACCES, Libc.EINVAL, Libc.ENOSYS, Libc.EOPNOTSUPP);
 
     public enum Finding {
-        /// The file was not extracted.
+        /// The file was not extracted, or not all of it.
         FAILED,
         /// The file is in a cold storage class, and its thaw has been asked for.
         THAWING,
@@ -79,6 +90,8 @@ public final class Extraction {
     /// Further names and directories are finished after all files. These maps have them by number.
     private final Map<Long, byte[]> laterPaths;
     private final Map<Long, Long> laterInodes;
+    /// The paths that the target has in exactly this spelling: those that it had before, and the first ones of inodes with several names.
+    private final Map<String, Boolean> spelled;
     private volatile Exception fatal;
 
     /// @param target has passed [#prepare]
@@ -90,27 +103,52 @@ public final class Extraction {
         firstPaths = tree.scratchMap("first-paths");
         laterPaths = tree.scratchMap("later-paths");
         laterInodes = tree.scratchMap("later-inodes");
+        spelled = tree.scratchMap("spelled");
     }
 
-    /// Makes the target directory. One that exists must be empty, or private as an earlier run has left it.
+    /// Makes the target directory. One that exists must be empty, or as an earlier run has left it.
     public static void prepare(Path target) throws IOException {
         var privateMode = PosixFilePermissions.fromString("rwx------");
-        TrustedPath.require(target);
+        try {
+            TrustedPath.require(target);
+        } catch (IOException e) {
+            var mount = MountTable.read().containing(target).filter(found -> MODES_BY_MOUNT.contains(found.type()));
+            throw mount.isEmpty() ? e : new IOException("%s; if %s keeps no modes, mount it with umask=077 (SMB: dir_mode=0700) instead"
+                    .formatted(Reason.of(e), mount.get().dir()), e);
+        }
         if (Files.notExists(target)) {
             Files.createDirectories(target.getParent());
             Files.createDirectory(target, PosixFilePermissions.asFileAttribute(privateMode));
-        } else if (!Files.getPosixFilePermissions(target).equals(privateMode)) {
+        } else if (!Files.getPosixFilePermissions(target).equals(privateMode) && Files.notExists(target.resolve(MARKER))) {
             try (var entries = Files.list(target)) {
                 if (entries.findAny().isPresent()) {
                     throw new IOException(target + " is not empty: name a new directory, or the one of an interrupted run");
                 }
             }
-            Files.setPosixFilePermissions(target, privateMode);
+        }
+        int answer = TreeCalls.mode(FileNames.bytes(target), PRIVATE_DIRECTORY);
+        if (!Files.getPosixFilePermissions(target).equals(privateMode)) {
+            check(NOT_POSSIBLE.contains(-answer) ? 0 : answer, "make " + target + " private");
+            Files.write(target.resolve(MARKER), new byte[0], CREATE, WRITE, NOFOLLOW_LINKS);
         }
     }
 
     /// @param paths from the volume's root; none means everything
     public Summary run(List<Path> paths) throws IOException {
+        // A flush reports the failed writes since its descriptor was opened.
+        int fd = Libc.open(FileNames.text(target), Libc.O_RDONLY | Libc.O_CLOEXEC);
+        check(fd, "open " + target);
+        try {
+            learnNames(target);
+            extractAll(paths);
+            check(Libc.syncfs(fd), "flush the files in " + target + " to their disk");
+            return summary();
+        } finally {
+            Libc.close(fd);
+        }
+    }
+
+    private void extractAll(List<Path> paths) throws IOException {
         var turns = new Semaphore(2 * FILES_AT_ONCE);
         try (var threads = Executors.newFixedThreadPool(FILES_AT_ONCE, Thread.ofPlatform().daemon().name("extract-", 0).factory())) {
             var unknown = new Selection(tree, paths).walk((path, inode) -> {
@@ -138,7 +176,6 @@ public final class Extraction {
         throwIfFatal();
         finish();
         throwIfFatal();
-        return summary();
     }
 
     private Summary summary() {
@@ -200,12 +237,45 @@ public final class Extraction {
 
     private void enter(Path path, CatalogueInode inode) throws IOException {
         var dir = inTarget(path);
-        if (Files.isDirectory(dir, NOFOLLOW_LINKS)) {
-            check(TreeCalls.mode(FileNames.bytes(dir), PRIVATE_DIRECTORY), "enter it");
+        if (exists(dir) && Files.isDirectory(dir, NOFOLLOW_LINKS)) {
+            int answer = TreeCalls.mode(FileNames.bytes(dir), PRIVATE_DIRECTORY);
+            check(Files.isWritable(dir) ? 0 : answer, "enter it");
+            learnNames(dir);
         } else {
-            check(TreeCalls.make(FileNames.bytes(dir), Inode.S_IFDIR | PRIVATE_DIRECTORY, 0), "make it");
+            name(dir, () -> Files.createDirectory(dir, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------"))));
         }
         putOff(path, inode);
+    }
+
+    private void learnNames(Path dir) throws IOException {
+        try (var entries = Files.newDirectoryStream(dir)) {
+            entries.forEach(entry -> spelled.put(FileNames.text(entry), true));
+        } catch (DirectoryIteratorException e) {
+            throw e.getCause();
+        }
+    }
+
+    /// Throws if the name leads to a file that is spelled differently.
+    private boolean exists(Path file) throws IOException {
+        boolean exists = Files.exists(file, NOFOLLOW_LINKS);
+        if (exists && !spelled.containsKey(FileNames.text(file))) {
+            throw new IOException("the target's file system takes this name for that of another file, as when it ignores case: "
+                    + "extract this path into another directory");
+        }
+        return exists;
+    }
+
+    /// Makes one name at a time, because a rename would replace a file that another thread has just given an equal name.
+    private synchronized void name(Path file, Step make) throws IOException {
+        if (exists(file)) {
+            throw new IOException("another file is at " + file + ": move it away");
+        }
+        try {
+            make.run();
+        } catch (FileSystemException e) {
+            throw new IOException("the target's file system does not take this name or link (%s): extract this path to another disk"
+                    .formatted(e.getReason() != null ? e.getReason() : e instanceof NoSuchFileException ? "invalid name" : "refused"), e);
+        }
     }
 
     /// Links come first, because they move the times of their directories. A directory follows those below it, which its mode may close.
@@ -229,20 +299,23 @@ public final class Extraction {
         if (isThere(path, inode)) {
             alreadyThere.incrementAndGet();
         } else {
-            Files.createLink(inTarget(path), inTarget(first));
+            name(inTarget(path), () -> Files.createLink(inTarget(path), inTarget(first)));
             extracted.incrementAndGet();
         }
     }
 
     /// Whether an earlier run has written this file. Any other file of that name is an error, and stays as it is.
     private boolean isThere(Path path, CatalogueInode inode) throws IOException {
-        if (!Files.exists(inTarget(path), NOFOLLOW_LINKS)) {
+        if (!exists(inTarget(path))) {
             return false;
         }
         var found = Files.readAttributes(inTarget(path), BasicFileAttributes.class, NOFOLLOW_LINKS);
         var copy = copy(inode);
+        long seconds = found.lastModifiedTime().toInstant().getEpochSecond();
+        // FAT has only even seconds.
+        boolean rounded = seconds == (inode.getMtimeSec() & ~1) && Files.exists(target.resolve(MARKER));
         if (found.isDirectory() || (found.isRegularFile() && found.size() != (copy == null ? 0 : copy.size()))
-                || found.lastModifiedTime().toInstant().getEpochSecond() != inode.getMtimeSec()) {
+                || (seconds != inode.getMtimeSec() && !rounded)) {
             throw new IOException("another file is at " + inTarget(path) + ": move it away");
         }
         return true;
@@ -266,12 +339,15 @@ public final class Extraction {
             if (type == Inode.S_IFREG) {
                 writeContents(partial, inode);
             } else if (type == Inode.S_IFLNK) {
-                check(TreeCalls.symlink(Catalogue.bytes(inode.getTarget()), FileNames.bytes(partial)), "make it");
+                check(TreeCalls.symlink(Catalogue.bytes(inode.getTarget()), FileNames.bytes(partial)), "make a symbolic link there");
             } else {
-                check(TreeCalls.make(FileNames.bytes(partial), type | 0600, inode.getDevice()), "make it");
+                check(TreeCalls.make(FileNames.bytes(partial), type | 0600, inode.getDevice()), "make a special file there");
             }
             setAttributes(path, partial, inode);
-            Files.move(partial, inTarget(path));
+            name(inTarget(path), () -> Files.move(partial, inTarget(path)));
+            if (inode.getNamesCount() > 1) {
+                spelled.put(FileNames.text(inTarget(path)), true);
+            }
         } finally {
             Files.deleteIfExists(partial);
         }
@@ -337,7 +413,8 @@ public final class Extraction {
 
     private boolean warn(int answer, Path path, String what) {
         if (answer < 0) {
-            listener.found(Finding.WARNING, path, "cannot set " + what + ": " + Libc.reason(-answer));
+            listener.found(NOT_POSSIBLE.contains(-answer) ? Finding.WARNING : Finding.FAILED, path,
+                    "cannot set " + what + ": " + Libc.reason(-answer));
         }
         return answer >= 0;
     }

@@ -2,6 +2,7 @@ package dev.cairn.node.cli.archive;
 
 import dev.cairn.node.cli.Environment;
 import dev.cairn.tier.store.Bucket;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import picocli.CommandLine.Option;
 
@@ -21,9 +22,10 @@ final class BucketOptions {
             description = "The key of an encrypted store, on every machine that uses it. 'cairn tier key new FILE' makes one.")
     Path key;
 
-    /// Throws IllegalArgumentException. A directory must begin with `/`, `./` or `../`, so that a mistyped URL makes none.
+    /// Throws IllegalArgumentException. A new directory must begin with `/`, `./` or `../`, so that a mistyped URL makes none.
     Bucket bucket(String place, String storageClass, Environment environment) {
-        var url = place.matches("\\.\\.?(/.*)?") ? environment.absolute(Path.of(place)).toString() : place;
+        boolean holdsTier = !place.startsWith("/") && Files.isDirectory(environment.absolute(Path.of(place, "catalogue")));
+        var url = holdsTier || place.matches("\\.\\.?(/.*)?") ? environment.absolute(Path.of(place)).toString() : place;
         return Bucket.of(url, endpoint, region, storageClass, absolute(credentials, environment)).withKey(absolute(key, environment));
     }
 

@@ -12,6 +12,7 @@ import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.store.Bucket;
 import dev.cairn.tier.store.KeyFile;
+import dev.cairn.tier.store.Places;
 import dev.cairn.tier.store.Stores;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -95,7 +96,7 @@ final class TierAddCommand extends VolumeCommand.Mounted {
         return node.isPresent() ? BootUnit.of(node.get().state()) : Optional.empty();
     }
 
-    /// Two tiers in one place would count as two copies. Older versions allowed that in a bucket, so there it is only a warning.
+    /// Two tiers in one place are only one copy. Older versions allowed that in a bucket, so there it is only a warning.
     private void requireOwnPlace(Bucket wanted) throws IOException {
         for (var other : TierDirectory.all(mount(dir))) {
             Bucket used;
@@ -106,18 +107,16 @@ final class TierAddCommand extends VolumeCommand.Mounted {
                 continue;
             }
             var trouble = "tier " + other.name() + " has its copies in " + used.url() + " too, so both would be lost together";
-            if (wanted.isDirectory() && used.isDirectory() && realPath(wanted).equals(realPath(used))) {
-                throw new CommandFailure(trouble + ": choose another disk");
-            }
-            if (wanted.url().equals(used.url()) && wanted.endpoint().equals(used.endpoint())) {
-                print("warning    %s: choose another bucket", trouble);
+            if (Places.isSameStore(wanted, used)) {
+                if (wanted.isDirectory()) {
+                    throw new CommandFailure(trouble + ": choose another disk");
+                }
+                print("warning    %s, and count as one copy: choose another bucket", trouble);
+            } else if (Places.isSameMedium(wanted, used)) {
+                print("warning    tier %s is in the same %s, so both may be lost together", other.name(),
+                        wanted.isDirectory() ? "file system" : "bucket");
             }
         }
-    }
-
-    private static Path realPath(Bucket directory) throws IOException {
-        var path = Path.of(directory.name());
-        return Files.exists(path) ? path.toRealPath() : path;
     }
 
     /// Copies on the volume itself would be copied in their turn, and lost together with their files.

@@ -54,6 +54,7 @@ final class TierKeyCommand extends Cairn.Group {
             explain(this, KeyFile.read(path));
             if (refused.isPresent()) {
                 print("warning    the old key still opens the older objects: %s. Run this again with the right to delete", refused.get());
+                failIf(true);
             } else {
                 print("old key    opens nothing any more, unless the store keeps older versions of cairn-keys/");
             }

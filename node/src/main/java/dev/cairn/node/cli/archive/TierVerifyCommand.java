@@ -20,7 +20,8 @@ import picocli.CommandLine.Option;
                 + "sums, those first that were read longest ago. It says beforehand how much it will transfer. If it is interrupted, "
                 + "run it again: it resumes. At the end it compares the catalogue with the volume, and mends it.", "",
             "A bad copy is made anew from the volume, or through the agent of another tier. Exits with 1 when a bad copy or catalogue "
-                + "is left, or the store refuses to show one. 'cairn audit FILE' shows the results for a file."})
+                + "is left, the store refuses to show one, or --read or --thaw meet cold copies. "
+                + "'cairn audit FILE' shows the results for a file."})
 final class TierVerifyCommand extends TierCommand.OfOneTier {
     @Option(names = "--read", paramLabel = "PERCENT", description = "The share of the bytes to read, from 0%% to 100%%. "
             + "Default: verify.read of the policy.")
@@ -106,6 +107,7 @@ final class TierVerifyCommand extends TierCommand.OfOneTier {
             say("cold       %d files were not read: %s", pass.getColdFiles(),
                     thaw ? "they are thawing; run this command again in some hours" : "--thaw has them thawed");
         }
+        failIf((pass.getColdFiles() > 0 && (thaw || read != null)) || (pass.getCatalogueCold() && thaw));
         if (pass.getRefusedFiles() > 0) {
             say("refused    the store does not show the copies of %d files: check its permissions", pass.getRefusedFiles());
         }
