@@ -16,6 +16,7 @@ import dev.cairn.text.Json;
 import java.io.IOException;
 import java.net.ConnectException;
 import java.net.HttpURLConnection;
+import java.net.SocketException;
 import java.net.SocketTimeoutException;
 import java.net.URI;
 import java.net.URLEncoder;
@@ -53,14 +54,23 @@ record NodeClient(StateDirectory.Running node) {
 
     private static Optional<StateDirectory> serving(Environment environment, Predicate<Path> mount) throws IOException {
         for (var node : RunningNodes.of(environment.variables()).list()) {
-            var running = node.running();
-            try {
-                if (running.isPresent() && new NodeClient(running.get()).servedMounts().stream().anyMatch(mount)) return Optional.of(node);
-            } catch (ConnectException | SocketTimeoutException e) {
-                // It hangs, is about to end, or has a network of its own: others can be unmounted all the same.
-            }
+            if (mountsOf(node, 1).stream().anyMatch(mount)) return Optional.of(node);
         }
         return Optional.empty();
+    }
+
+    /// None for a node that hangs, is ending, or has a network of its own: commands for other nodes work all the same.
+    static List<Path> mountsOf(StateDirectory node, int retries) throws IOException {
+        var running = node.running();
+        try {
+            return running.isPresent() ? new NodeClient(running.get()).servedMounts() : List.of();
+        } catch (SocketException | SocketTimeoutException _) {
+            return List.of();
+        } catch (IOException e) {
+            // A node that ends cuts its answer short, and refuses the next connection.
+            if (retries == 0) throw e;
+            return mountsOf(node, retries - 1);
+        }
     }
 
     private record Answer(int code, String body) {
@@ -148,6 +158,11 @@ record NodeClient(StateDirectory.Running node) {
             try (var body = code < 400 ? connection.getInputStream() : connection.getErrorStream()) {
                 return new Answer(code, body == null ? "" : new String(body.readAllBytes(), StandardCharsets.UTF_8));
             }
+        } catch (ConnectException refused) {
+            throw refused;
+        } catch (SocketException e) {
+            throw new SocketException("the node with process %d has closed the connection without an answer (%s); see its node.log"
+                    .formatted(node.pid(), e.getMessage()), e);
         } finally {
             connection.disconnect();
         }
