@@ -113,7 +113,7 @@ class JoinTest {
     }
 
     @Test
-    void aSlotWhoseMountHasToWaitKeepsItsVote() throws IOException {
+    void witnessesKeepTheirVotesAndTheirClosedFilesWhileTheOnlyDiskIsAway() throws IOException {
         var a = cluster.machine("a");
         var waiting = cluster.machine("waiting");
         waiting.join(a.found("--data-size", "512M"), "--witness").orFail();
@@ -135,6 +135,16 @@ class JoinTest {
         second.join().orFail();
         Scratch.await(Duration.ofMinutes(1), "the end of the first command", first::isDone);
         hasEverything(waiting);
+
+        // The majority stays when the only disk goes. A file that was closed then would be lost with its machine's shutdown.
+        Files.writeString(waiting.mount.resolve("closed"), "before");
+        a.cairn("down", "--state", a.state.dir()).orFail();
+        var late = CompletableFuture.supplyAsync(() -> TestVolume.shell("echo after >'%s/late'".formatted(waiting.mount)), ownThread);
+        Awaitility.await("a write that waits for the disk").during(Duration.ofSeconds(3)).until(() -> !late.isDone());
+        a.up().orFail();
+        late.join().orFail();
+        assertThat(a.mount.resolve("closed")).hasContent("before");
+        assertThat(a.mount.resolve("late")).hasContent("after");
     }
 
     @Test

@@ -108,7 +108,8 @@ final class ClusterWatch implements AutoCloseable {
             if (isJournalSlow()) {
                 var _ = askMounts();
             }
-            departure.serveOthers(() -> guarded(() -> exchange(false)));
+            departure.serveOthers(copies.map(Copies::report).orElse(CopiesReport.getDefaultInstance()),
+                    () -> guarded(() -> exchange(false)));
             exchange(false);
         });
     }

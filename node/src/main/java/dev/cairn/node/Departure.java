@@ -1,5 +1,6 @@
 package dev.cairn.node;
 
+import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.NodeSummary;
 import java.time.Duration;
 import java.util.HashMap;
@@ -32,6 +33,7 @@ final class Departure {
     private long request;
     private boolean endsMajority;
     private boolean holding;
+    private boolean synchronous;
 
     Departure(LocalVolume volume, VolumeHealth health) {
         this.volume = volume;
@@ -53,7 +55,7 @@ final class Departure {
     }
 
     /// Does what stopping nodes ask of this node's mount. A commit that fails counts too: the mount reports it, and no wait mends it.
-    synchronized void serveOthers(Runnable committed) {
+    synchronized void serveOthers(CopiesReport copies, Runnable committed) {
         var mount = volume.mounted();
         if (mount.isEmpty()) {
             return;
@@ -65,6 +67,12 @@ final class Departure {
             mount.get().holdChanges(holds);
         }
         holding = holds;
+        if (synchronous != rules.losesLastCopies(copies)) {
+            synchronous = !synchronous;
+            LOG.info(synchronous ? "machines with the last copies of some blocks are stopping or away; each change is now committed at once"
+                    : "changes are no longer committed at once");
+        }
+        mount.get().setSynchronous(synchronous);
         commits.keySet().retainAll(rules.requests());
         for (long wanted : rules.requests()) {
             if (!stopping && !commits.containsKey(wanted)) {

@@ -1,5 +1,6 @@
 package dev.cairn.node;
 
+import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.SlotReport;
 import dev.cairn.quorum.access.NodeSummaries;
@@ -57,6 +58,18 @@ record DepartureRules(List<NodeSummary> nodes, List<SlotReport> slots) {
 
     boolean holdsChanges() {
         return requesters().anyMatch(NodeSummary::getEndsMajority) && !keepsMajority();
+    }
+
+    /// Whether machines that are stopping or away may have all copies of some blocks. One write to such a block would hold up every
+    /// later commit of its mount, so the mounts answer no change before it is committed.
+    boolean losesLastCopies(CopiesReport copies) {
+        var devices = copies.getDevicesList().stream().map(CopiesReport.Device::getDevice).filter(device -> !device.getAbandoned())
+                .toList();
+        long leavingMachines = nodes.stream().filter(node -> node.getCommitRequest() != 0)
+                .filter(node -> devices.stream().anyMatch(device -> !device.getOut() && device.getNodeId().equals(node.getNode()))).count();
+        boolean someAway = devices.stream().anyMatch(device -> device.getOut()
+                && nodes.stream().noneMatch(node -> node.getNode().equals(device.getNodeId()) && NodeSummaries.isCurrent(node)));
+        return (leavingMachines > 0 || someAway) && copies.getFewestMachines() <= leavingMachines;
     }
 
     private Stream<NodeSummary> requesters() {

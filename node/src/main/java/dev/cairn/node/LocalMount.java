@@ -148,6 +148,10 @@ final class LocalMount {
         registered.mount().submit(new MountEvent.HoldChanges(held));
     }
 
+    void setSynchronous(boolean synchronous) {
+        session.durability().force(synchronous);
+    }
+
     /// Done with null, or with the reason why the commit has failed.
     CompletableFuture<Errno> startCommit() {
         return registered.client().startCommit();

@@ -2,6 +2,7 @@ package dev.cairn.node;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.MountReport;
 import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.SlotReport;
@@ -22,6 +23,25 @@ class DepartureRulesTest {
     private static DepartureRules of(NodeSummary.Builder... nodes) {
         return new DepartureRules(Stream.of(nodes).map(NodeSummary.Builder::build).toList(),
                 Stream.of(0, 1, 2).map(nr -> SlotReport.newBuilder().setNr(nr).setUp(true).setVotes(true).build()).toList());
+    }
+
+    private static CopiesReport copies(int fewestMachines, boolean firstIsOut) {
+        var report = CopiesReport.newBuilder().setFewestMachines(fewestMachines);
+        for (int nr = 0; nr < 3; nr++) {
+            report.addDevicesBuilder().getDeviceBuilder().setNodeId("n" + nr).setOut(nr == 0 && firstIsOut);
+        }
+        return report.build();
+    }
+
+    @Test
+    void changes_are_synchronous_from_the_departure_of_last_copies_until_their_machine_returns() {
+        assertThat(of(leaving(0), mounted(1), mounted(2)).losesLastCopies(copies(2, false))).isFalse();
+        assertThat(of(leaving(0).setStopped(true), mounted(1), mounted(2)).losesLastCopies(copies(1, true))).isFalse();
+        assertThat(of(leaving(0).setStopped(true), leaving(1), mounted(2)).losesLastCopies(copies(1, true))).isTrue();
+        assertThat(of(leaving(0), leaving(1), mounted(2)).losesLastCopies(copies(2, false))).isTrue();
+        assertThat(of(mounted(1), mounted(2)).losesLastCopies(copies(0, true))).isTrue();
+        assertThat(of(mounted(0), mounted(1), mounted(2)).losesLastCopies(copies(1, false))).isFalse();
+        assertThat(of(leaving(0), mounted(1)).losesLastCopies(CopiesReport.getDefaultInstance())).isFalse();
     }
 
     @Test

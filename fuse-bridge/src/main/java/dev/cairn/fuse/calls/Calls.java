@@ -127,7 +127,7 @@ public final class Calls implements RequestHandler {
         waitingReaders = new Semaphore(settings.transport() == Transport.IO_URING ? 0 : DeviceReaders.COUNT - 1);
         accessTimes = new AccessTimes(settings.mount(), settings.options(), mounted);
         readOnlyMounts = new ReadOnlyMounts(settings);
-        durability = Durability.of(settings.options());
+        durability = new Durability(settings.options());
         this.kernelCache = kernelCache;
         this.cpuLatency = cpuLatency;
         metrics = new FuseMetrics(registry, settings.mount(), known, settings.transport());

@@ -49,7 +49,7 @@ final class CopyCall implements Call {
             if (copied == 0) throw e;
         }
         try {
-            if (copied > 0 && calls.durability.all()) request.commit();
+            if (copied > 0 && (calls.durability.all() || calls.durability.isForced())) request.commit();
         } catch (Errno.Failure e) {
             request.dropPages(toNode, toOffset, copied);
             throw e;

@@ -67,7 +67,8 @@ final class PlainCall implements Call {
         if (movedBack != 0) calls.kernelCache.listingChanged(movedBack);
         if (absent) replyAbsent();
         try {
-            if (durable) request.commit();
+            // The call may have waited while commits were forced. On a reader it has not, and a hand-over would repeat its change.
+            if (durable || (kind.hold() != Hold.READ && !request.isOnReader() && calls.durability.isForced())) request.commit();
         } catch (Errno.Failure e) {
             takeBack();
             throw e;

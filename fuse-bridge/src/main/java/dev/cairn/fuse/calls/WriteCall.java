@@ -45,13 +45,14 @@ final class WriteCall implements Call {
     public void serve() {
         if (refusal == null) write();
         if (refusal != null) request.mayWait();
+        boolean commits = durable || calls.durability.isForced();
         if (writing.written > 0) {
             dropStalePages();
-            if (durable) request.mayWait();
+            if (commits) request.mayWait();
         }
         if (appends) calls.appends.answered(ino, refusal == null ? writing.more : More.NO);
         boolean fails = refusal != null && new RefusedWrite(request, offset, size, writing.written, appends).settle(refusal);
-        if (durable && writing.written > 0) request.commit();
+        if (commits && writing.written > 0) request.commit();
         if (fails) throw refusal.failure();
         request.replyWritten(writing.written);
     }

@@ -5,6 +5,7 @@ import static dev.cairn.fuse.wire.FuseProtocol.*;
 import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.fuse.admin.AdminCall;
 import dev.cairn.fuse.calls.Calls;
+import dev.cairn.fuse.calls.Durability;
 import dev.cairn.fuse.calls.FailedWriteBacks;
 import dev.cairn.fuse.calls.Losses;
 import dev.cairn.fuse.transport.CpuLatency;
@@ -206,6 +207,10 @@ public final class FuseSession {
     /// See [Calls#onDamage].
     public void onDamage(Consumer<ChecksumException> listener) {
         calls.onDamage(listener);
+    }
+
+    public Durability durability() {
+        return calls.durability;
     }
 
     /// What programs have stored through mappings and lost within the last day.
