@@ -16,7 +16,7 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(120)
 class RefusedWritesTest extends OnTwoMounts {
     private static final String PRELUDE = """
-            import ctypes, errno, mmap, os, platform, struct, sys
+            import ctypes, errno, mmap, os, platform, re, struct, sys
             os.chdir(sys.argv[1])
             def failure(call, *arguments):
                 try: call(*arguments)
@@ -107,7 +107,10 @@ class RefusedWritesTest extends OnTwoMounts {
                 fill()
                 for byte, length in (b'm', 3 << 20), (b'n', 4 << 20), (b'p', 100):
                     view[-length:] = byte * length
-                    print(failure(view.flush), view[:] == os.pread(fd, 4 << 20, 0) == stored('mapped'))
+                    said = failure(view.flush)
+                    # Before Linux 6.16 msync returns with the first error, while the other pages are still being written back.
+                    while tuple(map(int, re.findall(r'\\d+', platform.release())[:2])) < (6, 16) and failure(view.flush): pass
+                    print(said, view[:] == os.pread(fd, 4 << 20, 0) == stored('mapped'))
                     failure(view.flush)
                 """)).isEqualTo("ENOSPC True\n".repeat(3));
         Awaitility.await().untilAsserted(() -> assertThat(mounts.a.session.failedWriteBack()).get().asString()
