@@ -12,14 +12,14 @@ import org.junit.jupiter.api.TestInstance;
 /// Dependencies point one way, as section 2 of docs/architecture.md draws them.
 @TestInstance(TestInstance.Lifecycle.PER_CLASS)
 class ModuleMapTest {
-    /// Not static: they take 200 MB, which later tests need.
+    /// Not static, because later tests need the memory. The generated classes are four fifths of all, and count only as targets.
     private final JavaClasses classes = new ClassFileImporter().withImportOption(new ImportOption.DoNotIncludeTests())
-            .importPackages("dev.cairn");
+            .withImportOption(location -> !location.contains("/dev/cairn/proto/")).importPackages("dev.cairn");
 
     @Test
     void modules_know_only_those_below_them() {
         Architectures.layeredArchitecture().consideringOnlyDependenciesInLayers()
-                .layer("proto").definedBy("dev.cairn.proto..")
+                .optionalLayer("proto").definedBy("dev.cairn.proto..")
                 .layer("linux").definedBy("dev.cairn.linux..")
                 .layer("block").definedBy("dev.cairn.block..")
                 .layer("link").definedBy("dev.cairn.link..")
@@ -31,7 +31,6 @@ class ModuleMapTest {
                 .layer("text").definedBy("dev.cairn.text..")
                 .layer("tier").definedBy("dev.cairn.tier..")
                 .layer("node").definedBy("dev.cairn.node..")
-                .whereLayer("proto").mayNotAccessAnyLayer()
                 .whereLayer("linux").mayNotAccessAnyLayer()
                 .whereLayer("block").mayOnlyAccessLayers("proto", "linux")
                 .whereLayer("link").mayOnlyAccessLayers("proto", "block")

@@ -2,15 +2,10 @@ package dev.cairn.it;
 
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.linux.Libc;
-import dev.cairn.node.cli.Cairn;
-import dev.cairn.node.cli.Environment;
-import java.io.ByteArrayOutputStream;
-import java.io.PrintStream;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Map;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.BeforeEach;
@@ -48,9 +43,6 @@ public abstract class OnTwoMounts {
 
     /// A command in this JVM, which starts much faster than a launcher.
     public static TestVolume.Ran cairn(Path cwd, String... words) {
-        ByteArrayOutputStream out = new ByteArrayOutputStream(), err = new ByteArrayOutputStream();
-        int code = Cairn.run(new Environment(new PrintStream(out, true, StandardCharsets.UTF_8), new PrintStream(err, true, StandardCharsets.UTF_8),
-                Map.of(), cwd, AdminIoctl::call), words);
-        return new TestVolume.Ran(code, out.toString(StandardCharsets.UTF_8), err.toString(StandardCharsets.UTF_8));
+        return ResidentCommands.run(cwd, Map.of(), List.of(words));
     }
 }

@@ -45,11 +45,14 @@ public final class OwnedCluster implements AutoCloseable {
             return scratch.file(home.getFileName() + "/" + file, bytes);
         }
 
-        /// Runs a command on this machine. One that starts no node runs in this JVM, unless the machine has a network of its own.
+        /// Runs a command on this machine. It runs in this JVM, unless the machine has a network of its own.
         public TestVolume.Ran cairn(Object... words) {
             var arguments = Stream.of(words).map(Object::toString).toList();
             if (prefix.isEmpty() && !arguments.getFirst().equals("up") && !arguments.getFirst().equals("mount")) {
                 return OnTwoMounts.cairn(scratch.dir, arguments.toArray(String[]::new));
+            }
+            if (prefix.isEmpty()) {
+                return TestVolume.cairn(COMMAND_WITHIN, SMALL_JVM, words);
             }
             return TestVolume.run(COMMAND_WITHIN, SMALL_JVM,
                     Stream.of(prefix, List.of(TestVolume.launcher()), arguments).flatMap(List::stream).toArray(String[]::new));

@@ -15,7 +15,7 @@ import org.junit.jupiter.api.Timeout;
 @Timeout(400)
 class ScrubTest {
     private static void play(String story, Path mount, Path state) {
-        TestVolume.program(Duration.ofMinutes(3), "bash", "scrub.sh", TestVolume.launcher(), mount, state, story).orFail();
+        TestVolume.program(Duration.ofMinutes(3), "bash", "scrub.sh", ResidentCommands.script(), mount, state, story).orFail();
     }
 
     @Test

@@ -154,7 +154,7 @@ class SecretTest {
         }
         var options = served ? "secret=" + secretFile(node)
                 : "metadev_path=" + meta + (node.startsWith("slot") ? ",quorum_slot_nr=" + node.substring("slot".length()) : "");
-        return TestVolume.run(LIMIT, TestVolume.SHORT_LIVED, TestVolume.launcher(), "mount", "-o", options + ",state=" + state(node),
+        return TestVolume.cairn(LIMIT, TestVolume.SHORT_LIVED, "mount", "-o", options + ",state=" + state(node),
                 served ? String.join(",", hosts) + ":/" : data.toString(), dir(node).toString());
     }
 

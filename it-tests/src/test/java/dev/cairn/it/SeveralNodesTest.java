@@ -15,6 +15,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -88,7 +89,11 @@ class SeveralNodesTest {
             Files.createDirectory(file("a", "dir"));
             var writing = CompletableFuture.runAsync(() -> {
                 try {
-                    while (!end.get()) Files.writeString(file("a", "dir/" + written.get()), "file " + written.getAndIncrement());
+                    while (!end.get()) {
+                        Files.writeString(file("a", "dir/" + written.get()), "file " + written.getAndIncrement());
+                        // At full speed it would take both CPUs from the nodes that start.
+                        LockSupport.parkNanos(Boolean.getBoolean("cairn.long") ? 0 : 20_000_000);
+                    }
                 } catch (IOException e) {
                     throw new UncheckedIOException(e);
                 }

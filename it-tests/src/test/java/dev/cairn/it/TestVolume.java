@@ -12,9 +12,7 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Map;
-import java.util.Set;
 import java.util.TreeMap;
-import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
 import java.util.stream.Stream;
@@ -33,10 +31,6 @@ public final class TestVolume implements AutoCloseable {
     private static final Path ROOT = repositoryRoot();
     /// Of every mount that is made here; null: what `cairn up` does by itself.
     private static final String TRANSPORT = System.getProperty("cairn.transport");
-    private static final Set<String> IN_THIS_JVM = Set.of("status", "sync", "df", "stat", "fiemap", "walk-inodes", "usage", "snapshot",
-            "scrub", "device", "copies", "resize", "umount", "down");
-    /// A real command is no faster. A node's status follows its mount only with the next tick.
-    private static final long COMMAND_START_MILLIS = 500;
 
     private final Path base;
     public final Path state;
@@ -113,15 +107,11 @@ public final class TestVolume implements AutoCloseable {
         return cairn(Duration.ofSeconds(90), Map.of(), (Object[]) arguments);
     }
 
-    /// The commands that tests repeat most run in this JVM, because a new one costs a second of CPU time. Scripts still use the launcher.
+    /// Most commands run in this JVM: see [ResidentCommands].
     static Ran cairn(Duration limit, Map<String, String> environment, Object... arguments) {
-        var words = Stream.of(arguments).map(Object::toString).toArray(String[]::new);
-        if (words.length == 0 || !IN_THIS_JVM.contains(words[0])) {
-            return run(limit, environment, Stream.concat(Stream.of(launcher()), Stream.of(words)).toArray(String[]::new));
-        }
-        return CompletableFuture.supplyAsync(() -> OnTwoMounts.cairn(Path.of("").toAbsolutePath(), words),
-                        CompletableFuture.delayedExecutor(COMMAND_START_MILLIS, TimeUnit.MILLISECONDS, Thread.ofPlatform().daemon()::start))
-                .completeOnTimeout(new Ran(-1, "", " (timed out)"), limit.toSeconds(), TimeUnit.SECONDS).join();
+        var words = Stream.of(arguments).map(Object::toString).toList();
+        return ResidentCommands.tryRun(limit, Path.of("").toAbsolutePath(), environment, words)
+                .orElseGet(() -> run(limit, environment, Stream.concat(Stream.of(launcher()), words.stream()).toArray(String[]::new)));
     }
 
     public static String launcher() {

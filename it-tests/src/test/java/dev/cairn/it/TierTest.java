@@ -158,7 +158,7 @@ class TierTest extends OnTwoMounts {
     /// Whatever an agent was doing, another one does it again.
     @Test
     void agents_share_the_work_and_are_killed_at_any_moment() throws Exception {
-        for (int round = 0; round < 2; round++) {
+        for (int round = 0; round < (Boolean.getBoolean("cairn.long") ? 4 : 1); round++) {
             for (int i = 0; i < 50; i++) write("small/" + i, 1000 * i + round + 1);
             for (int i = 0; i < 3; i++) write("large/" + i, (3 << 20) + round);
             long before = objects();

@@ -95,7 +95,10 @@ class UpgradeTest {
     private static String python(Scratch scratch, String script, Map<String, String> variables, Object... arguments) {
         var environment = new HashMap<>(TestVolume.SHORT_LIVED);
         environment.putAll(variables);
-        var command = Stream.concat(Stream.of("python3", RELEASES.resolve(script), TestVolume.launcher(), scratch.dir),
+        environment.put("LAUNCHER", TestVolume.launcher());
+        // A process reads this variable only once.
+        Object cairn = variables.containsKey("CAIRN_JSON") ? TestVolume.launcher() : ResidentCommands.script();
+        var command = Stream.concat(Stream.of("python3", RELEASES.resolve(script), cairn, scratch.dir),
                 Stream.of(arguments));
         var ran = TestVolume.run(LIMIT, environment, command.map(Object::toString).toArray(String[]::new));
         if (ran.code() != 0) System.out.print(TestVolume.shell("tail -n 25 '%s'/state*/node.log".formatted(scratch.dir)).out());

@@ -31,7 +31,8 @@ boot a b c
 for host in a b c; do
     cat >"$W/$host/etc/environment" <<END
 PATH=${1@Q}:\$PATH JAVA_HOME=${SHARED[1]@Q} CAIRN_JAR=${1@Q}/node/target/cairn-node.jar
-JAVA_TOOL_OPTIONS=-XX:TieredStopAtLevel=1 STATE='/root/100% "odd" \$state'
+JAVA_TOOL_OPTIONS='-XX:TieredStopAtLevel=1 -XX:+UnlockDiagnosticVMOptions -XX:-AOTReplayTraining'
+STATE='/root/100% "odd" \$state'
 END
 done
 up='CAIRN_HEAP="300m -Xss2m" cairn up --state "$STATE" --data-size 1G /archive'

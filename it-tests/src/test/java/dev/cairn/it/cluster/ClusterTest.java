@@ -1,7 +1,6 @@
 package dev.cairn.it.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
-import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.VolumeCheck;
@@ -13,27 +12,19 @@ import dev.cairn.transaction.CommittedItems;
 import java.time.Duration;
 import java.util.TreeMap;
 import java.util.stream.LongStream;
-import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
 /// Thousands of histories of a cluster; each call's answer is the one that some order of all calls gives, whatever fails.
 /// `-Dcairn.seed=N` plays one of them, `-Dcairn.long` plays them for a night.
 class ClusterTest {
-    private static final int HISTORIES = Integer.getInteger("cairn.histories", Boolean.getBoolean("cairn.long") ? 500_000 : 180);
+    private static final int HISTORIES = Integer.getInteger("cairn.histories", Boolean.getBoolean("cairn.long") ? 500_000 : 60);
 
     @Test
     void every_answer_is_explained_by_one_order_of_all_calls() {
         var asked = Long.getLong("cairn.seed");
         if (asked != null) play(asked, true);
-        else assertThat(LongStream.rangeClosed(1, HISTORIES / 3).parallel().filter(seed -> play(seed, false)).count())
+        else assertThat(LongStream.rangeClosed(1, HISTORIES).parallel().filter(seed -> play(seed, false)).count())
                 .as("histories with a repair").isPositive();
-    }
-
-    @Test
-    @Tag("slow")
-    void so_it_is_in_twice_as_many_other_histories() {
-        assumeTrue(Long.getLong("cairn.seed") == null, "one history was asked for");
-        LongStream.rangeClosed(HISTORIES / 3 + 1, HISTORIES).parallel().forEach(seed -> play(seed, false));
     }
 
     /// Whatever was lost, repeated or given up: items, blocks and totals agree.

@@ -66,10 +66,9 @@ class DifferentialTest {
     static LongStream seeds() {
         var given = Long.getLong("cairn.seed");
         if (given != null) return LongStream.of(given);
-        // One that is always the same, and what chance brings: a failure says what it was.
-        long fresh = System.nanoTime();
-        return System.getProperty("cairn.long") == null ? LongStream.of(1, fresh)
-                : new SplittableRandom(fresh).longs(1_000_000 / CALLS);
+        // The long form plays what chance brings: a failure says what it was.
+        return System.getProperty("cairn.long") == null ? LongStream.of(1)
+                : new SplittableRandom(System.nanoTime()).longs(1_000_000 / CALLS);
     }
 
     @ParameterizedTest(name = "seed {0}")

@@ -14,7 +14,8 @@ import org.junit.jupiter.api.Timeout;
 /// A directory of 30 000 names (`-Dcairn.long`: a million): listing goes on wherever a cookie says, whatever happens
 /// meanwhile, also after the kernel has forgotten the directory.
 class LargeDirectoryTest extends PosixTest {
-    private static final int NAMES = System.getProperty("cairn.long") == null ? 30_000 : 1_000_000, ROOM = 1 << 17, CHANGES = 100;
+    private static final int NAMES = System.getProperty("cairn.long") == null ? Integer.getInteger("cairn.posix.names", 30_000) : 1_000_000;
+    private static final int ROOM = 1 << 17, CHANGES = 100;
 
     @Test
     @Timeout(value = 30, unit = TimeUnit.MINUTES, threadMode = Timeout.ThreadMode.SEPARATE_THREAD)

@@ -17,6 +17,9 @@ final class Plan {
     /// The tag of classes whose mounts live in the JVM of the test.
     private static final String EMBEDDED = "embedded";
     private static final String WHOLE_SYSTEM = "it-tests";
+    private static final String FEWER_NAMES = "-Dcairn.posix.names=6000";
+    /// The initials of the classes that share a JVM.
+    private static final List<String> BATCHES = List.of("A-D", "E-K", "L-N", "O-Q", "R", "S", "T", "U-Z");
     /// These classes share one volume.
     private static final String POSIX = "dev.cairn.it.posix.";
 
@@ -47,7 +50,7 @@ final class Plan {
         for (TestClass type : classes) {
             List<String> selectors = selectors(type, options);
             if (!selectors.isEmpty()) {
-                jobs.computeIfAbsent(jobName(type),
+                jobs.computeIfAbsent(options.names().isEmpty() && isBatched(type) ? batchName(type) : jobName(type),
                         name -> new Job(type.module(), name, new ArrayList<>(), List.of(), kind(type)))
                         .selectors().addAll(selectors);
             }
@@ -71,7 +74,7 @@ final class Plan {
     }
 
     private static boolean isTest(TestClass type) {
-        return type.name().endsWith("Test");
+        return type.name().endsWith("Test") && !type.name().endsWith("UnderTest");
     }
 
     private static List<String> selectors(TestClass type, Options options) {
@@ -86,7 +89,16 @@ final class Plan {
         return type.name().startsWith(POSIX) && !type.tags().contains(EXCLUSIVE);
     }
 
-    /// A test that starts nodes gets a JVM of its own, so that what it leaves behind cannot disturb the next one.
+    /// A JVM's start costs as much as two nodes', so the ordinary tests of the whole system share a few.
+    private static boolean isBatched(TestClass type) {
+        return kind(type) == Kind.ORDINARY && type.tags().contains(SLOW) && jobName(type).equals(WHOLE_SYSTEM + "." + type.simpleName());
+    }
+
+    private static String batchName(TestClass type) {
+        return WHOLE_SYSTEM + "." + BATCHES.stream().filter(initials -> type.simpleName().matches("[" + initials + "].*")).findFirst()
+                .orElseThrow();
+    }
+
     private static String jobName(TestClass type) {
         if (sharesPosixVolume(type)) {
             return WHOLE_SYSTEM + ".posix";
@@ -117,10 +129,10 @@ final class Plan {
                 pass("io-uring", Kind.EXCLUSIVE, classes,
                         type -> (sharesPosixVolume(type) && !type.isOneOf("DifferentialTest"))
                                 || type.isOneOf("StreamTest", "KillLoopTest"),
-                        "-Dcairn.transport=io-uring", "-Dcairn.kills=1"),
+                        "-Dcairn.transport=io-uring", "-Dcairn.kills=1", FEWER_NAMES),
                 // In a cluster the kernel's caches end with the lease, so the counts of requests depend on timing.
                 pass("posix-cluster", Kind.CLUSTER, classes, type -> sharesPosixVolume(type) && !type.isOneOf("RequestCountTest"),
-                        "-Dcairn.posix.cluster=true", "-Dcairn.kernel=6.1"),
+                        "-Dcairn.posix.cluster=true", "-Dcairn.kernel=6.1", FEWER_NAMES),
                 pass("older-kernel", Kind.ORDINARY, classes, type -> type.isOneOf("CoherenceTest", "SharedViewsTest", "OfflineTest",
                         "RefusedWritesTest", "RemoteTruncateTest", "MappedTruncateTest", "LossTest"), "-Dcairn.kernel=6.1"));
     }

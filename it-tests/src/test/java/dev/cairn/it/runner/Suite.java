@@ -14,7 +14,9 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Queue;
 import java.util.Set;
+import java.util.concurrent.ConcurrentLinkedQueue;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.Future;
 import java.util.concurrent.LinkedBlockingQueue;
@@ -30,8 +32,9 @@ import org.junit.platform.commons.support.AnnotationSupport;
 final class Suite {
     private static final Path LOGS = Path.of("target", "test-logs");
     private static final Path OWN_CLASSES = Path.of("it-tests", "target", "test-classes").toAbsolutePath();
+    private static final int CPUS = Runtime.getRuntime().availableProcessors();
     /// Tests of the whole system wait for leases and timeouts for much of their time, so three of them keep two CPUs busy.
-    private static final int JOBS_AT_ONCE = Math.min(3, Runtime.getRuntime().availableProcessors() + 1);
+    private static final int JOBS_AT_ONCE = Math.min(3, CPUS + 1);
     /// A test's own mount namespace copies the mounts that it sees, and their unmount is then refused. So no job sees another's mounts.
     private static final List<String> OWN_MOUNTS = List.of("unshare", "--mount");
 
@@ -113,14 +116,24 @@ final class Suite {
                 run(job, properties, logs);
             }
             ofKind(jobs, Kind.ORDINARY).forEach(job -> started.add(lanes.submit(() -> run(job, properties, logs))));
-            for (Job job : ofKind(jobs, Kind.CLUSTER)) {
-                run(job, properties, logs);
-            }
-            lanes.setCorePoolSize(JOBS_AT_ONCE);
+            // Clusters take turns on this thread. A second one begins only when no ordinary job waits any more.
+            Queue<Job> clusters = new ConcurrentLinkedQueue<>(ofKind(jobs, Kind.CLUSTER));
+            started.add(lanes.submit(() -> runInTurn(clusters, properties, logs)));
+            lanes.setCorePoolSize(JOBS_AT_ONCE - 1);
+            runInTurn(clusters, properties, logs);
+            // The linter is the longest job of ./test, and a third lane would only take CPU time from it.
+            lanes.setCorePoolSize(options.includesSlow() ? JOBS_AT_ONCE : Math.min(JOBS_AT_ONCE, CPUS));
             for (Future<Void> job : started) {
                 job.get();
             }
         }
+    }
+
+    private Void runInTurn(Queue<Job> jobs, List<String> properties, Path logs) throws IOException, InterruptedException {
+        for (Job job = jobs.poll(); job != null; job = jobs.poll()) {
+            run(job, properties, logs);
+        }
+        return null;
     }
 
     private static List<Job> ofKind(List<Job> jobs, Kind kind) {

@@ -244,7 +244,7 @@ def copied():
     run('cp', '-al', 'copy', 'linked')
     refused('same devices', 'up', '--state', 'linked', 'n')
     os.rename('copy', 'moved')
-    run('unshare', '--uts', 'sh', '-ec', 'hostname elsewhere; exec "$@"', 'sh', *NEW, 'up', '--state', 'moved', 'n')
+    run('unshare', '--uts', 'sh', '-ec', 'hostname elsewhere; exec "$@"', 'sh', os.environ['LAUNCHER'], 'up', '--state', 'moved', 'n')
     same(read('n/file'), 'copy')
 
 

@@ -100,7 +100,8 @@ if cairn('usage --json m'):
     cairn('data-wait-err --json -I {ino} -E 5 -p m', **away)
     reader.wait(60)
 
-if cairn('snapshot create --json then m'):
+# The release whose JSON that variable brings back had none of these.
+if 'CAIRN_JSON' not in os.environ and cairn('snapshot create --json then m'):
     for command in ('snapshot list m', 'snapshot schedule --daily 0 m', 'snapshot delete then m', 'sum m/file', 'scrub start --wait m',
                     'scrub status m', 'scrub stop m', 'search-xattrs cairn.srch.found -p m', 'bench -n 10 -m 1 -r 1 m', 'audit m/file', 'copies m',
                     'device list m'):
