@@ -19,7 +19,9 @@ public final class AgentStatus {
     private static final Logger LOG = LoggerFactory.getLogger("tier");
 
     /// A task has its trouble until it has worked again.
-    public enum Task { POLICY, COPYING, UPLOADING, RELEASING, FREEING, EXPIRY, STAGING, THAWING, COUNTING, READING, VERIFYING }
+    public enum Task {
+        POLICY, COPYING, UPLOADING, RELEASING, FREEING, EXPIRY, STAGING, THAWING, COUNTING, READING, VERIFYING, HISTORY, LOCKING
+    }
 
     public final AtomicLong copiedFiles = new AtomicLong(), copiedBytes = new AtomicLong(), releasedFiles = new AtomicLong(),
             releasedBytes = new AtomicLong(), stagedBytes = new AtomicLong();

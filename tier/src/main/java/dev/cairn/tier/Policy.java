@@ -5,14 +5,17 @@ import static com.typesafe.config.ConfigUtil.quoteString;
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigException;
 import com.typesafe.config.ConfigFactory;
+import com.typesafe.config.ConfigParseOptions;
 import dev.cairn.proto.VerifyPass;
 import dev.cairn.text.ConfigText;
 import dev.cairn.tier.store.Bucket;
+import dev.cairn.tier.store.HistoryPolicy;
 import java.nio.file.FileSystems;
 import java.nio.file.Path;
 import java.nio.file.PathMatcher;
 import java.time.Duration;
 import java.util.List;
+import java.util.Locale;
 import java.util.Set;
 import java.util.TreeSet;
 import java.util.regex.Pattern;
@@ -23,7 +26,7 @@ import java.util.regex.Pattern;
 /// @param index see [Tier]
 /// @param warnings about doubtful values that an older version accepted, and how they are read now
 public record Policy(int index, Bucket bucket, Copying copy, Releasing release, Verifying verify, Duration keepDeleted,
-        List<String> warnings) {
+        HistoryPolicy history, List<String> warnings) {
     /// Longer than any archive lives, and short enough to calculate with.
     public static final Duration FOREVER = Duration.ofDays(365_000);
 
@@ -73,7 +76,7 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
     /// This policy, wanting copies in at least so many tiers.
     public Policy withCopies(int copies) {
         var stricter = new Releasing(release.after, release.keepFreePercent, Math.max(copies, release.copies), release.readsBack);
-        return new Policy(index, bucket, copy, stricter, verify, keepDeleted, warnings);
+        return new Policy(index, bucket, copy, stricter, verify, keepDeleted, history, warnings);
     }
 
     /// Means a file or directory and everything below it: by its path from the volume's root when there is a `/`, or by its name.
@@ -108,6 +111,9 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
         }
     }
 
+    private static final String BUILT_IN = "the defaults";
+    /// With the time for renewals, that stays below the hundred years that S3 allows.
+    private static final Duration LOCKED_KEEP_MAX = Duration.ofDays(60 * 366);
     private static final Pattern PERCENT = Pattern.compile("([0-9]{1,2})\\h*%");
 
     public static Policy parse(String text) {
@@ -117,7 +123,7 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
     /// @param strict false for a tier that an older version made: doubtful values get their safest meaning and a warning
     public static Policy parse(String text, boolean strict) {
         try {
-            var defaults = ConfigFactory.parseString(DEFAULTS);
+            var defaults = ConfigFactory.parseString(DEFAULTS, ConfigParseOptions.defaults().setOriginDescription(BUILT_IN));
             var config = ConfigText.parse(text).withFallback(defaults).resolve();
             for (var setting : config.entrySet()) if (!defaults.hasPath(setting.getKey())) throw new Invalid("there is no setting " + setting.getKey(), null);
             var bucket = Bucket.of(config.getString("bucket.url"), config.getString("bucket.endpoint"), config.getString("bucket.region"),
@@ -131,12 +137,27 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
                     values.number("release.copies", TierDirectory.INDEX_MAX), values.choice("release.confirm", "size", "read").equals("read"));
             var every = values.lifetime("verify.every", "never");
             var verify = new Verifying(every.equals(FOREVER) ? null : every, values.share("verify.read"), values.rate("verify.rate"));
-            return new Policy(config.getInt("index"), bucket, copy, release, verify, values.lifetime("deleted.keep", "forever"), values.warnings());
+            var history = history(values, bucket);
+            var keepDeleted = isSet(config, "history.keep") && !isSet(config, "deleted.keep") ? history.keep() : values.lifetime("deleted.keep", "forever");
+            return new Policy(config.getInt("index"), bucket, copy, release, verify, keepDeleted, history, values.warnings());
         } catch (ConfigException e) {
             throw new Invalid(ConfigText.reason(e), e);
         } catch (IllegalArgumentException e) {
             throw new Invalid(e.getMessage(), e);
         }
+    }
+
+    private static boolean isSet(Config config, String name) {
+        return !config.getValue(name).origin().description().startsWith(BUILT_IN);
+    }
+
+    private static HistoryPolicy history(PolicyValues values, Bucket bucket) {
+        var lock = HistoryPolicy.Lock.valueOf(values.choice("history.lock", "none", "governance", "compliance").toUpperCase(Locale.ROOT));
+        var history = new HistoryPolicy(values.lifetime("history.keep", "forever"), lock);
+        if (history.locks() && bucket.isDirectory()) throw new Invalid("history.lock needs an S3 bucket with Object Lock: set it to none for a directory", null);
+        if (history.locks() && history.keep().compareTo(LOCKED_KEEP_MAX) > 0)
+            throw new Invalid("history.lock cannot be taken back, so it needs a history.keep with a unit and of at most 60 years", null);
+        return history;
     }
 
     private static boolean isCompressed(Config config) {
@@ -158,6 +179,7 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
             release { after = never, keep-free = 10%, copies = 1, confirm = size }
             verify { every = never, read = 5%, rate = 50M }
             deleted { keep = 30 days }
+            history { keep = 0, lock = none }
             """;
 
     /// Older agents refuse a setting that they do not know. So a policy has `key`, `id` and `compression` only if they must stay away.
@@ -205,6 +227,16 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
             }
             """;
 
+    /// Agents before version 0.4 refuse these settings, so they delete no history.
+    static final String HISTORY_TEXT = """
+
+            # Replaced and deleted files stay for this long (or forever): see "cairn tier versions" and "cairn tier restore --at".
+            history.keep = 30 days
+            # With governance or compliance, the bucket's Object Lock guards the history against root on this volume.
+            # Each lock lasts up to one and a half times history.keep, and nobody can end one in compliance mode.
+            history.lock = none
+            """;
+
     /// The text of a new tier's policy.
     public static String text(int index, Bucket bucket) {
         return """
@@ -236,8 +268,8 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
                   keep-free = 10%%
                 }
 
-                # "cairn undelete" brings a file back for this long (or forever). Then its copy goes, too.
-                deleted.keep = 30 days
+                # "cairn undelete" brings a file back for this long (or forever). Default: history.keep, or else 30 days.
+                # deleted.keep = 30 days
 
                 # The tier's number on this volume. It stays as it is.
                 index = %d

@@ -1,6 +1,7 @@
 package dev.cairn.tier;
 
 import dev.cairn.filesystem.CopyNote;
+import dev.cairn.proto.CatalogueInode;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;
@@ -42,6 +43,12 @@ public record TierCopy(long version, long size, String object, long offset, Stri
 
     public static String attribute(String tier) {
         return "cairn.hide.copy." + tier;
+    }
+
+    /// The copy that a restore gives to this inode; null without one. Throws as [#parse] does.
+    public static TierCopy of(CatalogueInode line) {
+        var text = line.getCopy().isEmpty() ? line.getOlderCopy() : line.getCopy();
+        return text.isEmpty() ? null : parse(text);
     }
 
     /// Throws IllegalArgumentException. Root can write such a line, and so can who has changed the bucket that a volume is restored from.

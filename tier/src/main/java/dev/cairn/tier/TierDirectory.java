@@ -22,10 +22,12 @@ import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.regex.Matcher;
 import java.util.regex.Pattern;
 import java.util.stream.IntStream;
 import java.util.stream.Stream;
+import org.slf4j.LoggerFactory;
 
 /// Where a tier has its policy and its state: `.cairn/tiers/TIER` below the volume's root, for root only.
 public record TierDirectory(Path path) {
@@ -161,7 +163,16 @@ public record TierDirectory(Path path) {
 
     /// Opens the volume for an agent or a command. The caller closes the context's volume, or ends.
     public TierContext open(ObjectStore store) throws IOException {
-        return TierContext.of(MountedVolume.of(path), tier(), store, InstantSource.system(), new SecureRandom());
+        // A verification may last for days, and must not delete by a policy that has changed since.
+        var history = new AtomicReference<>(policy().history());
+        return TierContext.of(MountedVolume.of(path), tier(), store, InstantSource.system(), new SecureRandom()).withHistory(() -> {
+            try {
+                history.set(policy().history());
+            } catch (IOException e) {
+                LoggerFactory.getLogger(TierDirectory.class).warn("{}; the previous policy stays in force", Reason.of(e));
+            }
+            return history.get();
+        });
     }
 
     public List<String> sharedWith() throws IOException {
@@ -219,7 +230,7 @@ public record TierDirectory(Path path) {
         }
         try (var found = Files.list(root)) {
             var other = found.filter(file -> !path.startsWith(file)).findFirst();
-            if (other.isPresent()) throw new IOException(root + " is not empty, there is " + other.get() + ": restore to a new volume");
+            if (other.isPresent()) throw new IOException(root + " is not empty, there is " + other.get() + ": restore to a new volume, or see 'cairn tier extract --help'");
         }
         Files.writeString(restoring(), volume + "\n");
     }
@@ -250,7 +261,7 @@ public record TierDirectory(Path path) {
         create(STRICT);
         var fresh = path.resolve("policy.conf.new");
         try {
-            Files.writeString(fresh, Policy.text(index, bucket) + (proves ? Policy.PROOF_TEXT : ""));
+            Files.writeString(fresh, Policy.text(index, bucket) + (proves ? Policy.PROOF_TEXT + Policy.HISTORY_TEXT : ""));
             Files.setPosixFilePermissions(fresh, PosixFilePermissions.fromString("rw-------"));
         } catch (IOException e) {
             throw new IOException("cannot write " + policyFile() + " (" + Reason.of(e) + "): on a full volume, free one MiB and try again", e);

@@ -17,6 +17,7 @@ import dev.cairn.tier.copy.KeptInodes;
 import dev.cairn.tier.copy.ObjectLocks;
 import dev.cairn.tier.reclaim.BucketSweep;
 import dev.cairn.tier.reclaim.Expiry;
+import dev.cairn.tier.reclaim.HistorySweep;
 import dev.cairn.tier.reclaim.Releaser;
 import dev.cairn.tier.verify.Verifier;
 import java.io.IOException;
@@ -39,6 +40,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
     private final boolean once;
     private final Consumer<Duration> pause;
     private final Copier copier;
+    private final HistorySweep history;
     private final Releaser releaser;
     private final CompletableFuture<Void> finished = new CompletableFuture<>();
     /// Batches that were as long as they can be: more changes wait behind them.
@@ -47,12 +49,13 @@ public final class Jobs implements Core.Worker<Event, Effect> {
     /// @param once a job that fails ends the agent
     /// @param pause waits, to keep a verification at its rate
     public Jobs(TierContext context, Supplier<Policy> policy, boolean once, Consumer<Duration> pause) throws IOException {
-        this.context = context;
+        this.context = context.withHistory(() -> policy.get().history());
         this.policy = policy;
         this.once = once;
         this.pause = pause;
         status = context.status();
-        copier = new Copier(context);
+        copier = new Copier(this.context);
+        history = new HistorySweep(this.context);
         releaser = new Releaser(context);
     }
 
@@ -70,6 +73,9 @@ public final class Jobs implements Core.Worker<Event, Effect> {
                 events.accept(new Schedule.Full(context.volume().space(), done));
             }
             case Schedule.Finish() -> {
+                if (status.trouble(Task.LOCKING) != null) {
+                    throw new IOException(status.trouble(Task.LOCKING));
+                }
                 var refusal = status.trouble(Task.UPLOADING);
                 if (refusal != null) {
                     throw new IOException("not all files were copied: " + refusal);
@@ -86,6 +92,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
             case UPKEEP -> Task.EXPIRY;
             case DAMAGE -> Task.COUNTING;
             case VERIFY -> Task.VERIFYING;
+            case HISTORY -> Task.HISTORY;
         };
         try {
             boolean more = switch (run.job()) {
@@ -94,6 +101,10 @@ public final class Jobs implements Core.Worker<Event, Effect> {
                 case UPKEEP -> upkeep();
                 case DAMAGE -> countDamage();
                 case VERIFY -> verify();
+                case HISTORY -> {
+                    history.runIfDue(once);
+                    yield false;
+                }
             };
             // A batch that has failed is there until some agent has done it.
             if (task != Task.COPYING || more || context.batches().isEmpty()) {

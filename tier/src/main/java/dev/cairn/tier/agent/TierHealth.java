@@ -12,8 +12,11 @@ import dev.cairn.tier.Policy;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.TierFile;
+import dev.cairn.tier.reclaim.HistorySweep;
+import dev.cairn.tier.store.HistoryPolicy;
 import dev.cairn.tier.verify.Verifier;
 import java.io.IOException;
+import java.time.Instant;
 import org.agrona.collections.LongHashSet;
 
 /// Finds out whether a tier has all that its policy wants, and which files cannot be read. It asks only the volume, so it needs neither
@@ -55,6 +58,7 @@ public final class TierHealth {
             report.setUrl(policy.bucket().url()).setBatches(Batches.withChanges(volume.state(dir.name())));
             dir.requireIndex(policy, tier);
             policy.warnings().forEach(warning -> report.addWarnings(dir.policyFile() + ": " + warning));
+            health.describeHistory(policy.history());
             for (var other : dir.sharedWith()) report.addWarnings(sharedWith(dir.name(), other));
             Batches.unfinished(volume, volume.state(dir.name()), policy.copy().fingerprint(),
                     change -> health.count(change, policy.copy()));
@@ -65,6 +69,24 @@ public final class TierHealth {
             report.setCountIncomplete(true).addProblems(Reason.of(e));
         }
         return tier;
+    }
+
+    private void describeHistory(HistoryPolicy policy) throws IOException {
+        var pass = HistorySweep.last(volume.state(tier.name()));
+        report.setHistoryKeepSec(policy.keep().toSeconds()).setHistoryCountedSec(pass.getStartedSec()).setHistoryFromSec(pass.getFromSec())
+                .setHistoryLockedUntilSec(pass.getLockedUntilSec()).setHistoryVersions(pass.getVersions())
+                .setHistoryBytes(pass.getBytes()).setHistoryCatalogueBytes(pass.getCatalogueBytes());
+        if (policy.locks() && pass.getLockedUntilSec() < Instant.now().plus(policy.keep()).getEpochSecond()) {
+            report.addProblems("the history is not locked for all of history.keep: 'cairn tier run " + tier.name()
+                    + " DIR' locks it, or says why it cannot");
+        }
+        if (!policy.keeps() && policy.lock() != HistoryPolicy.Lock.NONE) {
+            report.addWarnings("history.lock locks nothing, because the tier keeps no history: set history.keep");
+        }
+        if (pass.getMissingObjects() > 0) {
+            report.addWarnings(pass.getMissingObjects() + " objects with earlier versions of files are missing in the store: "
+                    + "put them back from a backup if you need those versions");
+        }
     }
 
     private static String sharedWith(String tier, String fsid) {

@@ -17,18 +17,23 @@ import dev.cairn.tier.TierFile;
 import dev.cairn.tier.Volume;
 import dev.cairn.tier.copy.CopyRules.Step;
 import dev.cairn.tier.reclaim.Collector;
+import dev.cairn.tier.reclaim.HistorySweep;
 import dev.cairn.tier.reclaim.Repacking;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.ObjectStore;
+import dev.cairn.tier.store.RecentMap;
 import dev.cairn.tier.store.StoreException;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashSet;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Objects;
+import java.util.Queue;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -56,6 +61,7 @@ public final class Copier {
     private final BucketUsers users;
     /// The inode and version of each large file that is being sent. A file that changes is in several batches.
     private final Set<List<Long>> sending = ConcurrentHashMap.newKeySet();
+    private final Set<Long> cataloguedDirectories = Collections.synchronizedSet(Collections.newSetFromMap(new RecentMap<>(100_000)));
     private final AtomicInteger batchesDone = new AtomicInteger();
 
     public Copier(TierContext context) throws IOException {
@@ -63,7 +69,7 @@ public final class Copier {
         volume = context.volume();
         tier = context.tier();
         store = context.store();
-        catalogue = new Catalogue(store, volume.id());
+        catalogue = context.catalogue();
         users = new BucketUsers(store, volume.id());
     }
 
@@ -90,14 +96,20 @@ public final class Copier {
         }
         new ObjectLocks(context).lock(batch, retained);
         new Repacking(context).repack(batch, users);
-        if (writeCatalogue(batch)) {
-            new Collector(context).deleteUnused(batch, users);
-        } else {
+        if (!writeCatalogue(batch)) {
             batch.loose.forEach(batch::putOff);
+        } else if (!context.history().get().keeps()) {
+            new Collector(context).deleteUnused(batch, users);
+        } else if (!batch.loose.isEmpty()) {
+            HistorySweep.request(context);
         }
         batch.done();
         if (batchesDone.incrementAndGet() % COMPACT_EVERY == 0) {
-            catalogue.compactIfMany(Catalogue.SCRATCH);
+            if (context.history().get().keeps()) {
+                HistorySweep.request(context);
+            } else {
+                catalogue.compactIfMany(Catalogue.SCRATCH);
+            }
         }
     }
 
@@ -321,9 +333,31 @@ public final class Copier {
                 batch.putOff(ino, e);
             }
         }
+        boolean complete = inodes.size() == batch.changes.size();
         if (!inodes.isEmpty()) {
-            catalogue.write(inodes);
+            var parents = addParents(batch, inodes, seq);
+            HistorySweep.added(context, catalogue.write(inodes), inodes);
+            cataloguedDirectories.addAll(parents);
         }
-        return inodes.size() == batch.changes.size();
+        return complete;
+    }
+
+    /// A busy directory is never quiet long enough to get into a batch, and a restore would not find the files below it.
+    private Set<Long> addParents(Batch batch, List<CatalogueInode> lines, long seq) {
+        var parents = new HashSet<Long>();
+        for (int i = 0; i < lines.size(); i++) {
+            for (var name : lines.get(i).getNamesList()) {
+                long dir = name.getDir();
+                if (dir != Volume.ROOT && !cataloguedDirectories.contains(dir) && parents.add(dir) && !batch.changes.containsKey(dir)) {
+                    try {
+                        lines.add(volume.describe(dir, seq, tier));
+                    } catch (IOException e) {
+                        parents.remove(dir);
+                        LOG.warn("directory {} enters the catalogue later: {}", dir, Reason.of(e));
+                    }
+                }
+            }
+        }
+        return parents;
     }
 }

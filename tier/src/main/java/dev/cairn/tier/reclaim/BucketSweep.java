@@ -11,7 +11,6 @@ import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.time.Duration;
 import java.time.Instant;
-import java.util.ArrayList;
 import java.util.List;
 import java.util.Queue;
 
@@ -57,11 +56,23 @@ public record BucketSweep(TierContext context) {
         look(Instant.MAX);
     }
 
-    public void look(Instant storedBefore) throws IOException {
+    /// Objects of batches with lower numbers are not this tier's to delete.
+    long firstOwnBatch() throws IOException {
         if (isShared() || context.state().exists(TierDirectory.RESTORING)) {
+            return Long.MAX_VALUE;
+        }
+        return users().forgotten().isEmpty() ? context.batches().firstNumber() : 0;
+    }
+
+    public void look(Instant storedBefore) throws IOException {
+        long firstBatch = firstOwnBatch();
+        if (firstBatch == Long.MAX_VALUE) {
             return;
         }
-        long firstBatch = users().forgotten().isEmpty() ? context.batches().firstNumber() : 0;
+        if (context.history().get().keeps()) {
+            HistorySweep.request(context);
+            return;
+        }
         // Another tier of this volume may have been given the same prefix.
         var tiers = context.volume().tiers();
         var queue = context.batches().new Queue();
@@ -84,11 +95,7 @@ public record BucketSweep(TierContext context) {
         try {
             var deletion = new Deletion(List.of(object));
             for (var question = deletion.next(); question != null; question = deletion.next()) {
-                var needed = new ArrayList<String>();
-                for (var tier : tiers) {
-                    needed.addAll(new Collector(context).needed(tier, question, deletion.candidates()));
-                }
-                deletion.answer(needed);
+                deletion.answer(new Collector(context).needed(tiers, question, deletion.candidates()));
             }
             if (!deletion.candidates().isEmpty()) {
                 queue.add(BatchLine.newBuilder().setLoose(object).build());

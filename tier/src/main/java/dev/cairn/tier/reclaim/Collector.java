@@ -12,6 +12,7 @@ import dev.cairn.tier.TierContext;
 import dev.cairn.tier.store.StoreException;
 import java.io.IOException;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.List;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
@@ -27,20 +28,37 @@ public record Collector(TierContext context) {
             return;
         }
         batch.append(List.of(BatchLine.newBuilder().setCatalogued(true).build()));
-        var deletion = new Deletion(batch.loose);
+        var deletion = ask(batch.loose, List.of(context.tier()), users);
+        deletion.later().forEach(batch::putOff);
+        if (context.history().get().keeps()) {
+            // The policy has changed since the batch looked at it.
+            return;
+        }
+        delete(batch, deletion.candidates());
+    }
+
+    Deletion ask(Collection<String> objects, List<Tier> tiers, BucketUsers users) throws IOException {
+        var deletion = new Deletion(objects);
         for (var question = deletion.next(); question != null; question = deletion.next()) {
             deletion.answer(switch (question) {
-                case BATCH_IS_OPEN, FILE_NEEDS, SNAPSHOT_NEEDS -> needed(context.tier(), question, deletion.candidates());
+                case BATCH_IS_OPEN, FILE_NEEDS, SNAPSHOT_NEEDS -> needed(tiers, question, deletion.candidates());
                 case CATALOGUE_NEEDS -> context.batches().beingReplaced();
                 case OTHER_VOLUME_NEEDS -> users.others().isEmpty() ? List.of() : deletion.candidates();
             });
         }
-        deletion.later().forEach(batch::putOff);
-        delete(batch, deletion.candidates());
+        return deletion;
+    }
+
+    List<String> needed(List<Tier> tiers, Deletion.Question question, List<String> objects) throws IOException {
+        var needed = new ArrayList<String>();
+        for (var tier : tiers) {
+            needed.addAll(needed(tier, question, objects));
+        }
+        return needed;
     }
 
     /// Answers the questions about one tier's batches and files. The answer to the others is no.
-    List<String> needed(Tier tier, Deletion.Question question, List<String> objects) throws IOException {
+    private List<String> needed(Tier tier, Deletion.Question question, List<String> objects) throws IOException {
         var volume = context.volume();
         var needed = new ArrayList<String>();
         for (var object : objects) {
@@ -59,14 +77,20 @@ public record Collector(TierContext context) {
 
     /// Credentials that may not delete and locked objects are usual in archives. Such objects stay, and the weekly sweep tries again.
     public void delete(Batch batch, List<String> objects) {
+        if (!delete(objects)) {
+            objects.forEach(batch::putOff);
+        }
+    }
+
+    /// Returns false if the store is away.
+    boolean delete(List<String> objects) {
         try {
-            context.store().delete(objects.stream().flatMap(object -> ObjectKeys.isPack(object) ? Stream.of(object)
+            context.store().delete(objects.stream().flatMap(object -> !object.startsWith(ObjectKeys.FILES) ? Stream.of(object)
                     : Stream.of(PartSums.besides(object), Layout.besides(object), object)).toList());
+            return true;
         } catch (StoreException e) {
             LOG.info("{} objects that no file needs stay for now: {}", objects.size(), e.getMessage());
-            if (e.kind() == StoreException.Kind.UNREACHABLE) {
-                objects.forEach(batch::putOff);
-            }
+            return e.kind() != StoreException.Kind.UNREACHABLE;
         }
     }
 }

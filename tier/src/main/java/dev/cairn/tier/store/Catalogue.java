@@ -19,6 +19,7 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
+import java.time.InstantSource;
 import java.util.ArrayList;
 import java.util.HexFormat;
 import java.util.List;
@@ -28,6 +29,7 @@ import java.util.TreeMap;
 import java.util.UUID;
 import java.util.function.BiConsumer;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import java.util.regex.Pattern;
 import java.util.stream.Gatherers;
 import java.util.stream.StreamSupport;
@@ -48,39 +50,63 @@ public final class Catalogue {
     private static final int DELETED_AT_ONCE = 1000;
     private static final int FORMAT = 1, INODES_PER_OBJECT = 50_000, SMALL_BYTES = 1 << 20, SMALL_MANY = 200;
     /// An object that was written down late may have a file that others know as gone.
-    private static final Duration GONE_REMEMBERED = Duration.ofDays(1);
+    private static final Duration GONE_REMEMBERED = Duration.ofDays(1), GONE_REMEMBERED_IN_HISTORY = Duration.ofDays(30);
+    private static final Duration REFUSAL_REMEMBERED = Duration.ofDays(7);
 
     private final ObjectStore store;
     /// How the keys of its objects begin.
     private final String prefix;
-    private volatile boolean mayNotDelete;
+    private final InstantSource clock;
+    private final Supplier<HistoryPolicy> history;
+    private volatile Instant mayDeleteAfter = Instant.MIN;
 
     /// @param volume its fsid
     public Catalogue(ObjectStore store, String volume) {
+        this(store, volume, InstantSource.system(), () -> HistoryPolicy.NONE);
+    }
+
+    public Catalogue(ObjectStore store, String volume, InstantSource clock, Supplier<HistoryPolicy> history) {
+        this.clock = clock;
+        this.history = history;
         this.store = store;
         prefix = PREFIX + volume + "/";
     }
 
-    public void write(List<CatalogueInode> inodes) throws IOException {
+    /// @return the key of the new object
+    public String write(List<CatalogueInode> inodes) throws IOException {
+        return write(head(), inodes);
+    }
+
+    /// Says that states before this time can no longer be restored.
+    public String writeHorizon(long horizonMillis) throws IOException {
+        return write(head().setHistoryFromMs(horizonMillis), List.of());
+    }
+
+    private CatalogueHead.Builder head() {
+        return CatalogueHead.newBuilder().setFormat(FORMAT).setWrittenMs(history.get().keeps() ? clock.millis() : 0);
+    }
+
+    private String write(CatalogueHead.Builder head, List<CatalogueInode> inodes) throws IOException {
         var key = "%s%016x-%s".formatted(prefix, newestSeq(inodes), UUID.randomUUID());
-        put(key, inodes);
+        put(key, head, inodes);
         if (store.isEncrypted()) store.put(receipt(key), Contents.of(new byte[0]));
+        return key;
     }
 
     /// Puts an object without lines in the place of a bad one. Unlike a deletion, that works with credentials that may not delete.
     public void empty(String key) throws IOException {
         if (!KEY.matcher(key).matches()) throw new IOException(store + "/" + key + " is not an object of Cairn's: move it elsewhere");
-        put(key, List.of());
+        put(key, head(), List.of());
     }
 
     private static long newestSeq(List<CatalogueInode> inodes) {
         return inodes.stream().mapToLong(CatalogueInode::getSeq).max().orElse(0);
     }
 
-    private void put(String key, List<CatalogueInode> inodes) throws IOException {
+    private void put(String key, CatalogueHead.Builder head, List<CatalogueInode> inodes) throws IOException {
         var bytes = new ByteArrayOutputStream();
         try (var out = new BufferedWriter(new OutputStreamWriter(new GZIPOutputStream(bytes), StandardCharsets.UTF_8))) {
-            out.append(Json.sparse(CatalogueHead.newBuilder().setFormat(FORMAT))).append('\n');
+            out.append(Json.sparse(head)).append('\n');
             for (var inode : inodes) out.append(Json.sparse(inode)).append('\n');
         }
         store.put(key, Contents.of(bytes.toByteArray()));
@@ -108,15 +134,15 @@ public final class Catalogue {
         }
     }
 
-    /// Returns no line before the whole object has matched gzip's sum.
-    private List<CatalogueInode> read(String key, long size) throws IOException {
+    /// Adds no line to the tree before the whole object has matched gzip's sum.
+    private CatalogueHead read(String key, long size, Instant stored, CatalogueTree tree) throws IOException {
         if (size > Runtime.getRuntime().maxMemory() / 2) throw new Unsupported(store + "/" + key + " is too large for a catalogue");
         var bytes = new byte[Math.toIntExact(size)];
         store.read(key, 0, MemorySegment.ofArray(bytes));
         try (var in = new BufferedReader(new InputStreamReader(new GZIPInputStream(new ByteArrayInputStream(bytes), 1 << 16), StandardCharsets.UTF_8))) {
             var first = in.readLine();
             if (first == null) throw new IOException("it is empty");
-            var head = Json.read(first, CatalogueHead.newBuilder());
+            var head = Json.read(first, CatalogueHead.newBuilder()).build();
             if (head.getFormat() != FORMAT) {
                 // Damage can look like another format, until the sum at the end shows it.
                 in.transferTo(Writer.nullWriter());
@@ -128,7 +154,8 @@ public final class Catalogue {
             var name = KEY.matcher(key);
             if (!inodes.isEmpty() && name.matches() && HexFormat.fromHexDigitsToLong(name.group(1)) != newestSeq(inodes))
                 throw new IOException("it has the lines of another object: somebody has swapped it");
-            return inodes;
+            tree.add(head, inodes, stored);
+            return head;
         } catch (Unsupported e) {
             throw e;
         } catch (IOException e) {
@@ -152,36 +179,46 @@ public final class Catalogue {
     /// @param thaws whether cold objects are asked for
     /// @return the keys of the objects, and whether each may be deleted once its lines are stored elsewhere
     public MVMap<String, Boolean> readAll(CatalogueTree tree, boolean thaws, BiConsumer<Integer, Integer> progress, Unreadable unreadable) throws IOException {
+        return readAll(tree, thaws, false, progress, unreadable);
+    }
+
+    /// @param skipsCovered whether to leave out objects that have been put together. A [PastBucket] still lists them
+    MVMap<String, Boolean> readAll(CatalogueTree tree, boolean thaws, boolean skipsCovered, BiConsumer<Integer, Integer> progress, Unreadable unreadable)
+            throws IOException {
+        MVMap<String, Long> newestFirst = tree.scratchMap("newest-first");
         MVMap<String, Long> sizes = tree.scratchMap("sizes");
         MVMap<String, Boolean> read = tree.scratchMap("read");
         MVMap<String, Boolean> settled = tree.scratchMap("settled");
         // The receipt of a young object may be on its way, and would be left without the object.
-        var old = store.isEncrypted() ? Instant.now().minus(GONE_REMEMBERED) : Instant.MAX;
+        var old = store.isEncrypted() ? clock.instant().minus(GONE_REMEMBERED) : Instant.MAX;
         store.list(prefix, object -> {
             sizes.put(object.key(), object.size());
+            newestFirst.put(HexFormat.of().toHexDigits(~object.stored().toEpochMilli()) + object.key(), object.stored().toEpochMilli());
             settled.put(object.key(), object.stored().isBefore(old));
         });
-        MVMap<String, Boolean> unlisted = tree.scratchMap("unlisted");
+        MVMap<String, Long> unlisted = tree.scratchMap("unlisted");
         if (store.isEncrypted())
             store.list(receipt(prefix), receipt -> {
                 var key = PREFIX + receipt.key().substring(RECEIPTS.length());
-                (sizes.containsKey(key) ? settled : unlisted).put(key, true);
+                if (sizes.containsKey(key)) settled.put(key, true);
+                else unlisted.put(key, receipt.stored().toEpochMilli());
             });
-        for (var key : CatalogueTree.keys(unlisted))
-            // Another agent may have written or deleted both since the first listing.
-            if (KeyKinds.isCatalogue(key) && isLost(key))
-                unreadable.found(key, new StoreException(StoreException.Kind.GONE, store + "/" + key + " is missing: somebody has deleted a part of the catalogue", null));
         int done = 0;
-        for (var key : CatalogueTree.keys(sizes)) {
+        long covered = Long.MIN_VALUE;
+        for (var entry : CatalogueTree.keys(newestFirst)) {
+            var key = entry.substring(16);
+            var stored = Instant.ofEpochMilli(newestFirst.get(entry));
+            if (stored.toEpochMilli() < covered) break;
             if (read.put(key, true) != null) continue;
             progress.accept(done++, sizes.size());
             try {
                 try {
-                    read(key, sizes.get(key)).forEach(tree::add);
+                    var head = read(key, sizes.get(key), stored, tree);
+                    if (skipsCovered) covered = Math.max(covered, head.getCoversBeforeMs());
                 } catch (StoreException e) {
                     if (!thaws || e.kind() != StoreException.Kind.COLD) throw e;
                     thaw(CatalogueTree.keys(sizes));
-                    read(key, sizes.get(key)).forEach(tree::add);
+                    read(key, sizes.get(key), stored, tree);
                 }
             } catch (IOException e) {
                 if (e instanceof StoreException trouble && (trouble.mayWorkLater() || trouble.kind() == StoreException.Kind.COLD)) throw e;
@@ -190,6 +227,10 @@ public final class Catalogue {
                 else settled.remove(key);
             }
         }
+        for (var key : CatalogueTree.keys(unlisted))
+            // Another agent may have written or deleted both since the first listing.
+            if (unlisted.get(key) >= covered && KeyKinds.isCatalogue(key) && isLost(key))
+                unreadable.found(key, new StoreException(StoreException.Kind.GONE, store + "/" + key + " is missing: somebody has deleted a part of the catalogue", null));
         return settled;
     }
 
@@ -206,6 +247,10 @@ public final class Catalogue {
         for (var key : keys) if (store.thaw(key) == ObjectStore.Thaw.COMING) coming++;
         if (coming > 0) throw new StoreException(StoreException.Kind.COLD, coming + " objects of the catalogue in " + store
                 + " are thawing from a cold storage class: run this command again in some hours, and within three days", null);
+    }
+
+    public void list(Consumer<ObjectStore.StoredObject> each) throws StoreException {
+        store.list(prefix, each);
     }
 
     /// The number of objects and their bytes.
@@ -236,14 +281,22 @@ public final class Catalogue {
     ///
     /// @param scratch as for [#compact]
     public void compactIfMany(Path scratch) throws IOException {
-        if (mayNotDelete) return;
+        if (!mayDelete()) return;
         var all = new LongSummaryStatistics();
         var small = new LongSummaryStatistics();
         store.list(prefix, object -> {
             all.accept(object.size());
             if (object.size() < SMALL_BYTES) small.accept(object.size());
         });
-        if (small.getCount() < SMALL_MANY || small.getSum() < all.getSum() / 2) return;
+        if (small.getCount() >= SMALL_MANY && small.getSum() >= all.getSum() / 2) compactIfAllowed(scratch);
+    }
+
+    private boolean mayDelete() {
+        return clock.instant().isAfter(mayDeleteAfter);
+    }
+
+    public void compactIfAllowed(Path scratch) throws IOException {
+        if (!mayDelete()) return;
         try {
             // Without the right to delete, each compaction would only add another copy of the catalogue.
             delete(List.of(prefix + "none"));
@@ -251,7 +304,7 @@ public final class Catalogue {
         } catch (StoreException e) {
             // Another agent has just done it, and deleted what this one was about to read. Or a lifecycle rule has made
             // objects cold: a thaw costs more than compacting saves.
-            if (e.kind() != StoreException.Kind.GONE && e.kind() != StoreException.Kind.COLD && !mayNotDelete) throw e;
+            if (e.kind() != StoreException.Kind.GONE && e.kind() != StoreException.Kind.COLD && mayDelete()) throw e;
         }
     }
 
@@ -261,7 +314,7 @@ public final class Catalogue {
             if (hasReceipts) store.delete(keys.stream().map(Catalogue::receipt).toList());
             store.delete(keys);
         } catch (StoreException e) {
-            mayNotDelete = e.kind() == StoreException.Kind.DENIED;
+            if (e.kind() == StoreException.Kind.DENIED) mayDeleteAfter = clock.instant().plus(REFUSAL_REMEMBERED);
             throw e;
         }
     }
@@ -270,21 +323,35 @@ public final class Catalogue {
     ///
     /// @param scratch a directory with room for all of it
     public void compact(Path scratch) throws IOException {
-        try (var tree = new CatalogueTree(scratch)) {
+        // The store's clock may be behind, and an object may be on its way while the others are listed.
+        long covered = clock.millis() - 4 * CatalogueTree.CLOCK_SKEW_MILLIS;
+        try (var tree = CatalogueTree.ofVersions(scratch)) {
             var objects = readAll(tree, false, (_, _) -> {}, Unreadable.FAIL);
-            long forgotten = Instant.now().minus(GONE_REMEMBERED).getEpochSecond();
+            var policy = history.get();
+            var head = head().setHistoryFromMs(tree.horizonMillis());
+            var written = new ArrayList<String>();
             var some = new ArrayList<CatalogueInode>();
-            for (var inodes = tree.inodes(); inodes.hasNext(); ) {
-                var inode = inodes.next();
-                if (inode.getMode() != 0 || inode.getCtimeSec() > forgotten) some.add(inode);
-                if (some.size() == INODES_PER_OBJECT || !inodes.hasNext()) {
-                    write(some);
+            for (var timeline : tree.timelines(head.getWrittenMs() == 0 ? Timeline.NEVER : tree.horizonMillis())) {
+                if (some.size() >= INODES_PER_OBJECT) {
+                    written.add(write(head, some));
                     some.clear();
                 }
+                if (!isForgotten(timeline, policy)) timeline.spans().forEach(span -> some.add(span.line()));
             }
+            written.add(write(head.setCoversBeforeMs(policy.locks() ? covered : 0), some));
+            if (policy.locks()) store.retainAll(written, policy.lockedUntil(clock.instant()), policy.isCompliance());
             var replaced = StreamSupport.stream(CatalogueTree.keys(objects).spliterator(), false).filter(objects::get);
             for (var keys = replaced.gather(Gatherers.windowFixed(DELETED_AT_ONCE)).iterator(); keys.hasNext(); ) delete(keys.next());
         }
+    }
+
+    /// Whether the catalogue need no longer say that an inode is gone. With a history that line outlasts the inode's other lines, because
+    /// a lock can keep their objects, and the file would be back.
+    public boolean isForgotten(Timeline timeline, HistoryPolicy policy) {
+        var line = timeline.present();
+        if (line.getMode() != 0 || timeline.spans().size() > 1) return false;
+        return policy.keeps() ? timeline.expiredMillis() == Timeline.NEVER && line.getStoredMs() < clock.millis() - GONE_REMEMBERED_IN_HISTORY.toMillis()
+                : line.getCtimeSec() <= clock.instant().minus(GONE_REMEMBERED).getEpochSecond();
     }
 
     // ---- names

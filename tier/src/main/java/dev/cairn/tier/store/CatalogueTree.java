@@ -1,12 +1,16 @@
 package dev.cairn.tier.store;
 
 import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.proto.CatalogueHead;
 import dev.cairn.proto.CatalogueInode;
 import java.io.IOException;
 import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Instant;
+import java.util.HexFormat;
 import java.util.Iterator;
+import java.util.List;
 import java.util.Objects;
 import java.util.function.BiConsumer;
 import java.util.stream.Stream;
@@ -17,6 +21,8 @@ import org.h2.mvstore.MVStore;
 public final class CatalogueTree implements AutoCloseable {
     public static final long ROOT = 1;
     private static final int CACHE_MIB = 64;
+    /// S3 refuses a client whose clock differs by more.
+    public static final long CLOCK_SKEW_MILLIS = 15 * 60_000;
 
     private final MVStore tree;
     /// The last line of each inode.
@@ -24,7 +30,28 @@ public final class CatalogueTree implements AutoCloseable {
     /// Directory and name, and whose name it is.
     private final MVMap<String, Long> names;
 
+    /// Every line, by inode; null unless the versions were asked for.
+    private final MVMap<String, byte[]> lines;
+    private final long atMillis;
+    private long horizonMillis, firstMillis = Timeline.NEVER, lateObjects;
+
+    /// The present state.
     public CatalogueTree(Path scratch) throws IOException {
+        this(scratch, Timeline.NEVER, false);
+    }
+
+    /// A tree that has [#timelines] instead of one state.
+    public static CatalogueTree ofVersions(Path scratch) throws IOException {
+        return new CatalogueTree(scratch, Timeline.NEVER, true);
+    }
+
+    /// The state at a time, by the store's clock.
+    public static CatalogueTree at(Path scratch, long atMillis) throws IOException {
+        return new CatalogueTree(scratch, atMillis, false);
+    }
+
+    private CatalogueTree(Path scratch, long atMillis, boolean hasVersions) throws IOException {
+        this.atMillis = atMillis;
         var file = Files.createTempFile(scratch, "catalogue", ".tree");
         tree = new MVStore.Builder().fileName(file.toString()).cacheSize(CACHE_MIB).open();
         // It stays open. Without a name it does not outlive a killed process.
@@ -32,6 +59,7 @@ public final class CatalogueTree implements AutoCloseable {
         tree.setVersionsToKeep(0);
         inodes = tree.openMap("inodes");
         names = tree.openMap("names");
+        lines = hasVersions ? tree.openMap("lines") : null;
     }
 
     /// @param scratch  a directory with room for it: some hundred bytes for each file
@@ -42,13 +70,20 @@ public final class CatalogueTree implements AutoCloseable {
 
     /// Leaves out the objects that are missing or damaged, if `unreadable` returns.
     public static CatalogueTree read(Catalogue catalogue, Path scratch, BiConsumer<Integer, Integer> progress, Catalogue.Unreadable unreadable) throws IOException {
-        var tree = new CatalogueTree(scratch);
+        return new CatalogueTree(scratch).load(catalogue, progress, unreadable);
+    }
+
+    /// Fills this tree for a restore, and closes it if that fails.
+    public CatalogueTree load(Catalogue catalogue, BiConsumer<Integer, Integer> progress, Catalogue.Unreadable unreadable) throws IOException {
         try {
-            catalogue.readAll(tree, true, progress, unreadable);
-            tree.nameAll();
-            return tree;
+            catalogue.readAll(this, true, true, progress, unreadable);
+            if (atMillis < fromMillis())
+                throw new IOException("the tier has no state of %s%s".formatted(Instant.ofEpochMilli(atMillis), firstMillis == Timeline.NEVER ? ": its catalogue is empty"
+                        : ": choose a time from " + Instant.ofEpochMilli(fromMillis()) + " on, where the history of this volume begins"));
+            nameAll();
+            return this;
         } catch (IOException | RuntimeException e) {
-            tree.close();
+            close();
             throw e;
         }
     }
@@ -63,9 +98,51 @@ public final class CatalogueTree implements AutoCloseable {
         return () -> Stream.iterate(map.firstKey(), Objects::nonNull, map::higherKey).iterator();
     }
 
-    void add(CatalogueInode inode) {
-        var known = inodes.get(inode.getIno());
-        if (known == null || parse(known).getSeq() <= inode.getSeq()) inodes.put(inode.getIno(), inode.toByteArray());
+    /// Takes the lines of one object.
+    void add(CatalogueHead head, List<CatalogueInode> some, Instant stored) {
+        long millis = stored.toEpochMilli();
+        // A file server whose clock is years behind would make all history expire at once.
+        if (millis < head.getWrittenMs() - CLOCK_SKEW_MILLIS) millis = head.getWrittenMs();
+        if (head.getWrittenMs() <= atMillis && millis - CLOCK_SKEW_MILLIS > atMillis && !some.isEmpty()) lateObjects++;
+        horizonMillis = Math.max(horizonMillis, head.getWrittenMs() == 0 ? millis : head.getHistoryFromMs());
+        for (var line : some) add(line.getStoredMs() != 0 ? line : line.toBuilder().setStoredMs(millis).build());
+    }
+
+    private void add(CatalogueInode line) {
+        firstMillis = Math.min(firstMillis, line.getStoredMs());
+        if (lines != null) {
+            lines.put(key(line.getIno(), Long.toString(lines.sizeAsLong())), line.toByteArray());
+        } else if (line.getStoredMs() <= atMillis) {
+            var known = inodes.get(line.getIno());
+            if (known == null || Timeline.ORDER.compare(parse(known), line) < 0) inodes.put(line.getIno(), line.toByteArray());
+        }
+    }
+
+    /// The contents and lines of states before this time may have been deleted.
+    public long horizonMillis() {
+        return horizonMillis;
+    }
+
+    /// The time of the oldest state.
+    public long fromMillis() {
+        return Math.max(horizonMillis, firstMillis);
+    }
+
+    /// The number of objects that were written before the tree's time, and that the store dates much later.
+    public long lateObjects() {
+        return lateObjects;
+    }
+
+    /// One for each inode.
+    public Iterable<Timeline> timelines(long horizon) {
+        return () -> Stream.iterate(lines.firstKey(), Objects::nonNull, key -> lines.higherKey(key.substring(0, 16) + "~"))
+                .map(key -> timeline(HexFormat.fromHexDigitsToLong(key, 0, 16), horizon)).iterator();
+    }
+
+    public Timeline timeline(long ino, long horizon) {
+        var prefix = key(ino, "");
+        return Timeline.of(Stream.iterate(lines.ceilingKey(prefix), key -> key != null && key.startsWith(prefix), lines::higherKey)
+                .map(lines::get).map(CatalogueTree::parse).toList(), horizon);
     }
 
     private static CatalogueInode parse(byte[] bytes) {
@@ -84,12 +161,14 @@ public final class CatalogueTree implements AutoCloseable {
     private void nameAll() {
         for (var all = inodes(); all.hasNext(); ) {
             var inode = all.next();
-            for (var name : inode.getNamesList()) names.put(key(name.getDir(), name.getName()), inode.getIno());
+            for (var name : inode.getNamesList())
+                // The line of a file that has lost its name to another one may come in a later batch.
+                names.merge(key(name.getDir(), name.getName()), inode.getIno(), (other, own) -> parse(inodes.get(other)).getSeq() > inode.getSeq() ? other : own);
         }
     }
 
     private static String key(long dir, String name) {
-        return "%016x".formatted(dir) + name;
+        return HexFormat.of().toHexDigits(dir) + name;
     }
 
     /// How many inodes have been known, with those that are gone.
@@ -107,6 +186,10 @@ public final class CatalogueTree implements AutoCloseable {
 
     public interface Entry {
         void found(String name, CatalogueInode inode) throws IOException;
+    }
+
+    public void unlink(long dir, String name) {
+        names.remove(key(dir, name));
     }
 
     /// What is in a directory, by name.

@@ -16,6 +16,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.function.Consumer;
+import java.util.stream.Gatherers;
 import java.util.stream.LongStream;
 import java.util.stream.Stream;
 
@@ -242,6 +243,14 @@ final class CompressedStore implements ObjectStore {
             ends.add(inner.retain(stored, until, compliance));
         }
         return Collections.min(ends);
+    }
+
+    @Override
+    public void retainAll(List<String> keys, Instant until, boolean compliance) throws StoreException {
+        var _ = Requests.all(keys.stream().gather(Gatherers.windowFixed(keys.size() / Requests.AT_ONCE + 1)), share -> {
+            ObjectStore.super.retainAll(share, until, compliance);
+            return share;
+        });
     }
 
     @Override

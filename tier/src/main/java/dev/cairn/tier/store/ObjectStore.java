@@ -46,6 +46,19 @@ public interface ObjectStore extends AutoCloseable {
         throw new StoreException(StoreException.Kind.OTHER, this + " has no Object Lock", null);
     }
 
+    /// As [#retain], for those of the objects that are there. If some are refused, it locks the others and then throws.
+    default void retainAll(List<String> keys, Instant until, boolean compliance) throws StoreException {
+        StoreException refusal = null;
+        for (var key : keys)
+            try {
+                retain(key, until, compliance);
+            } catch (StoreException e) {
+                if (e.kind() == StoreException.Kind.UNREACHABLE) throw e;
+                if (e.kind() != StoreException.Kind.GONE) refusal = e;
+            }
+        if (refusal != null) throw refusal;
+    }
+
     default boolean isEncrypted() throws StoreException {
         return false;
     }

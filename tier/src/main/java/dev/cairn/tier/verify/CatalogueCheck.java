@@ -6,6 +6,7 @@ import dev.cairn.text.Reason;
 import dev.cairn.tier.Batches;
 import dev.cairn.tier.TierContext;
 import dev.cairn.tier.Volume;
+import dev.cairn.tier.reclaim.HistorySweep;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.StoreException;
@@ -46,7 +47,7 @@ final class CatalogueCheck {
         this.pace = pace;
         this.tree = tree;
         volume = context.volume();
-        catalogue = new Catalogue(context.store(), volume.id());
+        catalogue = context.catalogue();
         damaged = tree.scratchMap("damaged");
         differing = tree.scratchMap("differing");
         unfinished = tree.scratchMap("unfinished");
@@ -130,7 +131,8 @@ final class CatalogueCheck {
 
     /// Null for an inode that is gone. Reading a file is no change, so the catalogue does not follow access times.
     private static CatalogueInode comparable(CatalogueInode line) {
-        return line == null || line.getMode() == 0 ? null : line.toBuilder().clearSeq().clearAtimeSec().clearAtimeNsec().build();
+        return line == null || line.getMode() == 0 ? null
+                : line.toBuilder().clearSeq().clearStoredMs().clearAtimeSec().clearAtimeNsec().build();
     }
 
     /// Null if the volume cannot read this inode, which holds up no other.
@@ -177,7 +179,7 @@ final class CatalogueCheck {
                 lines.add(line);
             }
             if (lines.size() == Batches.ROWS || ino == differing.lastKey()) {
-                catalogue.write(lines);
+                HistorySweep.added(context, catalogue.write(lines), lines);
                 lines.clear();
                 seq = volume.commit();
             }

@@ -7,12 +7,15 @@ import dev.cairn.proto.TierReport;
 import dev.cairn.proto.TiersReport;
 import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.proto.WaitsListed;
+import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
+import dev.cairn.tier.Policy;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.agent.TierHealth;
 import dev.cairn.transaction.Total;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.ArrayList;
 import picocli.CommandLine.Command;
@@ -50,6 +53,7 @@ final class TierStatusCommand extends VolumeCommand.AtDir {
         if (tier.getVerifiedSec() == 0) advise("verified   never: 'cairn tier verify %s DIR' does it", tier.getName());
         else print("verified   %s: looked for %s, and read %s", Instant.ofEpochSecond(tier.getVerifiedSec()), files(tier.getVerifiedFiles()),
                 Bytes.human(tier.getVerifiedReadBytes()));
+        print("history    %s", history(tier));
         for (var file : tier.getUnreadableList())
             print("%-10s %s", file.getWhy(), file.hasPathBase64() ? FileNames.text(file.getPathBase64().toByteArray()) : file.getPath());
         if (tier.getUnreadableFiles() > tier.getUnreadableCount())
@@ -72,6 +76,22 @@ final class TierStatusCommand extends VolumeCommand.AtDir {
         if (tier.getUnreadableFiles() > 0) parts.add(files(tier.getUnreadableFiles()) + " cannot be read");
         if (tier.getCountIncomplete() && tier.getProblemsCount() == 0) parts.add("many changes were not counted: --all counts them");
         return parts.isEmpty() ? "unknown" : String.join("; ", parts);
+    }
+
+    private static String history(TierReport tier) {
+        if (tier.getHistoryKeepSec() == 0) {
+            return "none: set history.keep in the policy to keep replaced contents";
+        }
+        var keep = Duration.ofSeconds(tier.getHistoryKeepSec());
+        var kept = keep.equals(Policy.FOREVER) ? "kept forever" : "kept for " + Ages.text(keep);
+        if (tier.getHistoryCountedSec() == 0) {
+            return kept + "; no agent has counted it yet";
+        }
+        return "%s, %s; %d earlier version%s with %s and a catalogue of %s, as counted at %s".formatted(kept,
+                tier.getHistoryLockedUntilSec() == 0 ? "not locked"
+                        : "locked until " + Instant.ofEpochSecond(tier.getHistoryLockedUntilSec()),
+                tier.getHistoryVersions(), tier.getHistoryVersions() == 1 ? "" : "s", Bytes.human(tier.getHistoryBytes()),
+                Bytes.human(tier.getHistoryCatalogueBytes()), Instant.ofEpochSecond(tier.getHistoryCountedSec()));
     }
 
     private static String files(long count) {

@@ -1,0 +1,299 @@
+package dev.cairn.tier.reclaim;
+
+import dev.cairn.proto.CatalogueInode;
+import dev.cairn.proto.HistoryPass;
+import dev.cairn.text.Json;
+import dev.cairn.tier.AgentStatus;
+import dev.cairn.tier.BucketUsers;
+import dev.cairn.tier.ObjectKeys;
+import dev.cairn.tier.TierContext;
+import dev.cairn.tier.TierCopy;
+import dev.cairn.tier.TierState;
+import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.CatalogueTree;
+import dev.cairn.tier.store.HistoryPolicy;
+import dev.cairn.tier.store.ObjectStore;
+import dev.cairn.tier.store.Seal;
+import dev.cairn.tier.store.StoreException;
+import dev.cairn.tier.store.Timeline;
+import java.io.IOException;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Objects;
+import java.util.stream.Collectors;
+import java.util.stream.Gatherers;
+import java.util.stream.Stream;
+import java.util.stream.StreamSupport;
+import org.h2.mvstore.MVMap;
+import org.h2.mvstore.MVStoreException;
+
+/// Looks after a tier's history. One agent at a time reads the whole catalogue, and then:
+///
+///     renew the locks -> find the objects that nobody needs -> read what the catalogue has gained -> move the horizon -> delete
+///
+/// The second reading follows the questions of a [Deletion]. Without it, a copy that was stored and replaced during the pass would seem
+/// to be needed by nobody.
+public final class HistorySweep {
+    private static final String LAST = "history";
+    private static final String REQUESTED = "history-changed";
+    private static final Duration EVERY = Duration.ofDays(1);
+    /// A requested pass waits so many times as long as the last one took.
+    private static final int REST_FACTOR = 100;
+    private static final long SHORT_PASS_MILLIS = 10_000;
+    private static final int KEYS_AT_ONCE = 1000;
+
+    private final TierContext context;
+    private final Catalogue catalogue;
+    private IOException failure;
+    private long retryMillis;
+
+    public HistorySweep(TierContext context) throws IOException {
+        this.context = context;
+        catalogue = context.catalogue();
+    }
+
+    public static HistoryPass last(TierState state) throws IOException {
+        var line = state.line(LAST);
+        return line.isEmpty() ? HistoryPass.getDefaultInstance() : Json.read(line, HistoryPass.newBuilder()).build();
+    }
+
+    /// Asks for a pass before the daily one.
+    public static void request(TierContext context) throws IOException {
+        if (!context.state().exists(REQUESTED)) {
+            context.state().create(REQUESTED);
+        }
+    }
+
+    /// Locks a new object of the catalogue and the contents that it names. A refusal holds up no copying: the next pass tries again.
+    public static void added(TierContext context, String key, List<CatalogueInode> lines) throws IOException {
+        var policy = context.history().get();
+        if (policy.keeps() && lines.stream().anyMatch(line -> line.getMode() == 0)) {
+            request(context);
+        }
+        if (policy.locks()) {
+            var contents = lines.stream().map(TierCopy::of).filter(Objects::nonNull).flatMap(copy -> copy.keys().stream()).distinct();
+            try {
+                requireObjectLock(context.store());
+                context.store().retainAll(Stream.concat(contents, Stream.of(key)).toList(), policy.lockedUntil(context.clock().instant()),
+                        policy.isCompliance());
+            } catch (StoreException e) {
+                context.status().fails(AgentStatus.Task.LOCKING, "the history is not locked: " + e.getMessage());
+                request(context);
+            }
+        }
+    }
+
+    private static void requireObjectLock(ObjectStore store) throws StoreException {
+        if (!store.hasObjectLock()) {
+            throw new StoreException(StoreException.Kind.OTHER,
+                    store + " shows no Object Lock: enable it and allow s3:GetBucketObjectLockConfiguration, or unset history.lock", null);
+        }
+    }
+
+    /// @param once the agent ends soon, so a short pass does not wait
+    public void runIfDue(boolean once) throws IOException {
+        long began = context.clock().millis();
+        if (!context.history().get().locks()) {
+            context.status().works(AgentStatus.Task.LOCKING);
+        }
+        if (!isDue(once)) {
+            return;
+        }
+        if (began < retryMillis) {
+            throw failure;
+        }
+        context.state().create(LAST);
+        try (var lock = context.state().lock(LAST, once)) {
+            if (lock != null && isDue(once)) {
+                new Pass().run();
+                context.status().works(AgentStatus.Task.LOCKING);
+            }
+        } catch (IOException | MVStoreException | IllegalArgumentException e) {
+            failure = new IOException("cannot look after the history: " + e.getMessage(), e);
+            retryMillis = began + Math.min(EVERY.toMillis(), 10 * (context.clock().millis() - began));
+            request(context);
+            throw failure;
+        }
+    }
+
+    private boolean isDue(boolean once) throws IOException {
+        var policy = context.history().get();
+        var last = last(context.state());
+        if (!policy.keeps()) {
+            // One last pass deletes what an earlier policy has kept.
+            return last.getKeepSec() != 0;
+        }
+        long ageSeconds = Math.abs(context.nowSeconds() - last.getStartedSec());
+        boolean rested = ageSeconds * 1000 >= REST_FACTOR * last.getTookMs() || (once && last.getTookMs() < SHORT_PASS_MILLIS);
+        boolean requested = context.state().exists(REQUESTED) || context.status().trouble(AgentStatus.Task.LOCKING) != null;
+        return last.getKeepSec() != policy.keep().toSeconds() || needsSeal(last, policy, context.clock().instant())
+                || ageSeconds >= Math.min(EVERY.toSeconds(), policy.periodSeconds()) || (rested && requested);
+    }
+
+    private static boolean needsSeal(HistoryPass last, HistoryPolicy policy, Instant now) {
+        return !policy.locks() ? last.getLockedUntilSec() != 0
+                : last.getLockedUntilSec() != policy.lockedUntil(now).getEpochSecond() || !last.getLock().equals(policy.lock().name());
+    }
+
+    private static Iterable<List<String>> inGroups(MVMap<String, ?> map) {
+        return () -> StreamSupport.stream(CatalogueTree.keys(map).spliterator(), false).gather(Gatherers.windowFixed(KEYS_AT_ONCE))
+                .iterator();
+    }
+
+    private final class Pass {
+        private final ObjectStore store = context.store();
+        private final HistoryPolicy policy = context.history().get();
+        private final Instant now = context.clock().instant();
+        private final HistoryPass last;
+        private final HistoryPass.Builder pass = HistoryPass.newBuilder().setStartedSec(now.getEpochSecond())
+                .setKeepSec(policy.keep().toSeconds()).setLock(policy.lock().name());
+        private CatalogueTree tree;
+        /// By object, when the last state that has it ended.
+        private MVMap<String, Long> needed;
+        private long horizonMillis;
+        private boolean hasStaleLines;
+        private IOException trouble;
+
+        Pass() throws IOException {
+            last = last(context.state());
+        }
+
+        void run() throws IOException {
+            // A tier that has only been filled has nothing to count or delete.
+            if (last.getStartedSec() != 0 || policy.locks() || context.state().exists(REQUESTED)) {
+                context.state().delete(REQUESTED);
+                try (var opened = CatalogueTree.ofVersions(Catalogue.SCRATCH)) {
+                    tree = opened;
+                    needed = tree.scratchMap("needed");
+                    sweep();
+                }
+                if (hasStaleLines) {
+                    catalogue.compactIfAllowed(Catalogue.SCRATCH);
+                } else {
+                    catalogue.compactIfMany(Catalogue.SCRATCH);
+                }
+            }
+            pass.setCatalogueBytes(catalogue.sizes().getSum()).setTookMs(context.clock().millis() - now.toEpochMilli());
+            context.state().replace(LAST, Json.sparse(pass));
+        }
+
+        private void sweep() throws IOException {
+            // A damaged object stops the deleting, because its lines are unknown. The locks must not run out because of it.
+            var objects = catalogue.readAll(tree, false, (_, _) -> {}, (_, why) -> trouble = new IOException(why.getMessage()
+                    + "; nothing expires until 'cairn tier verify " + context.tier().name() + " DIR' has mended the catalogue", why));
+            horizonMillis = Math.max(tree.horizonMillis(), now.minus(policy.keep()).toEpochMilli());
+            count();
+            if (policy.locks()) {
+                lock(objects);
+            }
+            if (trouble != null) {
+                throw trouble;
+            }
+            if (needsSeal(last, policy, now)) {
+                new Seal(context.volume().id(), context.clock().millis(), pass.getLockedUntilSec()).write(store, policy.isCompliance());
+            }
+            var unused = findUnused();
+            if (!unused.isEmpty() || hasStaleLines || !policy.keeps()) {
+                delete(unused);
+            }
+            new Collector(context).delete(Seal.expired(store, context.volume().id(), now.getEpochSecond()));
+            pass.setFromSec(tree.fromMillis() == Timeline.NEVER ? 0 : Math.max(horizonMillis, tree.fromMillis()) / 1000);
+        }
+
+        private void count() {
+            pass.clearVersions().clearBytes();
+            for (var timeline : tree.timelines(horizonMillis)) {
+                var seen = new HashSet<TierCopy>();
+                for (var span : timeline.spans().reversed()) {
+                    var copy = TierCopy.of(span.line());
+                    if (copy != null && seen.add(copy)) {
+                        needed.merge(copy.object(), span.endMillis(), Math::max);
+                        if (span.endMillis() != Timeline.NEVER) {
+                            pass.setVersions(pass.getVersions() + 1).setBytes(pass.getBytes() + copy.storedBytes());
+                        }
+                    }
+                }
+                // Dropping a line rewrites the whole catalogue, so expired lines gather for the kept time.
+                hasStaleLines |= timeline.expiredMillis() <= horizonMillis - policy.keep().toMillis();
+            }
+        }
+
+        /// Between two renewals it locks the recent lines again, because their agent may have been killed or refused.
+        private void lock(MVMap<String, Boolean> catalogueObjects) throws IOException {
+            requireObjectLock(store);
+            long sinceMillis = needsSeal(last, policy, now) ? 0 : last.getStartedSec() * 1000 - CatalogueTree.CLOCK_SKEW_MILLIS;
+            MVMap<String, Long> dates = tree.scratchMap("lock-dates");
+            for (var timeline : tree.timelines(horizonMillis)) {
+                for (var span : timeline.spans()) {
+                    var copy = TierCopy.of(span.line());
+                    if (copy != null && span.line().getStoredMs() >= sinceMillis) {
+                        var until = policy.lockedUntil(Instant.ofEpochMilli(Math.min(now.toEpochMilli(), needed.get(copy.object()))));
+                        copy.keys().forEach(key -> dates.put(key, until.getEpochSecond()));
+                    }
+                }
+            }
+            pass.setLockedUntilSec(policy.lockedUntil(now).getEpochSecond());
+            catalogue.list(object -> {
+                if (object.stored().toEpochMilli() >= sinceMillis && catalogueObjects.containsKey(object.key())) {
+                    dates.put(object.key(), pass.getLockedUntilSec());
+                }
+            });
+            for (var keys : inGroups(dates)) {
+                for (var group : keys.stream().collect(Collectors.groupingBy(dates::get)).entrySet()) {
+                    try {
+                        store.retainAll(group.getValue(), Instant.ofEpochSecond(group.getKey()), policy.isCompliance());
+                    } catch (StoreException e) {
+                        if (e.kind() == StoreException.Kind.UNREACHABLE) {
+                            throw e;
+                        }
+                        trouble = e;
+                    }
+                }
+            }
+        }
+
+        private MVMap<String, Boolean> findUnused() throws IOException {
+            long firstBatch = new BucketSweep(context).firstOwnBatch();
+            MVMap<String, Boolean> unnamed = tree.scratchMap("unnamed");
+            pass.setMissingObjects(needed.values().stream().filter(end -> end != Timeline.NEVER).count());
+            for (var prefix : List.of(ObjectKeys.PACKS, ObjectKeys.FILES)) {
+                store.list(prefix, object -> {
+                    var end = needed.get(object.key());
+                    if (end == null && ObjectKeys.isKey(object.key()) && ObjectKeys.batch(object.key()) >= firstBatch) {
+                        unnamed.put(object.key(), true);
+                    } else if (end != null && end != Timeline.NEVER) {
+                        pass.setMissingObjects(Math.max(0, pass.getMissingObjects() - 1));
+                    }
+                });
+            }
+            MVMap<String, Boolean> unused = tree.scratchMap("unused");
+            for (var keys : inGroups(unnamed)) {
+                new Collector(context).ask(keys, context.volume().tiers(), users()).candidates().forEach(key -> unused.put(key, true));
+            }
+            return unused;
+        }
+
+        private BucketUsers users() throws IOException {
+            return new BucketUsers(store, context.volume().id());
+        }
+
+        /// A restore registers its volume and then reads the horizon. So it either sees the new horizon, or stops the deleting.
+        private void delete(MVMap<String, Boolean> unused) throws IOException {
+            catalogue.readAll(tree, false, (_, _) -> {}, Catalogue.Unreadable.FAIL);
+            count();
+            if (!policy.equals(context.history().get())) {
+                return;
+            }
+            added(context, catalogue.writeHorizon(horizonMillis), List.of());
+            if (users().others().isEmpty()) {
+                for (var keys : inGroups(unused)) {
+                    if (!new Collector(context).delete(keys.stream().filter(key -> !needed.containsKey(key)).toList())) {
+                        throw new IOException(store + " does not answer, so expired copies stay for now");
+                    }
+                }
+            }
+        }
+    }
+}
