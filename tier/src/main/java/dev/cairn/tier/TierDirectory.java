@@ -84,6 +84,11 @@ public record TierDirectory(Path path) {
         }
     }
 
+    /// The volume's root.
+    public Path root() {
+        return home().getParent();
+    }
+
     private Path home() {
         return path.getParent().getParent();
     }
@@ -220,16 +225,14 @@ public record TierDirectory(Path path) {
 
     /// A tree is rebuilt on an empty volume only, or where that has been begun: what somebody has there would be overwritten.
     ///
-    /// @param volume which one it is
+    /// @param volume which one it is, and which state and part of it
     public void beginRestore(String volume) throws IOException {
-        var root = path.getParent().getParent().getParent();
-        if (Files.exists(restoring())) {
-            var begun = Files.readString(restoring()).strip();
-            if (!begun.equals(volume)) throw new IOException("volume " + begun + " has been half restored here: finish that restore, or make a new volume");
-            return;
-        }
+        var root = root();
+        var begun = Files.exists(restoring()) ? Files.readString(restoring()).strip() : null;
+        if (volume.equals(begun)) return;
         try (var found = Files.list(root)) {
             var other = found.filter(file -> !path.startsWith(file)).findFirst();
+            if (other.isPresent() && begun != null) throw new IOException("volume " + begun + " has been half restored here: finish that restore, or make a new volume");
             if (other.isPresent()) throw new IOException(root + " is not empty, there is " + other.get() + ": restore to a new volume, or see 'cairn tier extract --help'");
         }
         Files.writeString(restoring(), volume + "\n");

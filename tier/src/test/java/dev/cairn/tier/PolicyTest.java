@@ -4,11 +4,23 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.tier.store.Bucket;
+import dev.cairn.tier.store.HistoryPolicy;
 import java.time.Duration;
 import org.junit.jupiter.api.Test;
 
 class PolicyTest {
     private static final Bucket BUCKET = Bucket.of("s3://archive/v", "http://127.0.0.1:9000", "eu-central-1", "", "");
+
+    @Test
+    void only_a_policy_that_asks_for_it_keeps_a_history() {
+        var url = "bucket.url = \"s3://b\"\n";
+        assertThat(Policy.parse(url).history()).isEqualTo(HistoryPolicy.NONE);
+        assertThat(Policy.parse(url + Policy.HISTORY_TEXT).history().keep()).hasDays(30);
+        assertThat(Policy.parse(url + "history.keep = 90 days").keepDeleted()).hasDays(90);
+        assertThat(Policy.parse(url + "history.keep = 90 days, deleted.keep = 30 days").keepDeleted()).hasDays(30);
+        assertThatThrownBy(() -> Policy.parse(url + "history { keep = 30, lock = compliance }", false)).hasMessageContaining("with a unit");
+        assertThatThrownBy(() -> Policy.parse("bucket.url = /d, history { keep = 1 day, lock = governance }")).hasMessageContaining("S3");
+    }
 
     @Test
     void the_text_of_a_new_tier_says_what_holds_without_it() {

@@ -310,7 +310,7 @@ public final class Extraction {
             return false;
         }
         var found = Files.readAttributes(inTarget(path), BasicFileAttributes.class, NOFOLLOW_LINKS);
-        var copy = copy(inode);
+        var copy = TierCopy.of(inode);
         long seconds = found.lastModifiedTime().toInstant().getEpochSecond();
         // FAT has only even seconds.
         boolean rounded = seconds == (inode.getMtimeSec() & ~1) && Files.exists(target.resolve(MARKER));
@@ -321,13 +321,8 @@ public final class Extraction {
         return true;
     }
 
-    /// Null for an inode without a copy.
-    private static TierCopy copy(CatalogueInode inode) {
-        var text = inode.getCopy().isEmpty() ? inode.getOlderCopy() : inode.getCopy();
-        return text.isEmpty() ? null : TierCopy.parse(text);
-    }
-
-    private void extract(Path path, CatalogueInode inode) throws IOException {
+    /// Writes one file that is no directory, into a directory that exists.
+    public void extract(Path path, CatalogueInode inode) throws IOException {
         if (isThere(path, inode)) {
             alreadyThere.incrementAndGet();
             return;
@@ -358,7 +353,7 @@ public final class Extraction {
     }
 
     private void writeContents(Path partial, CatalogueInode inode) throws IOException {
-        var copy = copy(inode);
+        var copy = TierCopy.of(inode);
         if (copy == null && inode.getSize() > 0) {
             throw new IOException("the tier has no copy of its contents");
         }

@@ -57,6 +57,25 @@ public final class Selection {
         });
     }
 
+    /// Removes all other names from the tree.
+    public void prune() throws IOException {
+        prune(CatalogueTree.ROOT, ROOT);
+    }
+
+    private void prune(long dir, Path dirPath) throws IOException {
+        if (wanted.contains(dirPath)) {
+            return;
+        }
+        tree.list(dir, (name, inode) -> {
+            var path = dirPath.resolve(FileNames.path(Catalogue.bytes(name)));
+            if (inode == null || wanted.stream().noneMatch(one -> one.startsWith(path))) {
+                tree.unlink(dir, name);
+            } else {
+                prune(inode.getIno(), path);
+            }
+        });
+    }
+
     public static boolean isDirectory(CatalogueInode inode) {
         return (inode.getMode() & Inode.S_IFMT) == Inode.S_IFDIR;
     }

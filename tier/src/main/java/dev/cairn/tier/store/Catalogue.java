@@ -45,7 +45,7 @@ public final class Catalogue {
     /// Where agents put a catalogue together.
     public static final Path SCRATCH = Path.of("/var/tmp");
     static final String PREFIX = "catalogue/";
-    private static final String RECEIPTS = "receipts/";
+    static final String RECEIPTS = "receipts/";
     private static final Pattern KEY = Pattern.compile(".*/([0-9a-f]{16})-[0-9a-f-]{36}");
     private static final int DELETED_AT_ONCE = 1000;
     private static final int FORMAT = 1, INODES_PER_OBJECT = 50_000, SMALL_BYTES = 1 << 20, SMALL_MANY = 200;

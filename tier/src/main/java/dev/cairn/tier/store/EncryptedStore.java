@@ -257,6 +257,10 @@ final class EncryptedStore implements StreamingStore {
         var keys = keys();
         Instant keyringEnd;
         try {
+            if (keys != null && keys.isSuperseded()) {
+                // After a restore the newest keyring may be an intruder's.
+                inner.retainAll(keys.keyring().name().objectKeys(), until, compliance);
+            }
             keyringEnd = keys == null ? until : keyringLocks.retain(keys.newest(), until, compliance);
         } catch (StoreException e) {
             settings.expire();

@@ -51,7 +51,8 @@ public interface ObjectStore extends AutoCloseable {
         StoreException refusal = null;
         for (var key : keys)
             try {
-                retain(key, until, compliance);
+                if (retain(key, until, compliance).isBefore(until))
+                    refusal = new StoreException(StoreException.Kind.OTHER, this + "/" + key + " or the keyring has a shorter lock in compliance mode, which governance mode cannot extend: set history.lock = compliance", null);
             } catch (StoreException e) {
                 if (e.kind() == StoreException.Kind.UNREACHABLE) throw e;
                 if (e.kind() != StoreException.Kind.GONE) refusal = e;

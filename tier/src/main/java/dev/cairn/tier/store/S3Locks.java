@@ -88,13 +88,21 @@ final class S3Locks {
     }
 
     Optional<Retention> retention(String key) throws StoreException {
+        return retention(key, null);
+    }
+
+    /// @param version null for the current one
+    Optional<Retention> retention(String key, String version) throws StoreException {
         try {
-            var found = failures.call(key, () -> client.getObjectRetention(get -> get.bucket(bucket.name()).key(bucket.prefix() + key)))
-                    .retention();
+            var found = failures.call(key, () -> client.getObjectRetention(get -> get.bucket(bucket.name()).key(bucket.prefix() + key)
+                    .versionId(version))).retention();
             return Optional.ofNullable(found)
                     .filter(lock -> lock.retainUntilDate() != null && lock.retainUntilDate().isAfter(Instant.now()))
                     .map(lock -> new Retention(lock.retainUntilDate(), lock.mode() == ObjectLockRetentionMode.COMPLIANCE));
         } catch (StoreException e) {
+            if (S3Failures.code(e).equals("MethodNotAllowed")) {
+                throw failures.of(StoreException.Kind.GONE, key, "is behind a delete marker: somebody has deleted it", e);
+            }
             if (NO_LOCK_CODES.contains(S3Failures.code(e))) {
                 return Optional.empty();
             }
@@ -137,7 +145,7 @@ final class S3Locks {
 
     private StoreException explained(StoreException e, String permission) {
         return isAccessDenied(e)
-                ? failures.of(StoreException.Kind.DENIED, "", "refuses to lock the copy of a retained file: allow " + permission, e) : e;
+                ? failures.of(StoreException.Kind.DENIED, "", "refuses to lock an object: allow " + permission, e) : e;
     }
 
     private static boolean isAccessDenied(StoreException e) {

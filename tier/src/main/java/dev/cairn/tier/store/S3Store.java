@@ -53,6 +53,8 @@ public final class S3Store implements StreamingStore {
     private final S3Upload.Context uploads;
     private final S3Locks locks;
     private final Waits waits;
+    private final Object undeleting = new Object();
+    private volatile Instant undeletesAfter = Instant.EPOCH;
     private volatile boolean deletesOneByOne;
     private volatile Instant lookedForLeftBehind = Instant.EPOCH;
 
@@ -131,9 +133,19 @@ public final class S3Store implements StreamingStore {
 
     @Override
     public void read(String key, long offset, MemorySegment into) throws StoreException {
+        try {
+            read(key, null, offset, into);
+        } catch (StoreException e) {
+            if (e.kind() != Kind.GONE || !undelete(key)) throw e;
+            read(key, null, offset, into);
+        }
+    }
+
+    /// @param version null for the current one
+    void read(String key, String version, long offset, MemorySegment into) throws StoreException {
         long length = into.byteSize();
         if (length == 0) return;
-        long came = call(key, () -> client.getObject(get -> get.bucket(bucket.name()).key(full(key)).range("bytes=" + offset + "-" + (offset + length - 1))
+        long came = call(key, () -> client.getObject(get -> get.bucket(bucket.name()).key(full(key)).versionId(version).range("bytes=" + offset + "-" + (offset + length - 1))
                 .overrideConfiguration(patience(length)), (answer, bytes) -> startsAt(answer, offset) ? fill(into, answer, bytes) : -1L));
         if (came < 0) throw failures.of(Kind.OTHER, "", "ignores the Range header, which Cairn needs: check the server and any proxy before it", null);
         if (came != length) throw failures.of(Kind.DAMAGED, key, "is shorter than what was stored: it has %d bytes from offset %d on, and %d are missing".formatted(came, offset, length - came), null);
@@ -161,16 +173,16 @@ public final class S3Store implements StreamingStore {
     @Override
     public long size(String key) throws StoreException {
         try {
-            return head(key).contentLength();
+            return head(key, null).contentLength();
         } catch (StoreException e) {
             if (e.kind() != Kind.GONE) throw e;
-            return -1;
+            return undelete(key) ? head(key, null).contentLength() : -1;
         }
     }
 
-    private HeadObjectResponse head(String key) throws StoreException {
+    private HeadObjectResponse head(String key, String version) throws StoreException {
         try {
-            return call(key, () -> client.headObject(head -> head.bucket(bucket.name()).key(full(key))));
+            return call(key, () -> client.headObject(head -> head.bucket(bucket.name()).key(full(key)).versionId(version)));
         } catch (StoreException e) {
             // An answer to HEAD has no body. A listing says whether the bucket, the region or the credentials are the cause.
             if (e.kind() != Kind.UNREACHABLE) hasAny(key);
@@ -184,17 +196,21 @@ public final class S3Store implements StreamingStore {
 
     @Override
     public Thaw thaw(String key) throws StoreException {
-        var object = head(key);
+        return thaw(key, null);
+    }
+
+    Thaw thaw(String key, String version) throws StoreException {
+        var object = head(key, version);
         if (object.restore() != null && object.restore().contains("ongoing-request=\"true\"")) return Thaw.COMING;
         // Each provider has its own names for cold classes. Only a read tells for all of them.
         try {
-            read(key, 0, MemorySegment.ofArray(new byte[object.contentLength() == 0 ? 0 : 1]));
+            read(key, version, 0, MemorySegment.ofArray(new byte[object.contentLength() == 0 ? 0 : 1]));
             return Thaw.READY;
         } catch (StoreException e) {
             if (e.kind() != Kind.COLD) throw e;
         }
         try {
-            call(key, () -> client.restoreObject(restore -> restore.bucket(bucket.name()).key(full(key)).restoreRequest(how -> {
+            call(key, () -> client.restoreObject(restore -> restore.bucket(bucket.name()).key(full(key)).versionId(version).restoreRequest(how -> {
                 how.glacierJobParameters(job -> job.tier(Tier.STANDARD));
                 // Intelligent tiering puts it back by itself.
                 if (object.archiveStatus() == null) how.days(THAWED_DAYS);
@@ -290,7 +306,50 @@ public final class S3Store implements StreamingStore {
         }
     }
 
+    // ---- versions
+
+    S3Versions versions() {
+        return new S3Versions(bucket, joiningClient, failures);
+    }
+
+    /// Makes an old version the current one again, with its lock. Returns false while it has to thaw.
+    boolean putBack(S3Versions.Version version) throws StoreException {
+        var lock = locks.retention(version.key(), version.id());
+        if (thaw(version.key(), version.id()) == Thaw.COMING) return false;
+        versions().copyOverKey(version);
+        if (lock.isPresent()) retain(version.key(), lock.get().until(), lock.get().compliance());
+        return true;
+    }
+
+    /// Puts locked contents back that a delete marker hides, and returns whether they are there now. Only reading the hidden version would
+    /// confirm a copy that a lifecycle rule deletes when its lock ends.
+    private boolean undelete(String key) throws StoreException {
+        try {
+            if (KeyKinds.stem(key).isEmpty() || Instant.now().isBefore(undeletesAfter) || !hasObjectLock() || versions().of(key).isEmpty()) return false;
+            // The readers of a file's parts come at the same time.
+            synchronized (undeleting) {
+                for (var version : versions().of(key)) {
+                    if (version.current()) return true;
+                    if (locks.retention(key, version.id()).isEmpty()) continue;
+                    if (!putBack(version)) throw failures.of(Kind.OTHER, key, "was deleted: its locked version is thawing, and is put back in some hours", null);
+                    LOG.warn("{}/{} was deleted, and has been put back from its locked version: find out who deleted it", this, key);
+                    return true;
+                }
+            }
+        } catch (StoreException e) {
+            if (e.kind() != Kind.DENIED && !S3Failures.isUnsupported(e)) throw e;
+            LOG.warn("locked versions of deleted objects are not put back: {}", e.getMessage());
+            undeletesAfter = Instant.now().plus(Duration.ofHours(1));
+        }
+        return false;
+    }
+
     // ---- locking
+
+    /// Also true if the credentials may not ask.
+    boolean mayHaveObjectLock() throws StoreException {
+        return locks.ask() != S3Locks.State.DISABLED;
+    }
 
     @Override
     public boolean hasObjectLock() throws StoreException {

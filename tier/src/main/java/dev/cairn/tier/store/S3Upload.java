@@ -57,7 +57,11 @@ final class S3Upload implements StreamingStore.Sink {
         this.key = key;
         bucket = context.bucket.name();
         fullKey = context.bucket.prefix() + key;
-        partBytes = Math.max(1, Math.min(bytesMax, Math.ceilDiv(Math.ceilDiv(bytesMax, PARTS_MAX), PART_BYTES) * PART_BYTES));
+        partBytes = partBytes(bytesMax);
+    }
+
+    static long partBytes(long bytesMax) {
+        return Math.max(1, Math.min(bytesMax, Math.ceilDiv(Math.ceilDiv(bytesMax, PARTS_MAX), PART_BYTES) * PART_BYTES));
     }
 
     /// @return whether the object went in parts

@@ -7,6 +7,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Optional;
 import java.util.function.Consumer;
+import java.util.stream.Stream;
 
 /// Opens the store that a [Bucket] describes, sets up a new one, and changes its key.
 public final class Stores {
@@ -36,7 +37,7 @@ public final class Stores {
         return new CompressedStore(new EncryptedStore(bare, settings, mendsKeyring), settings);
     }
 
-    private static StreamingStore bare(Bucket bucket) {
+    static StreamingStore bare(Bucket bucket) {
         return bucket.isDirectory() ? new DirectoryStore(Path.of(bucket.name()), bucket.id(), new Waits()) : new S3Store(bucket);
     }
 
@@ -64,7 +65,10 @@ public final class Stores {
             }
         }
         try (var store = bare(prepared)) {
-            if (key == null) {
+            if (!bucket.isDirectory() && opensOnlyThePast(prepared, store, key)) {
+                found = new Findings(found.works(), Stream.concat(found.warnings().stream(), Stream.of("the keyring has been deleted or "
+                        + "changed, but the locked history opens: restore a time before that with --at")).toList());
+            } else if (key == null) {
                 new Keyrings(store).requireNone();
             } else {
                 new Keyrings(store).createUnlessThere(key);
@@ -72,6 +76,29 @@ public final class Stores {
         }
         findings.accept(found);
         return prepared;
+    }
+
+    /// After an attack the bucket may look new, or seem to have another key.
+    private static boolean opensOnlyThePast(Bucket bucket, StreamingStore present, KeyFile key) throws IOException {
+        try (var source = new RestoreSource(bucket, 0, _ -> {})) {
+            return source.isSealed() && opens(() -> source.store().isEncrypted() == (key != null)) && !opens(() -> {
+                if (key == null) {
+                    new Keyrings(present).requireNone();
+                }
+                return key == null || !new Keyrings(present).open(key, null).isSuperseded();
+            });
+        }
+    }
+
+    private static boolean opens(Waits.Call<Boolean> attempt) throws IOException {
+        try {
+            return attempt.run();
+        } catch (StoreException e) {
+            if (e.kind() != StoreException.Kind.DENIED) {
+                throw e;
+            }
+            return false;
+        }
     }
 
     /// Changes the key of a bucket. After each step the key that the policy names opens all objects, and a second run finishes the change:

@@ -18,7 +18,10 @@ import dev.cairn.tier.history.ModelVolume.Block;
 import dev.cairn.tier.history.ModelVolume.File;
 import dev.cairn.tier.stage.Fetcher;
 import dev.cairn.tier.stage.StageCore;
+import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.ObjectStore;
+import dev.cairn.tier.store.Timeline;
 import java.io.IOException;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
@@ -51,6 +54,7 @@ final class History implements ModelVolume.Judge {
         CATALOGUE_NEEDS(29, "the catalogue needs it"),
         OTHER_VOLUME_NEEDS(10, "a restored volume needs it"),
         BATCH_STILL_EXISTS(507, "was deleted"),
+        LATE_LINES_ARE_READ(1, "needs it"),
         COPY_IS_CONFIRMED(39, "was lost"),
         COPIES_IN_TWO_TIERS(1, "tiers with the released inode");
 
@@ -128,6 +132,8 @@ final class History implements ModelVolume.Judge {
     /// From seed 500 on, every agent that stands still with a new object loses its batch, nobody else can copy its files, and long
     /// pauses are frequent. Otherwise hundreds of histories pass before such an agent wakes up after its object has been deleted.
     private final boolean losesBatches;
+    /// Two of three tiers keep their earlier states, and half of those lock them.
+    private final String kept;
     private Policy policy;
     private boolean faults = true;
 
@@ -135,6 +141,9 @@ final class History implements ModelVolume.Judge {
         random = new SplittableRandom(seed);
         this.takenOut = takenOut;
         losesBatches = seed >= 500;
+        kept = takenOut == Rule.LATE_LINES_ARE_READ ? "history.keep = 3 days" : takenOut != Rule.NONE || seed % 3 == 0 ? ""
+                : "history { keep = %s, lock = %s }".formatted(seed % 2 == 0 ? "15 minutes" : "3 days",
+                        seed % 3 == 1 ? "none" : "compliance");
         for (var tier : List.of(new Tier("cold", 255), new Tier("warm", 254)).subList(0, 1 + random.nextInt(2))) {
             stores.put(tier, new ModelStore(clock));
             volume.states.put(tier, new ModelState(volume, turns));
@@ -145,7 +154,7 @@ final class History implements ModelVolume.Judge {
     }
 
     private void policy(String settings) {
-        policy = Policy.parse("bucket.url = \"s3://model\", deleted.keep = 5 minutes, release.keep-free = 30%, " + settings)
+        policy = Policy.parse("bucket.url = \"s3://model\", deleted.keep = 5 minutes, release.keep-free = 30%, " + settings + "\n" + kept)
                 .withCopies(takenOut == Rule.COPIES_IN_TWO_TIERS ? 1 : copiesWanted);
     }
 
@@ -159,6 +168,9 @@ final class History implements ModelVolume.Judge {
                 agents.add(new Agent(volume.tiers().get(i % stores.size())));
             }
             for (int i = 0; i < STEPS; i++) {
+                if (i % 500 == 499 && takenOut == Rule.NONE) {
+                    restoreKeptStates(i == STEPS - 1);
+                }
                 int dice = random.nextInt(100);
                 if (dice < 6) {
                     use();
@@ -355,6 +367,7 @@ final class History implements ModelVolume.Judge {
     private Object withoutRule(String call, Object[] args) {
         return switch (takenOut) {
             case NONE, COPIES_IN_TWO_TIERS -> null;
+            case LATE_LINES_ARE_READ -> call.equals("list") && isCalledBy("Catalogue.readAll") && isCalledBy("Pass.delete") ? 0 : null;
             case BATCH_IS_OPEN -> (call.equals("exists") && isCalledBy("Collector.needed")) ? false : null;
             case FILE_NEEDS -> (call.equals("having") && isCalledBy("Collector.needed")) ? false : null;
             case SNAPSHOT_NEEDS -> call.equals("isInSnapshot") ? false : null;
@@ -386,12 +399,51 @@ final class History implements ModelVolume.Judge {
     private Map<String, String> needed(Tier tier) {
         var needed = new HashMap<String, String>();
         var name = TierCopy.attribute(tier.name());
+        if (policy.history().keeps()) {
+            stores.get(tier).states.objectsSince(horizonMillis()).keySet().forEach(object -> needed.put(object, "an earlier state"));
+        }
         guests.getOrDefault(tier, List.of()).forEach(object -> needed.put(object, "a restored volume"));
         catalogued(stores.get(tier)).forEach(object -> needed.put(object, "the catalogue"));
         Stream.concat(volume.snapshots.values().stream(), Stream.of(volume)).forEach(tree -> tree.files.values().stream()
                 .filter(file -> file.notes.containsKey(name))
                 .forEach(file -> needed.put(object(file.notes.get(name)), tree.equals(volume) ? "a file" : "a snapshot")));
         return needed;
+    }
+
+    private long horizonMillis() {
+        return millis - policy.history().keep().toMillis();
+    }
+
+    /// Restores the oldest state within the kept time, or all of them.
+    private void restoreKeptStates(boolean all) throws IOException {
+        for (var store : policy.history().keeps() ? stores.values() : List.<ModelStore>of()) {
+            boolean away = store.away;
+            var refused = store.refused;
+            store.away = false;
+            store.refused = "nothing";
+            for (long time : store.states.timesSince(horizonMillis()).stream().limit(all ? Long.MAX_VALUE : 1).toList()) {
+                store.states.requireRestorable(store, time);
+            }
+            store.away = away;
+            store.refused = refused;
+        }
+    }
+
+    /// Each state is locked until it leaves the kept time.
+    private void requireLocks(ModelStore store) {
+        var ends = store.states.objectsSince(horizonMillis());
+        store.objects.keySet().stream().filter(key -> key.startsWith("catalogue/")).forEach(key -> ends.put(key, millis));
+        ends.keySet().retainAll(store.objects.keySet());
+        ends.forEach((key, end) -> assertThat(store.lockedUntil.get(key)).as("the lock of " + key)
+                .isAfterOrEqualTo(Instant.ofEpochMilli(Math.min(end, millis)).plus(policy.history().keep())));
+    }
+
+    private void requireNoExpiredLines(ModelStore store) throws IOException {
+        try (var tree = CatalogueTree.ofVersions(Catalogue.SCRATCH).load(new Catalogue(store, "1"), (_, _) -> {},
+                Catalogue.Unreadable.FAIL)) {
+            assertThat(tree.timelines(millis - Duration.ofDays(7).toMillis())).as("lines that have expired")
+                    .allMatch(timeline -> timeline.expiredMillis() == Timeline.NEVER);
+        }
     }
 
     @Override
@@ -439,6 +491,13 @@ final class History implements ModelVolume.Judge {
                 }
                 pass(Duration.ofSeconds(i == 3 ? 700 : 3));
             }
+            restoreKeptStates(true);
+            if (policy.history().locks()) {
+                stores.values().forEach(this::requireLocks);
+            }
+        }
+        for (var store : policy.history().keeps() ? stores.values() : List.<ModelStore>of()) {
+            requireNoExpiredLines(store);
         }
         stores.forEach((tier, store) -> {
             for (var file : volume.live()) {

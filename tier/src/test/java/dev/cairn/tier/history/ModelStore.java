@@ -39,6 +39,7 @@ final class ModelStore implements ObjectStore {
     final Map<String, Instant> lockedUntil = new TreeMap<>();
     /// The line of the catalogue that holds for each inode.
     final Map<Long, CatalogueInode> catalogue = new TreeMap<>();
+    final PastStates states = new PastStates();
     /// Every request about a key that begins with this is refused.
     String refused = "nothing";
     long changes;
@@ -74,6 +75,11 @@ final class ModelStore implements ObjectStore {
             try (var text = new GZIPInputStream(new ByteArrayInputStream(bytes))) {
                 for (var line : new String(text.readAllBytes(), StandardCharsets.UTF_8).lines().skip(1).toList()) {
                     var inode = Json.read(line, CatalogueInode.newBuilder()).build();
+                    if (inode.getStoredMs() != 0) {
+                        // A compaction repeats the line.
+                        continue;
+                    }
+                    states.add(inode, clock.millis());
                     LOG.info("catalogued {}", line);
                     catalogue.merge(inode.getIno(), inode, (old, now) -> old.getSeq() > now.getSeq() ? old : now);
                 }
@@ -107,7 +113,8 @@ final class ModelStore implements ObjectStore {
     @Override
     public void delete(List<String> keys) throws StoreException {
         answer("");
-        var allowed = keys.stream().filter(key -> mayDelete && !isLocked(key)).toList();
+        // S3 hides a locked object behind a delete marker. For contents the model refuses, as some other servers do.
+        var allowed = keys.stream().filter(key -> mayDelete && (!isLocked(key) || key.startsWith("catalogue/"))).toList();
         changes++;
         LOG.info("deleted {}", allowed);
         deleted.addAll(allowed);

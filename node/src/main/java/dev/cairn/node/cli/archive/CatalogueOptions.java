@@ -1,13 +1,20 @@
 package dev.cairn.node.cli.archive;
 
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.text.Times;
 import dev.cairn.tier.BucketUsers;
+import dev.cairn.tier.store.Bucket;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.ObjectStore;
+import dev.cairn.tier.store.RestoreSource;
+import dev.cairn.tier.store.Timeline;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.ZoneId;
+import java.time.ZonedDateTime;
 import java.util.Collections;
 import java.util.TreeMap;
+import java.util.function.Consumer;
 import java.util.stream.Collectors;
 import picocli.CommandLine.Option;
 
@@ -19,6 +26,24 @@ final class CatalogueOptions {
     @Option(names = "--scratch", paramLabel = "DIR",
             description = "A directory for the catalogue while this runs; it needs a few hundred bytes per file. Default: /var/tmp.")
     Path scratch = Path.of("/var/tmp");
+
+    @Option(names = "--at", paramLabel = "TIME",
+            description = "Give each file as the tier had it then, such as " + Times.EXAMPLES + ". Default: the latest state.")
+    String at;
+
+    /// Throws IllegalArgumentException.
+    long atMillis() {
+        return at == null ? Timeline.NEVER : Times.past(at, ZonedDateTime.now(ZoneId.systemDefault())).toEpochMilli();
+    }
+
+    /// An operator who meets a locked history may not know of `--at`.
+    RestoreSource open(Bucket bucket, long atMillis, Consumer<String> warnings) throws IOException {
+        var source = new RestoreSource(bucket, atMillis, warnings);
+        if (at == null && source.isSealed()) {
+            warnings.accept("this is the latest state of a locked history: after an attack, add --at with a time before it");
+        }
+        return source;
+    }
 
     /// The volume that was named, or else the only one. Volumes that were declared gone count only if there is no other.
     ///

@@ -15,7 +15,8 @@ import picocli.CommandLine.Parameters;
             "that mount the volume. See docs/tier.md. Needs root."},
         synopsisSubcommandLabel = "ACTION",
         subcommands = {TierAddCommand.class, TierStatusCommand.class, TierRunCommand.class, TierRemoveCommand.class, TierRestoreCommand.class,
-            TierVerifyCommand.class, TierForgetCommand.class, TierKeyCommand.class, TierExtractCommand.class})
+            TierVerifyCommand.class, TierForgetCommand.class, TierKeyCommand.class, TierExtractCommand.class,
+                TierVersionsCommand.class})
 final class TierCommand extends Cairn.Group {
     abstract static class OfOneTier extends VolumeCommand.Mounted {
         @Parameters(index = "0", paramLabel = "NAME", description = "The tier's name.")
@@ -25,9 +26,13 @@ final class TierCommand extends Cairn.Group {
         Path dir;
 
         TierDirectory tier() throws IOException {
-            var tier = TierDirectory.of(mount(dir), name);
-            if (!tier.exists()) throw new CommandFailure("there is no tier " + name + ": 'cairn tier status DIR' lists the tiers, 'cairn tier add --help' says how to make one");
-            return tier;
+            return existing(mount(dir), name);
         }
+    }
+
+    static TierDirectory existing(Path mount, String name) throws IOException {
+        var tier = TierDirectory.of(mount, name);
+        if (!tier.exists()) throw new CommandFailure("there is no tier " + name + ": 'cairn tier status DIR' lists the tiers, 'cairn tier add --help' says how to make one");
+        return tier;
     }
 }

@@ -6,12 +6,11 @@ import dev.cairn.text.Bytes;
 import dev.cairn.tier.restore.Extraction;
 import dev.cairn.tier.restore.Extraction.Finding;
 import dev.cairn.tier.restore.Selection;
-import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.ObjectStore;
-import dev.cairn.tier.store.Stores;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Instant;
 import java.util.List;
 import java.util.Locale;
 import picocli.CommandLine.Command;
@@ -50,18 +49,23 @@ final class TierExtractCommand extends Cairn.Subcommand implements Extraction.Li
         if (list == (target != null)) {
             throw usage("say either --to TARGET or --list");
         }
-        try (var store = Stores.open(parsed(() -> options.bucket(url, "", environment())))) {
-            var catalogue = new Catalogue(store, source.chooseVolume(store, ""));
+        long atMillis = parsed(source::atMillis);
+        try (var from = source.open(parsed(() -> options.bucket(url, "", environment())), atMillis, progress()::warn)) {
+            var store = from.store();
+            var volume = source.chooseVolume(store, "");
             if (!list) {
                 Extraction.prepare(environment().absolute(target));
             }
-            try (var tree = CatalogueTree.read(catalogue, environment().absolute(source.scratch),
+            try (var tree = from.tree(volume, environment().absolute(source.scratch),
                     (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)),
                     (_, why) -> fail(why.getMessage() + "; files may be missing or outdated"))) {
                 progress().now("");
                 if (list) {
                     list(tree);
                 } else {
+                    if (source.at != null) {
+                        print("state      of %s", Instant.ofEpochMilli(atMillis));
+                    }
                     extract(store, tree);
                 }
             }

@@ -3,16 +3,22 @@ package dev.cairn.node.cli.archive;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.text.Bytes;
 import dev.cairn.tier.BucketUsers;
+import dev.cairn.tier.TierCopy;
+import dev.cairn.tier.restore.Selection;
 import dev.cairn.tier.restore.TreeWriter;
-import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
+import dev.cairn.tier.store.RestoreSource;
 import dev.cairn.tier.store.StoreException;
 import dev.cairn.tier.store.Stores;
 import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Instant;
 import java.util.List;
+import java.util.Map;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Mixin;
 import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
 
 @Command(name = "restore",
         description = {"Brings a lost volume back from a tier's bucket alone.", "",
@@ -23,6 +29,9 @@ import picocli.CommandLine.Option;
             "Names and attributes come back at once. Contents stay in the bucket until somebody reads them. If the command",
             "is interrupted, run it again: it resumes."})
 final class TierRestoreCommand extends TierCommand.OfOneTier {
+    @Parameters(index = "2..*", paramLabel = "PATH", description = "Files and directories, from the volume's root. Default: all.")
+    List<Path> paths = List.of();
+
     @Mixin
     CatalogueOptions source;
 
@@ -33,11 +42,15 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
     public void run() throws IOException {
         var tier = tier();
         var own = Long.toHexString(statVolume(mount(dir)).getFsid());
-        try (var store = Stores.open(tier.policy().bucket())) {
+        long atMillis = parsed(source::atMillis);
+        try (var store = Stores.open(tier.policy().bucket());
+             var from = source.open(tier.policy().bucket(), atMillis, warning -> print("warning    %s", warning))) {
+            var lost = source.chooseVolume(from.store(), own);
+            tier.beginRestore(lost + (source.at == null ? "" : " at " + Instant.ofEpochMilli(atMillis))
+                    + (paths.isEmpty() ? "" : " with only " + paths));
+            from.putBackKeyring(lost);
             var users = new BucketUsers(store, own);
             var living = users.others().keySet();
-            var lost = source.chooseVolume(store, own);
-            tier.beginRestore(lost);
             if (users.forgotten().contains(lost)) print("warning    volume %s was declared gone: some of its contents may have been deleted", lost);
             try {
                 users.registerAsGuestOf(lost);
@@ -46,9 +59,11 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
                 print("warning    the bucket is read-only, so volume %s cannot learn of this one and may delete contents that it needs", lost);
             }
             tier.sharedWith(List.copyOf(living));
-            try (var tree = CatalogueTree.read(new Catalogue(store, lost), environment().absolute(source.scratch),
+            try (var tree = from.tree(lost, environment().absolute(source.scratch),
                     (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)), (_, why) -> unreadable(why));
                     var writer = new TreeWriter(tier, tree, done -> progress().now("%d of %d files and directories".formatted(done.made() + done.alreadyThere(), tree.size())))) {
+                select(tree, from);
+                if (source.at != null) print("state      of %s", Instant.ofEpochMilli(atMillis));
                 writer.write();
                 progress().now("");
                 var done = writer.summary();
@@ -60,11 +75,28 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
                 }
             }
             tier.endRestore();
+            if (!paths.isEmpty()) print("warning    this volume has only a part: if you forget the old one, the other files' contents are deleted");
             print("guest      nothing is deleted in the bucket until you say which volume is gone:");
             print("           the old one: %s", advice().command("tier forget %s DIR --volume %s".formatted(name, lost)));
             print("           this one, after a drill: %s", advice().command("tier forget %s OLD-MOUNT --volume %s".formatted(name, own)));
         }
         print("start      %s", advice().command("tier run %s DIR".formatted(name)));
+    }
+
+    /// Leaves only the wanted paths in the tree, and sees to it that agents will find their contents.
+    private void select(CatalogueTree tree, RestoreSource from) throws IOException {
+        Map<String, Boolean> needed = tree.scratchMap("needed");
+        var selection = new Selection(tree, paths);
+        var unknown = selection.walk((_, inode) -> {
+            var copy = TierCopy.of(inode);
+            if (copy != null) needed.put(copy.object(), true);
+            return true;
+        });
+        if (!unknown.isEmpty()) throw new CommandFailure(unknown.getFirst() + ": the catalogue has no such file; give a path from the volume's root");
+        selection.prune();
+        long putBack = from.putBackContents(needed::containsKey, done -> progress().now("putting objects back: " + done));
+        progress().now("");
+        if (putBack > 0) print("put back   %d deleted or overwritten objects, from the bucket's versions", putBack);
     }
 
     private void unreadable(IOException why) {

@@ -1,0 +1,164 @@
+package dev.cairn.it;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
+
+import dev.cairn.linux.Libc;
+import dev.cairn.proto.CatalogueInode;
+import dev.cairn.proto.CatalogueName;
+import dev.cairn.tier.TierDirectory;
+import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.CatalogueTree;
+import dev.cairn.tier.store.Stores;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.time.temporal.ChronoUnit;
+import java.util.List;
+import java.util.Map;
+import org.junit.jupiter.api.Tag;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.Timeout;
+import org.junit.jupiter.api.io.TempDir;
+
+/// Earlier states come back from a tier, by the commands of the manual.
+@Timeout(300)
+@Tag("slow")
+class TierYesterdayTest {
+    private static final String LOOK = "find * -printf '%p %y %m %U %l %T@\\n' | sort; find * -type f -exec cksum {} + | sort";
+
+    @TempDir
+    Path dir;
+    private Path mount;
+
+    private TwoMounts volume(long fsid) throws Exception {
+        assumeTrue(Libc.effectiveUid() == 0 && Files.isWritable(Path.of("/dev/fuse")), "needs root and /dev/fuse");
+        mount = Files.createDirectory(dir.resolve("a" + fsid));
+        return new TwoMounts(mount, Files.createDirectory(dir.resolve("b" + fsid)), 4096, fsid);
+    }
+
+    private String sh(String script) {
+        return TestVolume.run(Duration.ofSeconds(120), Map.of("LC_ALL", "C"), "bash", "-euc", "cd $0; " + script, mount.toString()).orFail()
+                .out();
+    }
+
+    private TestVolume.Ran cairn(String words) {
+        return OnTwoMounts.cairn(mount, words.split(" ", -1));
+    }
+
+    private void policy(String line) {
+        sh("echo '" + line + "' >> .cairn/tiers/cold/policy.conf");
+    }
+
+    /// Returns a time at which the tier had all changes.
+    private Instant copy() {
+        cairn("tier run --once cold").orFail();
+        return Instant.now().truncatedTo(ChronoUnit.MILLIS).plusNanos(1);
+    }
+
+    @Test
+    void a_file_and_a_path_come_back_as_they_were() throws Exception {
+        Instant first;
+        try (var _ = volume(1)) {
+            cairn("tier add cold ../store").orFail();
+            policy("copy.after = 0");
+            sh("mkdir d; echo one > d/f; echo other > g; chmod 640 d/f");
+            first = copy();
+            sh("echo two > d/f");
+            var second = copy();
+            sh("echo three > d/new; mv d/new d/f; rm g");
+            copy();
+            assertThat(cairn("tier status").orFail().out()).contains("kept for 30 d", "3 earlier versions with 14 B");
+            assertThat(cairn("tier versions cold d/f").orFail().out()).hasLineCount(4);
+            assertThat(cairn("tier versions cold g").orFail().out()).contains("deleted");
+            cairn("tier versions cold d/f --restore " + first).orFail();
+            assertThat(cairn("tier versions cold d/f --to d/f --restore " + first).err()).contains("exists");
+            assertThat(sh("cat d/f d/f.*; stat -c %a d/f.*")).isEqualTo("three\none\n640\n");
+            cairn("tier versions cold d/f --replace --restore " + second).orFail();
+            cairn("tier versions cold g --restore " + second).orFail();
+            cairn("tier extract ../store --to ../now --at " + copy()).orFail();
+            assertThat(sh("cat d/f g ../now/d/f; cp -a ../store ../kept")).isEqualTo("two\nother\ntwo\n");
+
+            policy("history.keep = 0");
+            copy();
+            assertThat(cairn("tier extract ../store --list --at " + first).err()).contains("has no state of");
+            assertThat(sh("ls ../store/packs")).hasLineCount(1);
+
+            // The state at which a tier begins to keep a history is a part of it.
+            policy("history.keep = 1 day");
+            var began = Instant.now();
+            sh("rm -r d; echo bad > g");
+            copy();
+            cairn("tier extract ../store g --to ../began --at " + began).orFail();
+            assertThat(sh("cat ../began/*")).isEqualTo("other\n");
+        }
+        try (var _ = volume(2)) {
+            cairn("tier add cold ../kept").orFail();
+            assertThat(cairn("tier restore cold --at yesterday").err()).contains("has no state of");
+            assertThat(cairn("tier restore cold . nothing").err()).contains("no such file");
+            cairn("tier restore cold . d --at " + first).orFail();
+            copy();
+            assertThat(sh("ls; cat d/*")).isEqualTo("d\none\n");
+        }
+    }
+
+    @Test
+    void root_and_the_credentials_cannot_destroy_a_locked_history() throws Exception {
+        Files.writeString(dir.resolve("credentials"), "[default]\naws_access_key_id = test\naws_secret_access_key = test\n");
+        try (var server = new VersionedS3()) {
+            var bucket = " s3://archive/v --endpoint " + server.endpoint() + " --credentials ../credentials --key " + dir.resolve("key");
+            String tree;
+            Instant yesterday;
+            try (var _ = volume(1)) {
+                cairn("tier key new " + dir.resolve("key")).orFail();
+                cairn("tier add --compress cold" + bucket).orFail();
+                policy("copy.after = 0, history.lock = compliance");
+                sh("mkdir d; echo one > d/f; head -c 17M /dev/urandom > large; ln -s d/f link");
+                server.refusesLocks = true;
+                assertThat(cairn("tier run --once cold").err()).contains("s3:PutObjectRetention");
+                assertThat(cairn("tier status").out()).contains("the history is not locked");
+                server.refusesLocks = false;
+                copy();
+                sh("echo later > d/g");
+                yesterday = copy();
+                assertThat(cairn("tier status").orFail().out()).contains("locked until");
+                tree = sh(LOOK);
+                server.keys().stream().filter(key -> key.startsWith("v/packs/")).forEach(key -> server.put(key, null));
+                assertThat(cairn("tier verify cold --read 0% --json").orFail().out()).containsPattern("\"damaged_files\": ?\"?0");
+                attack(server);
+                cairn("tier extract --to ../out --at " + yesterday + bucket).orFail();
+                assertThat(sh("cd ../out; " + LOOK)).isEqualTo(tree);
+            }
+            try (var _ = volume(2)) {
+                assertThat(cairn("tier add cold" + bucket).orFail().out()).contains("--at");
+                assertThat(cairn("tier restore cold --at " + yesterday).orFail().out()).contains("put back", "is a later keyring");
+                server.expireNoncurrent();
+                cairn("tier forget cold --volume 1").orFail();
+                copy();
+                assertThat(sh(LOOK)).isEqualTo(tree);
+            }
+        }
+    }
+
+    private void attack(VersionedS3 server) throws IOException {
+        cairn("snapshot create before").orFail();
+        sh("for f in d/* large; do echo ransom > $f; done");
+        cairn("snapshot delete before").orFail();
+        policy("history.keep = 0, history.lock = none");
+        copy();
+        try (var store = Stores.open(TierDirectory.of(mount, "cold").policy().bucket())) {
+            var backdated = CatalogueInode.newBuilder().setIno(999_999).setSeq(999_999).setStoredMs(1).setMode(0100644)
+                    .addNames(CatalogueName.newBuilder().setDir(CatalogueTree.ROOT).setName("large")).build();
+            store.retain(new Catalogue(store, "1").write(List.of(backdated)), Instant.now().plus(Duration.ofDays(99)), true);
+        }
+        cairn("tier key new " + dir.resolve("theirs")).orFail();
+        cairn("tier key change cold --key " + dir.resolve("theirs")).orFail();
+        server.deleteUnlocked(Instant.now().plus(Duration.ofDays(30)));
+        var keys = server.keys();
+        for (int i = 0; i < keys.size(); i++) {
+            server.put(keys.get(i), i % 2 == 0 ? null : "ransom");
+        }
+    }
+}

@@ -1,0 +1,166 @@
+package dev.cairn.node.cli.archive;
+
+import com.google.protobuf.ByteString;
+import dev.cairn.linux.FileNames;
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.proto.CatalogueInode;
+import dev.cairn.proto.FileVersions;
+import dev.cairn.text.Bytes;
+import dev.cairn.text.Times;
+import dev.cairn.tier.TierCopy;
+import dev.cairn.tier.TierDirectory;
+import dev.cairn.tier.restore.Extraction;
+import dev.cairn.tier.restore.PathVersions;
+import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.CatalogueTree;
+import dev.cairn.tier.store.ObjectStore;
+import dev.cairn.tier.store.Stores;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.Path;
+import java.nio.file.StandardCopyOption;
+import java.time.Instant;
+import java.time.ZoneId;
+import java.time.ZonedDateTime;
+import java.time.format.DateTimeFormatter;
+import java.time.format.DateTimeFormatterBuilder;
+import java.util.List;
+import java.util.Locale;
+import java.util.stream.Stream;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "versions",
+        description = {"Lists the versions that a tier has of a file, or brings one back.", "",
+                "The file may have been overwritten, replaced or deleted. The policy's history.keep says for how long versions stay."})
+final class TierVersionsCommand extends VolumeCommand.Printing implements Extraction.Listener {
+    private static final DateTimeFormatter WITH_MILLIS = new DateTimeFormatterBuilder().appendInstant(3).toFormatter(Locale.ROOT);
+
+    @Parameters(index = "0", paramLabel = "NAME", description = "The tier's name.")
+    String name;
+
+    @Parameters(index = "1", paramLabel = "FILE", description = "A path in the mount.")
+    Path file;
+
+    @Option(names = "--restore", paramLabel = "TIME",
+            description = "Bring back the last version that was stored by then: a time of the list, or " + Times.EXAMPLES + ".")
+    String restore;
+
+    @Option(names = "--to", paramLabel = "TARGET", description = "Its new path. Default: FILE, or FILE.TIME if FILE exists.")
+    Path to;
+
+    @Option(names = "--replace", description = "Replace the file that is at FILE or TARGET.")
+    boolean replace;
+
+    @Option(names = "--scratch", paramLabel = "DIR", description = "A directory for the catalogue while this runs. Default: /var/tmp.")
+    Path scratch = Catalogue.SCRATCH;
+
+    @Override
+    public void run() throws IOException {
+        if (restore == null && (to != null || replace)) {
+            throw usage("--to and --replace need --restore TIME");
+        }
+        var at = restore == null ? null : parsed(() -> Times.past(restore, ZonedDateTime.now(ZoneId.systemDefault())));
+        var given = environment().absolute(file);
+        if (Files.isDirectory(given, LinkOption.NOFOLLOW_LINKS)) {
+            throw new CommandFailure(file + " is a directory: name a file, or see --at in 'cairn tier extract --help'");
+        }
+        var dir = Stream.iterate(given.getParent(), Path::getParent).filter(Files::isDirectory).findFirst().orElseThrow();
+        var path = dir.toRealPath().resolve(dir.relativize(given));
+        var volume = Long.toHexString(statVolume(dir).getFsid());
+        var tier = TierCommand.existing(dir, name);
+        try (var store = Stores.open(tier.policy().bucket());
+             var tree = CatalogueTree.ofVersions(environment().absolute(scratch)).load(new Catalogue(store, volume),
+                     (read, all) -> progress().now("reading the catalogue: %d of %d objects".formatted(read, all)), (_, why) -> {
+                         progress().warn(why.getMessage() + "; versions may be missing");
+                         failIf(true);
+                     })) {
+            progress().now("");
+            var versions = PathVersions.of(tree, tier.root().relativize(path));
+            if (versions.isEmpty()) {
+                throw new CommandFailure("tier " + name + " has no version of " + file + ": 'cairn tier status DIR' shows what it keeps");
+            }
+            if (at == null) {
+                list(versions);
+                return;
+            }
+            var version = versions.reversed().stream().filter(line -> line.getMode() != 0 && line.getStoredMs() <= at.toEpochMilli())
+                    .findFirst().orElseThrow(() -> new CommandFailure("tier %s has no version of %s from %s: its oldest is from %s"
+                            .formatted(name, file, at, describe(versions.getFirst()).getStored())));
+            bringBack(tier, store, tree, version, target(path, version));
+        }
+    }
+
+    private static FileVersions.Version describe(CatalogueInode line) {
+        var copy = TierCopy.of(line);
+        return FileVersions.Version.newBuilder().setStored(WITH_MILLIS.format(Instant.ofEpochMilli(line.getStoredMs())))
+                .setDeleted(line.getMode() == 0).setSize(copy == null ? 0 : copy.size()).setMtimeSec(line.getMtimeSec())
+                .setObject(copy == null ? "" : copy.object()).build();
+    }
+
+    private void list(List<CatalogueInode> lines) {
+        var versions = lines.stream().map(TierVersionsCommand::describe).toList();
+        if (json) {
+            json(FileVersions.newBuilder().addAllVersions(versions).build());
+            return;
+        }
+        print("%-24s %15s  %s", "STORED", "BYTES", "MODIFIED");
+        versions.forEach(one -> print("%-24s %15s  %s", one.getStored(), one.getDeleted() ? "-" : one.getSize(),
+                one.getDeleted() ? "deleted" : Instant.ofEpochSecond(one.getMtimeSec())));
+    }
+
+    private Path target(Path path, CatalogueInode version) {
+        var target = to == null ? path : environment().absolute(to);
+        if (to == null && !replace && Files.exists(path, LinkOption.NOFOLLOW_LINKS)) {
+            var suffix = ByteString.copyFromUtf8("." + describe(version).getStored().replace(":", ""));
+            target = FileNames.path(ByteString.copyFrom(FileNames.bytes(path)).concat(suffix).toByteArray());
+        }
+        if (Files.isDirectory(target, LinkOption.NOFOLLOW_LINKS)) {
+            throw new CommandFailure(target + " is a directory: give --to the path of the new file");
+        }
+        if (!replace && Files.exists(target, LinkOption.NOFOLLOW_LINKS)) {
+            throw new CommandFailure(target + " exists: choose another path with --to, or add --replace");
+        }
+        if (!Files.isDirectory(target.getParent())) {
+            throw new CommandFailure("there is no directory " + target.getParent() + ": make it, or choose another path with --to");
+        }
+        return target;
+    }
+
+    /// Root must not set owners and modes through a name that a user can replace, so the file is made in the tier's directory.
+    private void bringBack(TierDirectory tier, ObjectStore store, CatalogueTree tree, CatalogueInode version, Path target)
+            throws IOException {
+        var workshop = Files.createTempDirectory(tier.path(), "version-");
+        var made = workshop.resolve("file");
+        try {
+            progress().now("fetching " + Bytes.human(describe(version).getSize()));
+            new Extraction(store, tree, workshop, this).extract(made.getFileName(), version);
+            progress().now("");
+            if (replace) {
+                Files.move(made, target, StandardCopyOption.ATOMIC_MOVE);
+            } else {
+                Files.move(made, target);
+            }
+        } finally {
+            Files.deleteIfExists(made);
+            Files.delete(workshop);
+        }
+        if (json) {
+            json(FileVersions.newBuilder().addVersions(describe(version)).setRestoredTo(FileNames.text(target)).build());
+        } else {
+            print("restored   the version of %s to %s", describe(version).getStored(), FileNames.text(target));
+        }
+    }
+
+    @Override
+    public void found(Extraction.Finding finding, Path path, String why) {
+        progress().warn(file + ": " + why);
+        failIf(finding != Extraction.Finding.OLDER);
+    }
+
+    @Override
+    public void progress(Extraction.Summary summary) {}
+}

@@ -1,0 +1,28 @@
+package dev.cairn.text;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import java.time.Instant;
+import java.time.ZonedDateTime;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.CsvSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+class TimesTest {
+    private static final ZonedDateTime NOW = ZonedDateTime.parse("2027-02-02T12:00:00.5+01:00");
+
+    @ParameterizedTest
+    @CsvSource({"2027-01-31 18:00, 2027-01-31T17:00:00.999Z", "2027-01-31, 2027-01-31T22:59:59.999Z", "yesterday, 2027-02-01T11:00:00.5Z",
+        "2027-01-31T17:00:00.000Z, 2027-01-31T17:00:00Z", "2027-01-31 12:00:00.25 -0500, 2027-01-31T17:00:00.25Z",
+        "3 hours ago, 2027-02-02T08:00:00.5Z", "@60, 1970-01-01T00:01:00.999Z"})
+    void a_time_is_read(String text, Instant meant) {
+        assertThat(Times.past(text, NOW)).isEqualTo(meant);
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"", "3", "3 ago", "6m ago", "2027-02-30", "2027-02-02", "01/02/2027"})
+    void a_doubtful_or_future_time_is_refused(String text) {
+        assertThatThrownBy(() -> Times.past(text, NOW)).isInstanceOf(IllegalArgumentException.class);
+    }
+}
