@@ -6,7 +6,9 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import dev.cairn.linux.Libc;
 import dev.cairn.proto.CatalogueInode;
 import dev.cairn.proto.CatalogueName;
+import dev.cairn.tier.Batches;
 import dev.cairn.tier.TierDirectory;
+import dev.cairn.tier.copy.Copier;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.Stores;
@@ -15,6 +17,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
+import java.time.InstantSource;
 import java.time.temporal.ChronoUnit;
 import java.util.List;
 import java.util.Map;
@@ -70,7 +73,7 @@ class TierYesterdayTest {
             var second = copy();
             sh("echo three > d/new; mv d/new d/f; rm g");
             copy();
-            assertThat(cairn("tier status").orFail().out()).contains("kept for 30 d", "3 earlier versions with 14 B");
+            assertThat(cairn("tier status").orFail().out()).contains("kept for 30 d", "3 earlier versions with 14B");
             assertThat(cairn("tier versions cold d/f").orFail().out()).hasLineCount(4);
             assertThat(cairn("tier versions cold g").orFail().out()).contains("deleted");
             cairn("tier versions cold d/f --restore " + first).orFail();
@@ -105,6 +108,20 @@ class TierYesterdayTest {
     }
 
     @Test
+    void a_busy_directory_does_not_hide_its_copied_files() throws Exception {
+        try (var _ = volume(1)) {
+            cairn("tier add cold ../store").orFail();
+            long ino = Long.parseLong(sh("mkdir -p a/b; echo one > a/b/f; stat -c %i a/b/f").strip());
+            var tier = TierDirectory.of(mount, "cold");
+            var context = tier.open(Stores.open(tier.policy().bucket()));
+            try (var _ = context.volume(); var batch = context.batches().take(context.batches().add(List.of(Batches.changed(ino))))) {
+                new Copier(context).work(batch, tier.policy().copy(), () -> {});
+            }
+            assertThat(cairn("tier extract --list ../store").orFail().out()).contains("/a/b/f");
+        }
+    }
+
+    @Test
     void root_and_the_credentials_cannot_destroy_a_locked_history() throws Exception {
         Files.writeString(dir.resolve("credentials"), "[default]\naws_access_key_id = test\naws_secret_access_key = test\n");
         try (var server = new VersionedS3()) {
@@ -115,13 +132,21 @@ class TierYesterdayTest {
                 cairn("tier key new " + dir.resolve("key")).orFail();
                 cairn("tier add --compress cold" + bucket).orFail();
                 policy("copy.after = 0, history.lock = compliance");
-                sh("mkdir d; echo one > d/f; head -c 17M /dev/urandom > large; ln -s d/f link");
+                // Noise makes an object in parts, which takes long to encrypt.
+                var source = System.getProperty("cairn.long") == null ? "/dev/zero" : "/dev/urandom";
+                sh("mkdir d; echo one > d/f; head -c 17M " + source + " > large; ln -s d/f link");
                 server.refusesLocks = true;
                 assertThat(cairn("tier run --once cold").err()).contains("s3:PutObjectRetention");
                 assertThat(cairn("tier status").out()).contains("the history is not locked");
                 server.refusesLocks = false;
                 copy();
                 sh("echo later > d/g");
+                copy();
+                try (var store = Stores.open(TierDirectory.of(mount, "cold").policy().bucket())) {
+                    var policy = TierDirectory.of(mount, "cold").policy();
+                    new Catalogue(store, "1", InstantSource.system(), policy::history).compact(dir);
+                }
+                sh("echo last > d/h");
                 yesterday = copy();
                 assertThat(cairn("tier status").orFail().out()).contains("locked until");
                 tree = sh(LOOK);

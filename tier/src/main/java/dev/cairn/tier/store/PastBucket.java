@@ -12,6 +12,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.TreeMap;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 
@@ -110,11 +111,12 @@ final class PastBucket implements StreamingStore {
         return version.current() && seals.isEmpty() ? null : version.id();
     }
 
-    /// Makes the present bucket show the same as this one for the wanted keys.
+    /// Makes the present bucket show the same as this one for the wanted keys. If some are refused, it does the others and then throws.
     ///
     /// @param done hears of each object that was put back
     /// @return the number of objects that have to thaw first
     long putBack(String prefix, Predicate<String> wanted, Runnable done) throws StoreException {
+        var refusal = new AtomicReference<StoreException>();
         var thawing = new AtomicLong();
         store.versions().list(prefix, versions -> {
             var newest = versions.getFirst();
@@ -124,12 +126,22 @@ final class PastBucket implements StreamingStore {
                     || (newest.current() && (newest.hasContentsOf(version) || newest.hasContentsOf(versions.getLast())))) {
                 return;
             }
-            if (store.putBack(version)) {
-                done.run();
-            } else {
-                thawing.incrementAndGet();
+            try {
+                if (store.putBack(version)) {
+                    done.run();
+                } else {
+                    thawing.incrementAndGet();
+                }
+            } catch (StoreException e) {
+                if (e.kind() == StoreException.Kind.UNREACHABLE) {
+                    throw e;
+                }
+                refusal.set(new StoreException(e.kind(), "cannot put the old version of " + version.key() + " back: " + e.getMessage(), e));
             }
         });
+        if (refusal.get() != null) {
+            throw refusal.get();
+        }
         return thawing.get();
     }
 

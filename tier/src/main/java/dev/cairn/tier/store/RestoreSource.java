@@ -95,11 +95,18 @@ public final class RestoreSource implements AutoCloseable {
     /// Puts back the deleted and overwritten objects of some copies, and returns their number.
     ///
     /// @param needed takes the key of a copy's main object
-    public long putBackContents(Predicate<String> needed, LongConsumer progress) throws StoreException {
+    public long putBackContents(Predicate<String> needed, LongConsumer progress, Catalogue.Unreadable refused) throws IOException {
         var done = new AtomicLong();
         long thawing = 0;
         for (var prefix : past == null ? List.<String>of() : List.of(ObjectKeys.PACKS, ObjectKeys.FILES)) {
-            thawing += past.putBack(prefix, key -> needed.test(KeyKinds.stem(key)), () -> progress.accept(done.incrementAndGet()));
+            try {
+                thawing += past.putBack(prefix, key -> needed.test(KeyKinds.stem(key)), () -> progress.accept(done.incrementAndGet()));
+            } catch (StoreException e) {
+                if (e.kind() == StoreException.Kind.UNREACHABLE) {
+                    throw e;
+                }
+                refused.found(prefix, e);
+            }
         }
         requireThawed(thawing);
         return done.get();

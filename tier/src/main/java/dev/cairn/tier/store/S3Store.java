@@ -314,7 +314,7 @@ public final class S3Store implements StreamingStore {
 
     /// Makes an old version the current one again, with its lock. Returns false while it has to thaw.
     boolean putBack(S3Versions.Version version) throws StoreException {
-        var lock = locks.retention(version.key(), version.id());
+        var lock = hasObjectLock() ? locks.retention(version.key(), version.id()) : Optional.<Retention>empty();
         if (thaw(version.key(), version.id()) == Thaw.COMING) return false;
         versions().copyOverKey(version);
         if (lock.isPresent()) retain(version.key(), lock.get().until(), lock.get().compliance());

@@ -28,6 +28,11 @@ public final class Stores {
         return layered(bare(bucket), new Settings(bucket, () -> bucket), false);
     }
 
+    /// Keys and times can be listed without the keyring.
+    public static ObjectStore openForListing(Bucket bucket) {
+        return bare(bucket);
+    }
+
     /// The store of an agent. It follows the key and the compression of the policy, and mends a damaged keyring.
     public static ObjectStore open(Bucket bucket, Policy policy) {
         return layered(bare(bucket), new Settings(bucket, policy), true);

@@ -21,7 +21,6 @@ import dev.cairn.tier.stage.StageCore;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.ObjectStore;
-import dev.cairn.tier.store.Timeline;
 import java.io.IOException;
 import java.lang.reflect.InvocationTargetException;
 import java.lang.reflect.Proxy;
@@ -54,7 +53,7 @@ final class History implements ModelVolume.Judge {
         CATALOGUE_NEEDS(29, "the catalogue needs it"),
         OTHER_VOLUME_NEEDS(10, "a restored volume needs it"),
         BATCH_STILL_EXISTS(507, "was deleted"),
-        LATE_LINES_ARE_READ(1, "needs it"),
+        HISTORY_NEEDS(1, "an earlier state needs it"),
         COPY_IS_CONFIRMED(39, "was lost"),
         COPIES_IN_TWO_TIERS(1, "tiers with the released inode");
 
@@ -90,7 +89,10 @@ final class History implements ModelVolume.Judge {
         }
 
         void tick() {
-            core.due(nanos()).forEach(effect -> turns.start(agent, () -> {
+            // A job with nothing to do would only use up steps.
+            var idle = kept.isEmpty() ? Schedule.Job.HISTORY : null;
+            var effects = core.due(nanos()).stream().filter(effect -> !(effect instanceof Schedule.Run run && run.job() == idle));
+            effects.forEach(effect -> turns.start(agent, () -> {
                 try {
                     worker.perform(effect, this::tell);
                 } catch (IOException e) {
@@ -141,7 +143,7 @@ final class History implements ModelVolume.Judge {
         random = new SplittableRandom(seed);
         this.takenOut = takenOut;
         losesBatches = seed >= 500;
-        kept = takenOut == Rule.LATE_LINES_ARE_READ ? "history.keep = 3 days" : takenOut != Rule.NONE || seed % 3 == 0 ? ""
+        kept = takenOut == Rule.HISTORY_NEEDS ? "history.keep = 1 second" : takenOut != Rule.NONE || seed % 3 == 0 ? ""
                 : "history { keep = %s, lock = %s }".formatted(seed % 2 == 0 ? "15 minutes" : "3 days",
                         seed % 3 == 1 ? "none" : "compliance");
         for (var tier : List.of(new Tier("cold", 255), new Tier("warm", 254)).subList(0, 1 + random.nextInt(2))) {
@@ -366,8 +368,7 @@ final class History implements ModelVolume.Judge {
     /// The answer that takes the rule out; null for all other calls.
     private Object withoutRule(String call, Object[] args) {
         return switch (takenOut) {
-            case NONE, COPIES_IN_TWO_TIERS -> null;
-            case LATE_LINES_ARE_READ -> call.equals("list") && isCalledBy("Catalogue.readAll") && isCalledBy("Pass.delete") ? 0 : null;
+            case NONE, COPIES_IN_TWO_TIERS, HISTORY_NEEDS -> null;
             case BATCH_IS_OPEN -> (call.equals("exists") && isCalledBy("Collector.needed")) ? false : null;
             case FILE_NEEDS -> (call.equals("having") && isCalledBy("Collector.needed")) ? false : null;
             case SNAPSHOT_NEEDS -> call.equals("isInSnapshot") ? false : null;
@@ -411,7 +412,7 @@ final class History implements ModelVolume.Judge {
     }
 
     private long horizonMillis() {
-        return millis - policy.history().keep().toMillis();
+        return takenOut == Rule.HISTORY_NEEDS ? 0 : millis - policy.history().keep().toMillis();
     }
 
     /// Restores the oldest state within the kept time, or all of them.
@@ -441,8 +442,8 @@ final class History implements ModelVolume.Judge {
     private void requireNoExpiredLines(ModelStore store) throws IOException {
         try (var tree = CatalogueTree.ofVersions(Catalogue.SCRATCH).load(new Catalogue(store, "1"), (_, _) -> {},
                 Catalogue.Unreadable.FAIL)) {
-            assertThat(tree.timelines(millis - Duration.ofDays(7).toMillis())).as("lines that have expired")
-                    .allMatch(timeline -> timeline.expiredMillis() == Timeline.NEVER);
+            long bound = millis - policy.history().keep().multipliedBy(2).plusDays(1).toMillis();
+            assertThat(tree.timelines(bound)).as("lines that have expired").allMatch(timeline -> timeline.expiredMillis() > bound);
         }
     }
 

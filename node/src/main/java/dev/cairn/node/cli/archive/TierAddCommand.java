@@ -69,7 +69,7 @@ final class TierAddCommand extends VolumeCommand.Mounted {
             print("works      %s", String.join(", ", found.works()));
             found.warnings().forEach(warning -> print("warning    %s", warning));
         });
-        try (var store = Stores.open(bucket)) {
+        try (var store = Stores.openForListing(bucket)) {
             new BucketUsers(store, Long.toHexString(volume.getFsid())).others().forEach((other, last) -> print(
                     "warning    volume %s uses this prefix (last write %s): unless you want to restore it, choose another prefix",
                     other, last));

@@ -75,6 +75,7 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
                 }
             }
             tier.endRestore();
+            if (from.isSealed() && !tier.policy().history().locks()) print("warning    this volume renews no locks until you set history.lock in %s", tier.policyFile());
             if (!paths.isEmpty()) print("warning    this volume has only a part: if you forget the old one, the other files' contents are deleted");
             print("guest      nothing is deleted in the bucket until you say which volume is gone:");
             print("           the old one: %s", advice().command("tier forget %s DIR --volume %s".formatted(name, lost)));
@@ -94,7 +95,7 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
         });
         if (!unknown.isEmpty()) throw new CommandFailure(unknown.getFirst() + ": the catalogue has no such file; give a path from the volume's root");
         selection.prune();
-        long putBack = from.putBackContents(needed::containsKey, done -> progress().now("putting objects back: " + done));
+        long putBack = from.putBackContents(needed::containsKey, done -> progress().now("putting objects back: " + done), (_, why) -> unreadable(why));
         progress().now("");
         if (putBack > 0) print("put back   %d deleted or overwritten objects, from the bucket's versions", putBack);
     }

@@ -84,6 +84,7 @@ final class TierStatusCommand extends VolumeCommand.AtDir {
         }
         var keep = Duration.ofSeconds(tier.getHistoryKeepSec());
         var kept = keep.equals(Policy.FOREVER) ? "kept forever" : "kept for " + Ages.text(keep);
+        kept += tier.getHistoryFromSec() == 0 ? "" : ", back to " + Instant.ofEpochSecond(tier.getHistoryFromSec());
         if (tier.getHistoryCountedSec() == 0) {
             return kept + "; no agent has counted it yet";
         }

@@ -1,0 +1,104 @@
+package dev.cairn.tier.history;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+
+import dev.cairn.proto.CatalogueInode;
+import dev.cairn.tier.ObjectKeys;
+import dev.cairn.tier.PartSums;
+import dev.cairn.tier.Tier;
+import dev.cairn.tier.TierContext;
+import dev.cairn.tier.TierCopy;
+import dev.cairn.tier.reclaim.HistorySweep;
+import dev.cairn.tier.store.Catalogue;
+import dev.cairn.tier.store.HistoryPolicy;
+import dev.cairn.tier.store.ObjectStore;
+import java.io.IOException;
+import java.lang.foreign.MemorySegment;
+import java.lang.reflect.Proxy;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.List;
+import java.util.SplittableRandom;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+/// Cases that the seeded histories seldom reach.
+class HistorySweepTest {
+    private static final Tier TIER = new Tier("cold", 255);
+
+    private Instant now = Instant.ofEpochSecond(1000);
+    private HistoryPolicy policy = new HistoryPolicy(Duration.ofDays(30), HistoryPolicy.Lock.NONE);
+    private final ModelStore store = new ModelStore(() -> now);
+    private TierContext context;
+    private boolean replacesWhileListing;
+
+    @BeforeEach
+    void begin() throws IOException {
+        var volume = new ModelVolume(new Turns(), () -> now, null);
+        volume.states.put(TIER, new ModelState(volume, new Turns()));
+        var watched = (ObjectStore) Proxy.newProxyInstance(getClass().getClassLoader(), new Class<?>[] {ObjectStore.class},
+                (_, method, args) -> {
+                    if (replacesWhileListing && method.getName().equals("list") && args[0].equals(ObjectKeys.PACKS)) {
+                        copy(8);
+                        copy(9);
+                    }
+                    return method.invoke(store, args);
+                });
+        context = TierContext.of(volume, TIER, watched, () -> now, new SplittableRandom(1)).withHistory(() -> policy);
+    }
+
+    private String copy(int version) throws IOException {
+        now = now.plus(Duration.ofDays(1));
+        var contents = MemorySegment.ofArray(new byte[] {(byte) version});
+        var copy = new TierCopy(version, 1, "packs/2000." + version, 0, PartSums.of(contents));
+        store.put(copy.object(), ObjectStore.Contents.of(contents));
+        return context.catalogue().write(List.of(CatalogueInode.newBuilder().setIno(2).setSeq(version).setMode(0100644)
+                .setCopy(copy.toString()).build()));
+    }
+
+    private void sweep() throws IOException {
+        HistorySweep.request(context);
+        new HistorySweep(context).runIfDue(true);
+    }
+
+    @Test
+    void a_copy_that_comes_and_is_replaced_during_a_pass_stays() throws IOException {
+        copy(1);
+        copy(2);
+        now = now.plus(Duration.ofDays(31));
+        replacesWhileListing = true;
+        sweep();
+        assertThat(store.deleted).containsExactly("packs/2000.1");
+    }
+
+    @Test
+    void a_damaged_catalogue_stops_the_deleting_but_not_the_locking() throws IOException {
+        policy = new HistoryPolicy(policy.keep(), HistoryPolicy.Lock.COMPLIANCE);
+        store.objects.get(copy(1))[20] ^= 1;
+        copy(2);
+        assertThatThrownBy(this::sweep).hasMessageContaining("cairn tier verify");
+        assertThat(store.deleted).isEmpty();
+        assertThat(store.lockedUntil.get("packs/2000.2")).isBetween(now.plus(Duration.ofDays(37)), now.plus(Duration.ofDays(45)));
+    }
+
+    @Test
+    void a_restore_does_not_read_what_has_been_put_together() throws IOException {
+        policy = new HistoryPolicy(policy.keep(), HistoryPolicy.Lock.COMPLIANCE);
+        var first = copy(1);
+        long then = now.toEpochMilli();
+        copy(2);
+        context.catalogue().compact(Catalogue.SCRATCH);
+        store.objects.put(first, new byte[1]);
+        store.states.requireRestorable(store, then);
+    }
+
+    @Test
+    void a_missing_version_is_counted() throws IOException {
+        copy(1);
+        copy(2);
+        store.objects.remove("packs/2000.1");
+        sweep();
+        assertThat(HistorySweep.last(context.state()).getMissingObjects()).isEqualTo(1);
+    }
+}
