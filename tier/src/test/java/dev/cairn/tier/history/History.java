@@ -48,12 +48,12 @@ final class History implements ModelVolume.Judge {
     enum Rule {
         NONE(1, ""),
         BATCH_IS_OPEN(67, "was deleted"),
-        FILE_NEEDS(2, "a file needs it"),
+        FILE_NEEDS(5, "a file needs it"),
         SNAPSHOT_NEEDS(1, "a snapshot needs it"),
-        CATALOGUE_NEEDS(29, "the catalogue needs it"),
+        CATALOGUE_NEEDS(53, "the catalogue needs it"),
         OTHER_VOLUME_NEEDS(10, "a restored volume needs it"),
-        BATCH_STILL_EXISTS(507, "was deleted"),
-        HISTORY_NEEDS(1, "an earlier state needs it"),
+        BATCH_STILL_EXISTS(536, "was deleted"),
+        HISTORY_NEEDS(2, "an earlier state needs it"),
         COPY_IS_CONFIRMED(39, "was lost"),
         COPIES_IN_TWO_TIERS(1, "tiers with the released inode");
 
