@@ -21,6 +21,7 @@ import software.amazon.awssdk.services.s3.model.LifecycleRule;
 /// Tries a bucket before a tier relies on it. What keeps a tier from working is an exception; what costs money or needs a rule is a
 /// warning.
 public final class BucketProbe {
+    static final String OBJECT_LOCK = "Object Lock";
     /// The least time that Amazon and Google bill for an object.
     private static final Map<String, Integer> BILLED_DAYS = Map.of("STANDARD_IA", 30, "ONEZONE_IA", 30, "GLACIER_IR", 90, "GLACIER", 90,
             "DEEP_ARCHIVE", 180, "NEARLINE", 30, "COLDLINE", 90, "ARCHIVE", 365);
@@ -128,7 +129,7 @@ public final class BucketProbe {
     private void checkLock() {
         try {
             switch (new S3Locks(bucket, client, failures).ask()) {
-                case ENABLED -> works.add("Object Lock");
+                case ENABLED -> works.add(OBJECT_LOCK);
                 case UNKNOWN -> warnings.add("cannot ask whether the bucket has Object Lock, so the copies of retained files are not "
                         + "locked: allow s3:GetBucketObjectLockConfiguration if you want that");
                 case DISABLED -> { }

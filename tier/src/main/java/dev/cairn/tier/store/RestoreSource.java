@@ -42,11 +42,12 @@ public final class RestoreSource implements AutoCloseable {
         try {
             return s3.mayHaveObjectLock() ? new PastBucket(s3, atMillis, keyId) : null;
         } catch (StoreException e) {
-            if (!S3Failures.isUnsupported(e) && !S3Failures.code(e).equals("AccessDenied")) {
-                throw e;
-            }
+            // Servers answer these questions in odd ways, and the latest state needs no versions.
             if (atMillis != Timeline.NEVER && !S3Failures.isUnsupported(e)) {
-                warnings.accept(s3 + " is read as it is now: if somebody has changed the bucket, allow s3:ListBucketVersions");
+                if (e.kind() == StoreException.Kind.UNREACHABLE) {
+                    throw e;
+                }
+                warnings.accept("the bucket is read as it is now, because s3:ListBucketVersions does not work: " + e.getMessage());
             }
             return null;
         }

@@ -70,7 +70,7 @@ public final class Stores {
             }
         }
         try (var store = bare(prepared)) {
-            if (!bucket.isDirectory() && opensOnlyThePast(prepared, store, key)) {
+            if (found.works().contains(BucketProbe.OBJECT_LOCK) && opensOnlyThePast(prepared, store, key)) {
                 found = new Findings(found.works(), Stream.concat(found.warnings().stream(), Stream.of("the keyring has been deleted or "
                         + "changed, but the locked history opens: restore a time before that with --at")).toList());
             } else if (key == null) {

@@ -105,7 +105,7 @@ final class StrictS3 implements AutoCloseable {
         var headers = new HashMap<String, String>();
         exchange.getRequestHeaders().forEach((name, values) -> headers.put(name.toLowerCase(Locale.ROOT), values.getFirst()));
         var resource = Stream.of("uploads", "uploadId", "restore", "delete", "list-type", "versioning", "lifecycle", "retention",
-                        "object-lock")
+                        "object-lock", "versions")
                 .filter(query::containsKey).findFirst().map(name -> " " + name).orElse("");
         return new Request(exchange.getRequestMethod() + resource, exchange.getRequestURI().getPath().replaceFirst("^/archive/?", ""),
                 query, headers, new String(exchange.getRequestBody().readAllBytes(), ISO_8859_1));
@@ -202,6 +202,8 @@ final class StrictS3 implements AutoCloseable {
             case "GET lifecycle" -> Answer.error(404, "NoSuchLifecycleConfiguration");
             case "GET list-type" -> list(request, objects.keySet(), key -> "<Contents><Key>" + key + "</Key><Size>"
                     + objects.get(key).contents.length() + "</Size><LastModified>" + LONG_AGO + "</LastModified></Contents>");
+            case "GET versions" -> list(request, objects.keySet(), key -> "<Version><Key>" + key + "</Key><IsLatest>true</IsLatest><Size>"
+                    + objects.get(key).contents.length() + "</Size><LastModified>" + LONG_AGO + "</LastModified></Version>");
             case "GET uploads" -> list(request, uploads.keySet(),
                     key -> "<Upload><Key>" + key + "</Key><UploadId>1</UploadId><Initiated>" + LONG_AGO + "</Initiated></Upload>");
             case "GET uploadId" -> Answer.ok("<Result/>");
