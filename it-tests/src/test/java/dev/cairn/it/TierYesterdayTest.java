@@ -29,6 +29,7 @@ import org.junit.jupiter.api.io.TempDir;
 /// Earlier states come back from a tier, by the commands of the manual.
 @Timeout(300)
 @Tag("slow")
+@SuppressWarnings("try") // Closing the mounts may be interrupted, which fails the test.
 class TierYesterdayTest {
     private static final String LOOK = "find * -printf '%p %y %m %U %l %T@\\n' | sort; find * -type f -exec cksum {} + | sort";
 

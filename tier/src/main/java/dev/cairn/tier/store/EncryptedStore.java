@@ -259,7 +259,7 @@ final class EncryptedStore implements StreamingStore {
         try {
             if (keys != null && keys.isSuperseded()) {
                 // After a restore the newest keyring may be an intruder's.
-                inner.retainAll(keys.keyring().name().objectKeys(), until, compliance);
+                keyringLocks.retain(keys.keyring().name(), until, compliance);
             }
             keyringEnd = keys == null ? until : keyringLocks.retain(keys.newest(), until, compliance);
         } catch (StoreException e) {

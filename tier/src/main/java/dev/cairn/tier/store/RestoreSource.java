@@ -1,6 +1,5 @@
 package dev.cairn.tier.store;
 
-import dev.cairn.tier.BucketUsers;
 import dev.cairn.tier.ObjectKeys;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -77,8 +76,8 @@ public final class RestoreSource implements AutoCloseable {
         return tree;
     }
 
-    /// Puts back what a volume needs to use the bucket at all: the keyring, and the word that the lost volume is there.
-    public void putBackKeyring(String volume) throws StoreException {
+    /// Without its keyring no volume can use the present bucket.
+    public void putBackKeyring() throws StoreException {
         if (!isSealed()) {
             return;
         }
@@ -89,8 +88,7 @@ public final class RestoreSource implements AutoCloseable {
                 warnings.accept(present + "/" + object.key() + " is a later keyring: delete it, unless you have changed the key yourself");
             }
         });
-        requireThawed(past.putBack(Keyring.PREFIX, past::isOwnKeyring, () -> {})
-                + past.putBack(BucketUsers.key(volume), BucketUsers.key(volume)::equals, () -> {}));
+        requireThawed(past.putBack(Keyring.PREFIX, past::isOwnKeyring, () -> {}));
     }
 
     /// Puts back the deleted and overwritten objects of some copies, and returns their number.

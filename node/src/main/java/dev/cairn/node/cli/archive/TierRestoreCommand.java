@@ -48,8 +48,10 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
             var lost = source.chooseVolume(from.store(), own);
             tier.beginRestore(lost + (source.at == null ? "" : " at " + Instant.ofEpochMilli(atMillis))
                     + (paths.isEmpty() ? "" : " with only " + paths));
-            from.putBackKeyring(lost);
+            from.putBackKeyring();
             var users = new BucketUsers(store, own);
+            // An intruder may have removed every sign of the old volume, and 'tier forget' would not know it.
+            if (from.isSealed() && !users.others().containsKey(lost) && !users.forgotten().contains(lost)) new BucketUsers(store, lost).register(true);
             var living = users.others().keySet();
             if (users.forgotten().contains(lost)) print("warning    volume %s was declared gone: some of its contents may have been deleted", lost);
             try {
