@@ -149,7 +149,8 @@ class TierYesterdayTest {
                 }
                 sh("echo last > d/h");
                 yesterday = copy();
-                assertThat(cairn("tier status").orFail().out()).contains("locked until");
+                // The refused agent lives on in this JVM, and may still report its trouble.
+                assertThat(cairn("tier status").out()).contains("locked until").doesNotContain("not locked for all");
                 tree = sh(LOOK);
                 server.keys().stream().filter(key -> key.startsWith("v/packs/")).forEach(key -> server.put(key, null));
                 assertThat(cairn("tier verify cold --read 0% --json").orFail().out()).containsPattern("\"damaged_files\": ?\"?0");
