@@ -195,6 +195,17 @@ public final class ChunkMap {
                         .noneMatch(copy -> !numbers.contains(copy.device()) && isIn(copy) && !missesAny(copy, chunk.blocks())));
     }
 
+    /// Whether the copy reaches into the area that its device has reserved for the journal since.
+    boolean isInJournalArea(Copy copy, Chunk chunk) {
+        var device = devices.get(copy.device());
+        return device.getJournalBytes() > 0 && copy.byteOffset(chunk.blocks().end()) > device.getEndByte();
+    }
+
+    public boolean hasCopyInJournalArea(int deviceNr) {
+        return Stream.of(Role.values()).flatMap(space -> chunks(space).stream())
+                .anyMatch(chunk -> chunk.copies().stream().anyMatch(copy -> copy.device() == deviceNr && isInJournalArea(copy, chunk)));
+    }
+
     public boolean isIn(Copy copy) {
         return !devices.get(copy.device()).getOut();
     }

@@ -233,9 +233,14 @@ public final class Placement {
 
     // ---- copies
 
+    private boolean mayStay(Copy copy, Chunk chunk) {
+        return spread.isUsable(copy) && !map.isInJournalArea(copy, chunk);
+    }
+
     private boolean isRegular(Chunk chunk) {
         var copies = chunk.copies();
-        return chunk.leaving().isEmpty() && copies.size() == spread.copies(chunk.space()) && copies.stream().allMatch(spread::isUsable)
+        return chunk.leaving().isEmpty() && copies.size() == spread.copies(chunk.space())
+                && copies.stream().allMatch(copy -> mayStay(copy, chunk))
                 && (spread.doubles(chunk.space()) || spread.domains(copies) == copies.size());
     }
 
@@ -250,7 +255,7 @@ public final class Placement {
     /// The copies that a chunk keeps. So a device that returns keeps its copy if that misses less than the one which was to replace it.
     private List<Copy> best(Chunk chunk) {
         var kept = new ArrayList<Copy>();
-        chunk.copies().stream().filter(spread::isUsable)
+        chunk.copies().stream().filter(copy -> mayStay(copy, chunk))
                 .sorted(Comparator.<Copy, Boolean>comparing(chunk.leaving()::contains).thenComparing(copy -> !map.isIn(copy))
                         .thenComparingLong(copy -> -Extent.blocks(map.held(copy, chunk.blocks())))
                         .thenComparingLong(copy -> -room.domain(copy).projectedUnits()))

@@ -145,9 +145,16 @@ public record DeviceLabel(Role role, long fsid, long sequence, Part metadata, Pa
     /// The same volume with owned devices, and with this slot as the only one of a new group.
     public DeviceLabel foundedBy(QuorumSlot slot) {
         // Slots that are lost may have made later versions, whose names must not come again.
-        var only = new SlotTable(slots.version() + (owned ? SLOT_VERSIONS_SKIPPED : 0), List.of(slot)).refounded();
+        // A disk's label is as old as the disk, so only the clock is ahead of an earlier recovery.
+        long version = owned ? Math.max(slots.version() + SLOT_VERSIONS_SKIPPED, Instant.now().getEpochSecond()) : slots.version();
+        var only = new SlotTable(version, List.of(slot)).refounded();
         return new DeviceLabel(role, fsid, sequence + 1, metadata, data, created, only,
                 true, dataAllocZoneBlocks, secret, false, compliance, format, leftOut, true);
+    }
+
+    /// The volume's label from that of one of its disks, which has no secret.
+    public DeviceLabel ofVolume(long dataBlocks) {
+        return withRole(Role.METADATA).withBlocks(metadata.blocks(), dataBlocks);
     }
 
     DeviceLabel forDisk(Part disk) {

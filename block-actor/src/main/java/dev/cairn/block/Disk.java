@@ -28,12 +28,21 @@ public final class Disk implements AutoCloseable {
 
     /// Writes nothing.
     public static Disk open(Path path, long fsid) throws DeviceException {
+        return open(path, fsid, LocalDevice.Mode.READ_WRITE);
+    }
+
+    public static Disk open(Path path, long fsid, LocalDevice.Mode mode) throws DeviceException {
         var stat = Libc.stat(path.toString());
         var use = stat.errno() == 0 ? KernelUse.of(stat.stat()) : Optional.<String>empty();
         if (use.isPresent()) {
             throw new DeviceException(path + ": " + use.get());
         }
-        return new Disk(LocalDevice.open(path, LocalDevice.Mode.READ_WRITE, DeviceLabel.DATA_BLOCK_BYTES), fsid);
+        return new Disk(LocalDevice.open(path, mode, DeviceLabel.DATA_BLOCK_BYTES), fsid);
+    }
+
+    /// Empty unless the path leads to a disk of some cluster, which may be in use.
+    public static Optional<DeviceLabel> labelAt(Path path) {
+        return DiskSearch.read(path).filter(DeviceLabel::owned);
     }
 
     public static boolean areSame(Path one, Path other) {
@@ -52,7 +61,10 @@ public final class Disk implements AutoCloseable {
     public Optional<Part> identify() throws DeviceException {
         var foreign = Signatures.find(file);
         if (foreign.isPresent()) {
-            throw refusal("carries " + foreign.get());
+            throw LabelArea.present(file)
+                    ? new DeviceException("%s: carries %s beside a Cairn label, and may hold the only copy of files; give another device"
+                            .formatted(file.name(), foreign.get()))
+                    : refusal("carries " + foreign.get());
         }
         if (!LabelArea.present(file)) {
             requireBlank();
@@ -60,8 +72,7 @@ public final class Disk implements AutoCloseable {
         }
         var label = LabelArea.read(file);
         if (label.fsid() != fsid || !label.owned()) {
-            throw refusal(label.fsid() != fsid ? "belongs to volume " + label.fsidText()
-                    : "is a copy from before the volume became a cluster");
+            throw ofAnotherVolume(label);
         }
         if (file.bytes() < label.data().bytes()) {
             throw new DeviceException("%s: has %d bytes, and its label says %d; it was cut short, bring it back to its full size"
@@ -79,9 +90,21 @@ public final class Disk implements AutoCloseable {
             var head = arena.allocate(FIRST_BYTE, DeviceLabel.DATA_BLOCK_BYTES);
             file.read(0, head);
             if (head.mismatch(arena.allocate(FIRST_BYTE)) >= 0) {
-                throw refusal("holds something that is no Cairn disk");
+                throw new DeviceException(file.name() + ": holds something that is no Cairn disk, or one that has lost its label; "
+                        + "give a device with zeros in its first MiB");
             }
         }
+    }
+
+    private DeviceException ofAnotherVolume(DeviceLabel label) {
+        if (label.fsid() == fsid) {
+            return new DeviceException(file.name() + ": is a copy from before the volume became a cluster; give another device");
+        }
+        return new DeviceException("%s: belongs to volume %s, and may hold the only copy of its files. %s".formatted(file.name(),
+                label.fsidText(), label.owned()
+                        ? "Give the --state that its node had; or --join with a token, if that volume runs on other machines; or else "
+                                + "bring it back from this machine's disks with 'cairn recover --state STATE DISK...'"
+                        : "Give another device, or mount that volume with 'cairn mount -o metadev_path=META,quorum_slot_nr=0 DATA DIR'"));
     }
 
     private DeviceException refusal(String what) {

@@ -98,7 +98,7 @@ public final class DiskSearch {
         }
         Thread.ofPlatform().daemon().name("cairn-disk-search").start(() -> {
             try {
-                result.complete(read(device));
+                result.complete(read(device).map(label -> label.part(label.role()).uuid()));
             } finally {
                 READS.remove(device);
             }
@@ -106,7 +106,7 @@ public final class DiskSearch {
         return result.completeOnTimeout(Optional.empty(), READ_WITHIN.toMillis(), TimeUnit.MILLISECONDS);
     }
 
-    private static Optional<UUID> read(Path device) {
+    static Optional<DeviceLabel> read(Path device) {
         // A blocking open would close the tray of an optical drive.
         int fd = Libc.open(device.toString(), Libc.O_RDONLY | Libc.O_NONBLOCK | Libc.O_CLOEXEC);
         if (fd < 0) {
@@ -117,7 +117,7 @@ public final class DiskSearch {
             for (int place = 0; place < LabelArea.PLACES; place++) {
                 if (Libc.pread(fd, bytes, bytes.byteSize(), LabelArea.placeAt(place)) == bytes.byteSize()
                         && LabelArea.decode(bytes) instanceof LabelArea.Sound(var label)) {
-                    return Optional.of(label.part(label.role()).uuid());
+                    return Optional.of(label);
                 }
             }
             return Optional.empty();

@@ -113,7 +113,8 @@ public final class VolumeDevices extends VolumeLabels implements AutoCloseable {
     static void refuseOwned(BlockDevice device, DeviceLabel label) throws DeviceException {
         if (label.owned()) {
             throw new DeviceException(("%s: is a disk of the cluster of volume %s, which only its own node opens: start that with "
-                    + "'cairn up --state STATE DIR', and use the command on the mount").formatted(device.name(), label.fsidText()));
+                    + "'cairn up --state STATE DIR', and use the command on the mount. If the state directories are lost, run "
+                    + "'cairn recover --state STATE DISK...'").formatted(device.name(), label.fsidText()));
         }
     }
 

@@ -46,6 +46,8 @@ public record Condition(Name name, String what, String action) {
         SLOT_BEHIND(Severity.WARNING, "the slot catches up by itself; if the number grows, restart its node: losing another slot may stop the volume"),
         JOURNAL_SLOW(Severity.WARNING, "nothing is lost, but each fsync may wait as long: stop what else keeps that disk busy, "
                 + "look at the kernel's log for it, or stop the node and move the named path to a faster disk"),
+        JOURNAL_UNPROTECTED(Severity.WARNING, "the slots have the journal, so keep their state directories; mend the named disk, "
+                + "or make room: delete files or snapshots, or run 'cairn device add PATH DIR'"),
         DEVICE_OUT(Severity.WARNING, "start its node, repair its network, or mend the disk and restart its node; if it is dead, "
                 + "'cairn device replace NR PATH DIR' or 'cairn device remove NR DIR'"),
         TOO_FEW_COPIES(Severity.WARNING, "repair makes the copies by itself; 'cairn device list DIR' shows what it waits for"),

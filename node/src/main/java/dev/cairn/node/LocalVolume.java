@@ -16,6 +16,7 @@ import dev.cairn.node.member.MemberFile;
 import dev.cairn.node.member.PortProbe;
 import dev.cairn.node.member.RemoteDisks;
 import dev.cairn.proto.Introduce;
+import dev.cairn.proto.ManageCopies;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.FencingCommand;
 import dev.cairn.quorum.access.MemoryServer;
@@ -50,11 +51,15 @@ import java.util.concurrent.CompletionStage;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import org.apache.pekko.actor.typed.ActorSystem;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /// A volume on this node, put together from its parts: the devices, the way to the server, the door for other nodes where this
 /// one has a quorum slot, and at most one mount. Each of them has all it needs from those before it.
 /// [VolumeHealth] says how they are, [VolumeOrders] carries out what an operator asks of the whole volume.
 final class LocalVolume {
+    private static final Logger LOG = LoggerFactory.getLogger(LocalVolume.class);
+    private static final Duration SYNCED_WITHIN = Duration.ofSeconds(5);
     private static final int DEFAULT_PART_OF_HEAP = 4;
     /// Machines start in any order. Shorter than `cairn mount` waits for a node.
     private static final Duration MET_WITHIN = Duration.ofSeconds(60);
@@ -366,9 +371,20 @@ final class LocalVolume {
         if (mounted != null) mounted.sync();
     }
 
+    /// This node may be the last one that the majority needs, and its disks should have all that the other mounts have just committed.
+    private void syncJournal() {
+        if (!(devices instanceof OwnedDevices) || server.waitsFor().isPresent()) return;
+        try {
+            question.manage(ManageCopies.newBuilder().setSyncJournal(true).build(), SYNCED_WITHIN);
+        } catch (QuorumException e) {
+            LOG.info("no server has confirmed that the journal on the disks is up to date: {}", e.getMessage());
+        }
+    }
+
     /// Ends the quorum slot and closes the devices; the mount has gone before.
     void close() throws IOException {
         try {
+            syncJournal();
             exchange.close();
             secrets.close();
             door.ifPresent(SlotDoor::close);

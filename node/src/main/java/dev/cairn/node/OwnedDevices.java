@@ -3,7 +3,6 @@ package dev.cairn.node;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel;
-import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.LabelFile;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
@@ -18,7 +17,7 @@ import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.access.NodeIdentity;
 import dev.cairn.quorum.journal.SlotLabels;
 import dev.cairn.quorum.server.DeviceSizes;
-import dev.cairn.quorum.server.JournalDevices;
+import dev.cairn.quorum.server.JournalDisks;
 import dev.cairn.quorum.server.ServerEntity;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
@@ -38,6 +37,7 @@ final class OwnedDevices extends NodeDevices implements DeviceSizes, SlotLabels 
     final LabelFile labels;
     final OwnDisks disks;
     private final RemoteDisks remote;
+    private final JournalDisks journal = new JournalDisks(directory(), () -> read().all().size());
     private final Keyring keyring;
     private final Optional<QuorumSlot> slot;
 
@@ -90,13 +90,12 @@ final class OwnedDevices extends NodeDevices implements DeviceSizes, SlotLabels 
         var conditions = new ArrayList<>(super.conditions());
         disks.troubles().forEach(why -> conditions.add(new Condition(Condition.Name.DEVICE_ERROR, why,
                 "the node keeps trying the disk; if it is dead, 'cairn device list DIR' shows the number to replace or remove")));
+        journal.trouble().ifPresent(why -> conditions.add(new Condition(Condition.Name.JOURNAL_UNPROTECTED, why)));
         return conditions;
     }
 
-    /// The server looks at the label's file only when the slots have no journal, and finds none there either.
     ServerEntity.Settings forServer() {
-        return new ServerEntity.Settings(capacity(), this, new JournalDevices((Role _) -> labels.device(), () -> read().all().size()),
-                slot.orElseThrow().nr(), true, () -> {}, mount -> fence(mount.rid()));
+        return new ServerEntity.Settings(capacity(), this, journal, slot.orElseThrow().nr(), true, () -> {}, mount -> fence(mount.rid()));
     }
 
     @Override

@@ -159,16 +159,16 @@ public final class StoppedVolume {
     /// The locks on the devices do not show the nodes of other machines.
     static void requireSilent(SlotTable slots) throws IOException {
         for (var slot : slots.all()) {
-            if (!slot.isLoopback() && listens(slot)) {
+            if (!slot.isLoopback() && listens(slot.address(), slot.journalPort())) {
                 throw new IOException("slot %d still answers at %s port %d; stop all nodes of the volume first"
                         .formatted(slot.nr(), slot.address(), slot.journalPort()));
             }
         }
     }
 
-    private static boolean listens(QuorumSlot slot) {
+    public static boolean listens(String address, int port) {
         try (var socket = new Socket()) {
-            socket.connect(new InetSocketAddress(slot.address(), slot.journalPort()), CONNECT_WITHIN_MILLIS);
+            socket.connect(new InetSocketAddress(address, port), CONNECT_WITHIN_MILLIS);
             return true;
         } catch (IOException silent) {
             return false;

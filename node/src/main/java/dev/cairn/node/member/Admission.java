@@ -17,6 +17,7 @@ import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotChange;
 import dev.cairn.quorum.access.RemoteQuorum;
 import dev.cairn.quorum.access.ServerQuestion;
+import dev.cairn.quorum.server.StoredReplica;
 import dev.cairn.quorum.slots.QuorumNode;
 import java.io.IOException;
 import java.net.InetSocketAddress;
@@ -93,6 +94,7 @@ public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, Q
         var table = labels.label().slots();
         var dead = dead(table.all());
         var devices = devices();
+        StoredReplica.requireNoneAhead(devices, asked.getJournalsList());
         var brought = devices.stream().filter(device -> asked.getDisksList().contains(device.getUuid())).toList();
         for (var device : brought) {
             if (!device.getOut() && answers(InetSocketAddress.createUnresolved(device.getLinkAddress(), device.getLinkPort()))) {

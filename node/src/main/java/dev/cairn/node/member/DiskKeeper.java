@@ -12,6 +12,7 @@ import dev.cairn.block.SlotMark;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.GatesWanted;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.journal.JournalArea;
 import java.nio.file.Path;
 import java.security.SecureRandom;
 import java.time.Duration;
@@ -279,8 +280,8 @@ final class DiskKeeper {
             gate.noteProgress();
         }
         return Optional.ofNullable(opening).map(open -> DevicesHeard.Device.newBuilder()
-                .setDevice(self.toBuilder().setUuid(MemberFile.bytes(uuid)).setPath(open.path.toString()).setFirstByte(Disk.FIRST_BYTE)
-                        .setEndByte(open.endByte).setOpening(open.id).setGeneration(open.generation))
+                .setDevice(JournalArea.ofDisk(open.endByte).reserve(self.toBuilder()).setUuid(MemberFile.bytes(uuid))
+                        .setPath(open.path.toString()).setFirstByte(Disk.FIRST_BYTE).setOpening(open.id).setGeneration(open.generation))
                 .setBusy(gate.health().isBusy(System.nanoTime()))
                 .setGateVersion(open.gateVersion).setFailure(trouble().or(() -> stalled(gate.health().oldest())).orElse("")).build());
     }

@@ -12,12 +12,15 @@ import dev.cairn.block.VolumeFormat;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.StoppedVolume;
+import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.Member;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.access.NodeIdentity;
+import dev.cairn.quorum.journal.JournalArea;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.server.FirstState;
 import dev.cairn.quorum.server.RecordedState;
+import dev.cairn.quorum.server.StoredReplica;
 import dev.cairn.quorum.state.ServerState;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -50,7 +53,8 @@ public record Founding(StateDirectory state) {
                     address);
             LabelFile.create(state.label(), label);
             var member = Member.newBuilder().addAllDisks(given.label(label, new MemberFile(state)));
-            var first = device(given.first().label(label), disks.getFirst(), identity);
+            var first = JournalArea.ofDisk(bytes).reserve(device(given.first().label(label), disks.getFirst(), identity).toBuilder())
+                    .build();
             RecordedState.found(state.journal(), FirstState.onOneDisk(StoppedVolume.geometry(label), first));
             finish(member, label);
         }
@@ -62,8 +66,8 @@ public record Founding(StateDirectory state) {
         try {
             var recorded = Files.exists(state.journal()) ? RecordedState.read(state.journal(), label.fsid()) : null;
             if (label.slots().all().size() > 1 || (recorded != null && recorded.term() > 0)) {
-                throw new IOException("%s belongs to volume %s, but has no member.json; restore that file, or add --join with a token"
-                        .formatted(state.dir(), label.fsidText()));
+                throw new IOException(("%s belongs to volume %s, but has no member.json; restore that file, add --join with a token, "
+                        + "or run 'cairn recover --state STATE DISK...'").formatted(state.dir(), label.fsidText()));
             }
         } catch (JournalException e) {
             throw new IOException(e.getMessage(), e);
@@ -139,10 +143,14 @@ public record Founding(StateDirectory state) {
     }
 
     /// Gives a stopped member more disks.
-    public void addDisks(List<Path> disks) throws IOException {
+    public void addDisks(List<Path> disks, boolean acceptLoss) throws IOException {
         var file = new MemberFile(state);
         var member = file.read().toBuilder();
         try (var given = GivenDisks.open(disks, member.getFsid())) {
+            var journals = acceptLoss ? List.<JournalPoint>of() : given.journals(member.getFsid());
+            if (!journals.isEmpty() && member.hasSlot()) {
+                StoredReplica.requireNoneAhead(heard(label()).chunks().devices(), journals);
+            }
             include(member, given.label(label(), file));
             file.write(member);
         }
@@ -161,15 +169,7 @@ public record Founding(StateDirectory state) {
         if (label.slots().all().size() > 1 || MemberFile.slot(new MemberFile(state).read(), label.slots()).isEmpty()) {
             throw new IOException("a machine of a cluster gets another address by joining again: add --join with a token from another one");
         }
-        refound(label, heard(label), address);
-    }
-
-    /// Goes on without the other slots, with what this one has heard. The new secret keeps them out if they come back.
-    public void recover() throws IOException {
-        var label = label();
-        StoppedVolume.requireStopped(label, List.of());
-        refound(label.withSecret(DeviceLabel.newSecret(), List.of()), FirstState.afterLoss(heard(label)),
-                MemberFile.address(new MemberFile(state).read()));
+        refound(label, heard(label), new MemberFile(state).read().toBuilder().setAddress(address.address()).setPort(address.port()));
     }
 
     private ServerState heard(DeviceLabel label) throws IOException {
@@ -184,9 +184,8 @@ public record Founding(StateDirectory state) {
         }
     }
 
-    private void refound(DeviceLabel before, ServerState first, QuorumSlot address) throws IOException {
-        var member = new MemberFile(state).read().toBuilder();
-        var label = before.foundedBy(new QuorumSlot(member.getSlot(), address.address(), address.port()));
+    void refound(DeviceLabel before, ServerState first, Member.Builder member) throws IOException {
+        var label = before.foundedBy(new QuorumSlot(member.getSlot(), member.getAddress(), member.getPort()));
         RecordedState.found(state.journal(), first);
         LabelFile.create(state.label(), label);
         // The journal that is left may be older than some of the disks.
@@ -199,7 +198,7 @@ public record Founding(StateDirectory state) {
     }
 
     /// Fails while the node runs.
-    private DeviceLabel label() throws IOException {
+    DeviceLabel label() throws IOException {
         try (var file = LabelFile.open(state.label())) {
             return file.label();
         }

@@ -2,15 +2,22 @@ package dev.cairn.node.member;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.DeviceInUseException;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Disk;
+import dev.cairn.block.DiskSearch;
+import dev.cairn.block.LocalDevice;
+import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.Member;
+import dev.cairn.quorum.journal.JournalArea;
+import dev.cairn.quorum.server.StoredReplica;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.SequencedMap;
 
 /// The disks that an operator has named. All are locked and checked before the first write to any of them.
@@ -21,10 +28,14 @@ final class GivenDisks implements AutoCloseable {
     private GivenDisks() {}
 
     static GivenDisks open(List<Path> paths, long fsid) throws DeviceException {
+        return open(paths, fsid, LocalDevice.Mode.READ_WRITE);
+    }
+
+    static GivenDisks open(List<Path> paths, long fsid, LocalDevice.Mode mode) throws DeviceException {
         var given = new GivenDisks();
         try {
             for (var path : paths) {
-                given.take(path, fsid);
+                given.take(path, fsid, mode);
             }
             return given;
         } catch (DeviceException | RuntimeException e) {
@@ -33,19 +44,68 @@ final class GivenDisks implements AutoCloseable {
         }
     }
 
-    private void take(Path path, long fsid) throws DeviceException {
+    private void take(Path path, long fsid, LocalDevice.Mode mode) throws DeviceException {
         for (var other : disks.keySet()) {
             if (Disk.areSame(other, path)) {
                 throw new DeviceException("%s: is listed twice%s; give each device once".formatted(path, other.equals(path) ? ""
                         : ", also as " + other));
             }
         }
-        var disk = Disk.open(path, fsid);
-        disks.put(path, disk);
-        var twin = disk.identify().map(part -> known.put(MemberFile.bytes(part.uuid()), path));
-        if (twin.isPresent()) {
-            throw new DeviceException("%s: has the same label as %s, so one is a copy; give only the original".formatted(path, twin.get()));
+        var disk = Disk.open(path, fsid, mode);
+        try {
+            var twin = disk.identify().map(part -> known.putIfAbsent(MemberFile.bytes(part.uuid()), path));
+            if (twin.isPresent()) {
+                throw new DeviceException("%s: has the same label as %s, so one is a copy; give only the original"
+                        .formatted(path, twin.get()));
+            }
+        } catch (DeviceException e) {
+            disk.close();
+            throw e;
         }
+        disks.put(path, disk);
+    }
+
+    /// Also opens the member's disks, as far as they are there.
+    ///
+    /// @return why the others cannot be opened
+    List<String> addThoseOf(MemberFile file, LocalDevice.Mode mode) throws IOException {
+        var troubles = new ArrayList<String>();
+        var member = file.exists() ? file.read() : Member.getDefaultInstance();
+        for (var disk : member.getDisksList()) {
+            try {
+                if (!known.containsKey(MemberFile.bytes(MemberFile.uuid(disk)))) {
+                    take(DiskSearch.locate(file.path(disk), MemberFile.uuid(disk), disk.getSerial()), member.getFsid(), mode);
+                }
+            } catch (DeviceInUseException e) {
+                throw e;
+            } catch (DeviceException e) {
+                troubles.add(e.getMessage());
+            }
+        }
+        return troubles;
+    }
+
+    Path path(ByteString uuid) {
+        return known.get(uuid);
+    }
+
+    /// Null if no disk has this label.
+    Disk disk(ByteString uuid) {
+        return disks.get(known.get(uuid));
+    }
+
+    Optional<StoredReplica> replica(ByteString uuid, long fsid) throws DeviceException {
+        var disk = disk(uuid);
+        return StoredReplica.read(disk.device(), JournalArea.ofDisk(disk.identify().orElseThrow().bytes()), fsid);
+    }
+
+    /// How far the replicas of the journal reach.
+    List<JournalPoint> journals(long fsid) throws DeviceException {
+        var points = new ArrayList<JournalPoint>();
+        for (var uuid : known()) {
+            replica(uuid, fsid).ifPresent(replica -> points.add(StoredReplica.point(replica.state()).toBuilder().setDisk(uuid).build()));
+        }
+        return points;
     }
 
     /// The uuids of those that carry a label of the volume already.

@@ -6,6 +6,7 @@ import com.google.protobuf.Parser;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
 import dev.cairn.block.LabelFile;
+import dev.cairn.block.LocalDevice;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.Link;
@@ -15,6 +16,7 @@ import dev.cairn.link.LinkSettings;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.proto.JoinGranted;
 import dev.cairn.proto.JoinRequest;
+import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.Member;
 import dev.cairn.proto.PortsProbed;
 import dev.cairn.proto.ProbePorts;
@@ -86,12 +88,14 @@ public record Joining(StateDirectory state, JoinToken token, QuorumSlot address,
     /// Joins, or joins again: a member keeps its disks, and its slot if nobody has taken that.
     ///
     /// @param disks that the member does not have yet
-    public JoinGranted run(List<Path> disks) throws IOException {
+    /// @param acceptLoss see [StoredReplica#requireNoneAhead]
+    public JoinGranted run(List<Path> disks, boolean acceptLoss) throws IOException {
         var file = new MemberFile(state);
         var member = file.exists() ? file.read().toBuilder() : Member.newBuilder();
+        var journals = acceptLoss ? List.<JournalPoint>of() : journals(disks, file);
         try (var given = GivenDisks.open(disks, token.fsid())) {
             var request = JoinRequest.newBuilder().setClaim(claim()).setAddress(address.address()).setPort(address.port())
-                    .setWitness(witness)
+                    .setWitness(witness).addAllJournals(journals)
                     .setFormatMax(Formats.NEWEST).addAllDisks(given.known());
             member.getDisksList().forEach(disk -> request.addDisks(MemberFile.bytes(MemberFile.uuid(disk))));
             if (member.hasSlot()) {
@@ -110,6 +114,14 @@ public record Joining(StateDirectory state, JoinToken token, QuorumSlot address,
             LabelFile.create(state.label(), label);
             file.write(member);
             return granted;
+        }
+    }
+
+    private List<JournalPoint> journals(List<Path> disks, MemberFile file) throws IOException {
+        try (var all = GivenDisks.open(disks, token.fsid())) {
+            // The node names the disks that cannot be opened.
+            var _ = all.addThoseOf(file, LocalDevice.Mode.READ_WRITE);
+            return all.journals(token.fsid());
         }
     }
 

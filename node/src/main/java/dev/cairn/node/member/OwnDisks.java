@@ -16,6 +16,7 @@ import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.NodeIdentity;
 import dev.cairn.quorum.access.ServerQuestion;
+import dev.cairn.quorum.server.StoredReplica;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -250,6 +251,7 @@ public final class OwnDisks implements AutoCloseable {
                     throw new IOException(path
                             + ": has the label of a disk that the volume has already, so it is a copy; give another device");
                 }
+                StoredReplica.requireNoneAhead(devices.values(), given.journals(label.fsid()));
                 disk = given.label(label, file).getFirst();
             }
             var next = member.toBuilder().addDisks(disk);

@@ -147,7 +147,7 @@ class PrintedCommandsTest {
         if (spec.qualifiedName().equals("cairn status") || given.hasMatchedOption("--state") || given.hasMatchedOption("--path")) {
             return true;
         }
-        var places = spec.positionalParameters().stream().filter(parameter -> parameter.paramLabel().matches("DIR.*|META DATA"))
+        var places = spec.positionalParameters().stream().filter(parameter -> parameter.paramLabel().matches("DIR.*|.?META DATA.*"))
                 .toList();
         boolean needsState = spec.findOption("--state") != null && places.isEmpty();
         return spec.subcommands().isEmpty() && !needsState && given.matchedPositionals().containsAll(places);

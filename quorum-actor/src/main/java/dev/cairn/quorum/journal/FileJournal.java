@@ -78,6 +78,11 @@ final class FileJournal extends Journal {
         return top.resolve("file");
     }
 
+    /// Such files found a new group at the next start, so they count beside those of an earlier group.
+    static boolean isIn(Path top) {
+        return Files.isDirectory(directory(top));
+    }
+
     /// Where the files go when the volume gets more slots.
     private static Path leaving(Path top) {
         return top.resolve("file-carried-over");

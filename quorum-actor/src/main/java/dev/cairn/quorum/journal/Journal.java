@@ -89,7 +89,8 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
     public static Recorded recorded(Path directory, long fsid, String persistenceId) throws IOException {
         var raft = RaftFiles.of(directory, fsid);
         var state = !Files.isDirectory(raft.group()) ? FileJournal.read(directory)
-                : Format1Journal.isIn(directory) ? new Format1Journal(directory).read(fsid) : raft.read();
+                : Format1Journal.isIn(directory) ? new Format1Journal(directory).read(fsid)
+                : FileJournal.isIn(directory) ? FileJournal.read(directory) : raft.read();
         var all = JournalDeleteSnapshots.newBuilder().setSequenceNrMax(Long.MAX_VALUE).setTimestampMax(Long.MAX_VALUE).build();
         var snapshot = state.latestSnapshot(persistenceId, all);
         var events = state.events(persistenceId, snapshot.map(JournalSnapshot::getSequenceNr).orElse(0L) + 1, Long.MAX_VALUE);

@@ -8,6 +8,7 @@ import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.time.Instant;
 import java.util.ArrayList;
+import java.util.Collection;
 import java.util.Comparator;
 import java.util.LinkedHashSet;
 import java.util.List;
@@ -48,10 +49,21 @@ public final class LogScan {
 
     /// Writes nothing. A sector that the device cannot read counts as a bad copy.
     public static LogScan of(BlockDevice metadata, BlockDevice data, long fsid) throws DeviceException {
-        var scan = new LogScan(metadata, fsid);
-        scan.durableEventNr = JournalNotes.readMark(metadata, fsid);
+        long mark = JournalNotes.readMark(metadata, fsid);
         var heads = new LinkedHashSet<>(JournalNotes.readAnchor(metadata, fsid));
         heads.addAll(JournalNotes.readAnchor(data, fsid));
+        return from(metadata, fsid, heads, mark);
+    }
+
+    /// Whether any sector of the journal is in these blocks.
+    static boolean isUsed(BlockDevice device, long fsid, BlockPair pair) {
+        var scan = new LogScan(device, fsid);
+        return pair.copies().stream().anyMatch(block -> scan.read(block).stream().anyMatch(Optional::isPresent));
+    }
+
+    static LogScan from(BlockDevice device, long fsid, Collection<BlockPair> heads, long mark) {
+        var scan = new LogScan(device, fsid);
+        scan.durableEventNr = mark;
         for (var head : heads) {
             // A block that has kept its former contents shows another generation than its twin.
             var seen = new LinkedHashSet<Long>();

@@ -163,6 +163,7 @@ final class DeviceDesk {
         for (var heard : report.getDevicesList()) {
             known(heard.getDevice()).ifPresent(device -> {
                 follow(draft, device, heard);
+                reserveJournalArea(draft, maps.map().device(device.getNr()), heard.getDevice());
                 var now = maps.map().device(device.getNr());
                 var watch = watch(now);
                 boolean stores = !now.getOut() && watch.generationWrites != writes
@@ -175,6 +176,14 @@ final class DeviceDesk {
             });
         }
         return wanted.build();
+    }
+
+    /// For a disk of version 0.3, or of a pair. [PlacementDesk] has the copies moved that lie there.
+    private void reserveJournalArea(DecisionDraft draft, VolumeDevice device, VolumeDevice reported) {
+        if (device.getJournalBytes() == 0 && reported.getJournalBytes() > 0) {
+            maps.change(draft, ChunkMapDelta.newBuilder().addDevices(
+                    device.toBuilder().setEndByte(reported.getEndByte()).setJournalBytes(reported.getJournalBytes())));
+        }
     }
 
     /// A second node that reports a device which is in use has a clone of it, and is not listened to.
@@ -209,7 +218,7 @@ final class DeviceDesk {
             if (risen && (!held || maps.map().isNeeded(device.getNr()))) {
                 // A machine that was taken for dead has only been away.
                 var kept = device.getReplaced() ? device.toBuilder().clearReplaced().clearRemoving() : device.toBuilder();
-                maps.change(draft, ChunkMapDelta.newBuilder().addDevices(kept.setOut(false).clearWhyOut()
+                maps.change(draft, ChunkMapDelta.newBuilder().addDevices(kept.setOut(false).clearWhyOut().clearRecoveredAt()
                         .clearOutSinceUnixSeconds().setSinceVersion(maps.nextVersion())));
             }
         } else if (reported.getGeneration() > device.getGeneration()) {

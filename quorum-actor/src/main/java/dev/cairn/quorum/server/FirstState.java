@@ -10,10 +10,13 @@ import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.state.ServerState;
+import java.time.Instant;
 import java.util.List;
 
 /// The state with which a volume with owned devices begins its journal. Its devices are out until their node has reported them.
 public final class FirstState {
+    private static final long EVENTS_PER_SECOND_MAX = 1 << 20;
+
     private FirstState() {}
 
     /// A new volume, whose two spaces lie one behind the other on its first disk.
@@ -40,10 +43,20 @@ public final class FirstState {
                 .addDevices(out(state, data, ChunkMap.DATA_DEVICE)));
     }
 
-    /// What one slot has heard, when the majority is gone. The names that later events may have given out are skipped.
-    public static ServerState afterLoss(ServerState heard) {
-        var state = RecordedState.skipLostNames(heard);
+    /// The state of a stopped volume, for a new group. The names that later events may have given out are skipped.
+    ///
+    /// @param devices all of them, as they are now
+    public static ServerState afterLoss(ServerState heard, List<VolumeDevice> devices, Instant now) {
+        // The disks keep replicas from before, perhaps also those of a recovery that was given up. Only the clock is ahead of them all.
+        long eventNr = Math.max(heard.eventNr() + RecordedState.EVENTS_SKIPPED, now.getEpochSecond() * EVENTS_PER_SECOND_MAX);
+        var state = ServerState.restore(RecordedState.skipLostNames(heard).snapshot().toBuilder().setEventNr(eventNr).build());
         RecordedState.endMounts(state);
+        var change = ChunkMapDelta.newBuilder().setVersion(state.chunks().version() + 1);
+        for (var device : devices) {
+            boolean lost = device.getOut() && device.getLostInVersion() > device.getSinceVersion();
+            change.addDevices(lost ? device.toBuilder() : out(state, device, device.getNr()).setOutSinceUnixSeconds(now.getEpochSecond()));
+        }
+        RecordedState.apply(state, ServerEvent.newBuilder().setChunkMapChanged(change));
         return state;
     }
 

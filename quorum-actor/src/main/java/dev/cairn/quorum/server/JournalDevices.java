@@ -10,7 +10,7 @@ import java.util.function.Function;
 import java.util.function.IntSupplier;
 
 /// The devices as the server's terms on one node use them for the journal, and what those terms must know of each other.
-public final class JournalDevices {
+public final class JournalDevices implements JournalStore {
     /// For each call at a shared device.
     public static final Duration DEADLINE = Duration.ofSeconds(20);
 
@@ -31,6 +31,11 @@ public final class JournalDevices {
         this.slotCount = slotCount;
     }
 
+    @Override
+    public TermJournal beginTerm(long fsid, AnswerLease lease) {
+        return new PairJournal(this, fsid, lease);
+    }
+
     OfTerm beginTerm(AnswerLease lease) {
         long term = terms.incrementAndGet();
         failing = false;
@@ -39,7 +44,7 @@ public final class JournalDevices {
         return new OfTerm(guarded.apply(Role.METADATA), guarded.apply(Role.DATA));
     }
 
-    /// Names the metadata device if its flushes are slow.
+    @Override
     public Optional<String> slowDisk() {
         return flushes.trouble(System.nanoTime());
     }
@@ -61,7 +66,7 @@ public final class JournalDevices {
         failing = true;
     }
 
-    /// Whether the latest term has ended because this node cannot use the devices, and another slot could try.
+    @Override
     public boolean wantAnotherSlot() {
         return failing && hasSeveralSlots();
     }

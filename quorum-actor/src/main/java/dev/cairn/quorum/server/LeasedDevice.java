@@ -15,7 +15,7 @@ import java.util.function.BooleanSupplier;
 ///
 /// A call that is past its deadline ends the term, so that another slot can host the server. Its buffer must then stay as it is.
 final class LeasedDevice extends DeviceLayer {
-    private static final Duration LEASE_WITHIN = Duration.ofSeconds(10);
+    static final Duration LEASE_WITHIN = Duration.ofSeconds(10);
     private static final Duration ASK_AGAIN = Duration.ofMillis(50);
 
     private final AnswerLease lease;

@@ -3,6 +3,7 @@ package dev.cairn.quorum.server;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.chunks.Placement;
 import dev.cairn.chunks.Spread;
+import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.quorum.state.ServerState;
 import java.util.ArrayList;
@@ -54,6 +55,16 @@ final class PlacementDesk {
         return situation;
     }
 
+    /// The places of dropped copies have to be free.
+    private void openJournalAreas(DecisionDraft draft) {
+        var map = maps.map();
+        for (var device : List.copyOf(map.devices())) {
+            if (device.getJournalBytes() > 0 && !device.getJournalReady() && !map.hasCopyInJournalArea(device.getNr())) {
+                maps.change(draft, ChunkMapDelta.newBuilder().addDevices(device.toBuilder().setJournalReady(true)));
+            }
+        }
+    }
+
     void tick(DecisionDraft draft) {
         var map = maps.map();
         var pools = state.pools();
@@ -72,6 +83,7 @@ final class PlacementDesk {
         if (situation.equals(plannedFor) && ticksSinceStep < pauseTicks) {
             return;
         }
+        openJournalAreas(draft);
         var step = Placement.plan(map, pools, unixSeconds.getAsLong());
         ticksSinceStep = 0;
         unfinished = step.unfinished();

@@ -23,7 +23,7 @@ import org.slf4j.LoggerFactory;
 public final class RecordedState {
     private static final Logger LOG = LoggerFactory.getLogger(RecordedState.class);
     /// More events, seqs, terms and inode groups than a journal can have lost or a slot can be ahead.
-    private static final long EVENTS_SKIPPED = 1L << 32;
+    static final long EVENTS_SKIPPED = 1L << 32;
     private static final long SEQS_SKIPPED = 1L << 32;
     private static final long TERMS_SKIPPED = 1000;
     private static final long INODE_GROUPS_SKIPPED = 1L << 20;

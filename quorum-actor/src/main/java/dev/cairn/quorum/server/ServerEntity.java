@@ -70,7 +70,7 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
     /// @param slot            number of the slot that this node takes
     /// @param journalBorn     what the volume's label says: its journal has held the volume's first event
     /// @param markJournalBorn writes that into the label; called on the term's thread once the event is persisted
-    public record Settings(VolumeGeometry geometry, DeviceSizes devices, JournalDevices journalDevices, int slot, boolean journalBorn,
+    public record Settings(VolumeGeometry geometry, DeviceSizes devices, JournalStore journalDevices, int slot, boolean journalBorn,
             Runnable markJournalBorn, Fencing fencing) {
         public Settings {
             Objects.requireNonNull(geometry);

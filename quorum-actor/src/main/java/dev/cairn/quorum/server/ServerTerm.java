@@ -23,6 +23,7 @@ import java.util.function.Consumer;
 import org.apache.pekko.actor.NoSerializationVerificationNeeded;
 import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.Behavior;
+import org.apache.pekko.actor.typed.PostStop;
 import org.apache.pekko.actor.typed.javadsl.ActorContext;
 import org.apache.pekko.actor.typed.javadsl.Behaviors;
 import org.apache.pekko.persistence.typed.PersistenceId;
@@ -42,7 +43,7 @@ import org.slf4j.LoggerFactory;
 /// [ServerCore] decides: persist, send, in that order. It ends when persisting fails, since its state then holds
 /// decisions that the journal may lack; the next term begins with what the journal has.
 ///
-/// [TermJournal] says which batches go to the slots' files, and writes them to the metadata device. If it begins with another state
+/// [TermJournal] says which batches go to the slots' files, and writes them to the devices. If it begins with another state
 /// than the files have, the term adopts that first: it persists an event that says nothing, and Pekko's snapshot of it is the new state.
 ///
 /// [ServerEntity] gives it one piece of work at a time.
@@ -159,6 +160,9 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     public SignalHandler<ServerState> signalHandler() {
         return newSignalHandlerBuilder()
                 .onSignal(RecoveryCompleted.class, (_, _) -> context.getSelf().tell(Begin.BEGIN))
+                .onSignal(PostStop.class, (_, _) -> {
+                    if (journal != null) journal.close();
+                })
                 .onSignal(SnapshotCompleted.class, (_, _) -> {
                     if (adopted != null) context.getSelf().tell(Begin.BEGIN);
                 })
@@ -183,7 +187,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
 
     private Effect<ServerEvent, ServerState> begin(ServerState state) {
         if (journal != null) return startTerm(state);
-        journal = new TermJournal(settings.journalDevices(), settings.fsid(), lease);
+        journal = settings.journalDevices().beginTerm(settings.fsid(), lease);
         ServerState newest;
         try {
             newest = journal.newest(state, settings.devices().capacity().getFormat(), journalBorn);
@@ -201,13 +205,12 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         adopted = null;
         core = new ServerCore(state, ServerSettings.DEFAULT, settings.devices()::capacity, System::currentTimeMillis);
         var started = core.startTerm(settings.geometry(), settings.slot(), System.nanoTime());
-        var decision = journal.isOnDevicesOnly() && !settings.journalDevices().hasServed() ? started.then(core.directMountsEnded()) : started;
+        var decision = journal.outlivesDirectMounts() ? started.then(core.directMountsEnded()) : started;
         core.leasesOlderBy(lease.sinceFormerAnswers());
         return record(state, decision, false, (_, _) -> Optional.empty(), () -> {
             followLabels(state);
             // Before anything is served: a volume that has given away space must not look unborn.
             if (!journalBorn) settings.markJournalBorn().run();
-            settings.journalDevices().noteServing();
             lease.renew();
             front.tell(new ServerEntity.TermBegan(context.getSelf(), status(state)));
             send(decision.sends());
@@ -242,6 +245,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         for (var from : work.requests) {
             var request = from.request();
             requests++;
+            if (request.getManageCopies().getSyncJournal()) journal.requestSync();
             mounts.put(request.getRid(), from.replyTo());
             decision = decision.then(core.decide(request, now));
         }

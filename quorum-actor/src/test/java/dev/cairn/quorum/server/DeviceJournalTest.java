@@ -84,7 +84,7 @@ class DeviceJournalTest {
     /// Begins a term as the only slot does.
     private static ServerState start(SimulatedDevice metadata, SimulatedDevice data) {
         var node = new JournalDevices(role -> role == Role.METADATA ? metadata : data, () -> 1);
-        var journal = new TermJournal(node, FSID, AnswerLease.ALWAYS);
+        var journal = new PairJournal(node, FSID, AnswerLease.ALWAYS);
         var state = journal.newest(new ServerState(), Formats.V4, true);
         var started = ServerEvent.newBuilder().setNr(state.eventNr() + 1)
                 .setTermStarted(ServerEvent.TermStarted.newBuilder().setTerm(state.term() + 1)).build();

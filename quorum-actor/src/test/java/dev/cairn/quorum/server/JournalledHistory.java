@@ -13,6 +13,7 @@ import dev.cairn.block.Formats;
 import dev.cairn.block.MetadataBlock;
 import dev.cairn.block.simulated.Recording;
 import dev.cairn.block.simulated.SimulatedDevice;
+import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.MergeTask;
 import dev.cairn.proto.MergedInput;
 import dev.cairn.proto.RunRef;
@@ -20,6 +21,7 @@ import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerEvent.LogRecorded;
 import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.state.Runs;
 import dev.cairn.quorum.state.ServerState;
@@ -50,7 +52,7 @@ final class JournalledHistory {
     /// What the slots were given, in order.
     final List<ServerEvent> replicated = new ArrayList<>();
 
-    private final JournalDevices node;
+    private JournalStore node;
     private final AnswerLease lease;
     private final List<ServerEvent> batch = new ArrayList<>();
     private final List<Extent> usedData = new ArrayList<>();
@@ -64,7 +66,7 @@ final class JournalledHistory {
         metadata = SimulatedDevice.create("meta", DeviceLabel.METADATA_BLOCK_BYTES, metadataBlocks, recording);
         data = SimulatedDevice.create("data", DeviceLabel.DATA_BLOCK_BYTES, 1 << 24, recording);
         node = new JournalDevices(role -> role == Role.METADATA ? metadata : data, () -> slots);
-        journal = new TermJournal(node, FSID, lease);
+        journal = node.beginTerm(FSID, lease);
         emit(ServerEvent.newBuilder().setVolumeInitialized(ServerEvent.VolumeInitialized.newBuilder().setGeometry(VolumeGeometry
                 .newBuilder().setFsid(FSID).setFormat(format).setMetadataBlocks(metadataBlocks).setMetadataFirst(4)
                 .setDataBlocks(data.blocks()).setDataFirst(64))));
@@ -74,6 +76,23 @@ final class JournalledHistory {
 
     JournalledHistory(long seed, long metadataBlocks) {
         this(seed, metadataBlocks, 1, false, Formats.V4);
+    }
+
+    /// From now on the journal goes to these disks.
+    void moveTo(JournalStore disks, List<VolumeDevice> devices) {
+        node = disks;
+        newTerm();
+        changeMap(ChunkMapDelta.newBuilder().addAllDevices(devices));
+    }
+
+    void changeMap(ChunkMapDelta.Builder change) {
+        emit(ServerEvent.newBuilder().setChunkMapChanged(change.setVersion(state.chunks().version() + 1)));
+        endBatch(false);
+    }
+
+    void sync() {
+        journal.requestSync();
+        endBatch(false);
     }
 
     void step() throws DeviceException {
@@ -102,7 +121,7 @@ final class JournalledHistory {
     }
 
     void newTerm() {
-        journal = new TermJournal(node, FSID, lease);
+        journal = node.beginTerm(FSID, lease);
         emit(ServerEvent.newBuilder().setTermStarted(ServerEvent.TermStarted.newBuilder().setTerm(state.term() + 1)));
     }
 

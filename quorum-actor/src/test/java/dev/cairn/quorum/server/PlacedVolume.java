@@ -167,7 +167,8 @@ final class PlacedVolume {
                 for (var copy : chunk.copies()) {
                     var device = map.device(copy.device());
                     long offset = copy.byteOffset(chunk.blocks().start());
-                    if (offset < device.getFirstByte() || offset + chunk.bytes() > device.getEndByte()) {
+                    long endByte = device.getEndByte() + (device.getJournalReady() ? 0 : device.getJournalBytes());
+                    if (offset < device.getFirstByte() || offset + chunk.bytes() > endByte) {
                         throw new AssertionError(chunk + " lies outside of " + device);
                     }
                     taken.computeIfAbsent(copy.device(), _ -> new ExtentSet()).add(offset, chunk.bytes());

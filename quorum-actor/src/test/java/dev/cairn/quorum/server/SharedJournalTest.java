@@ -31,7 +31,7 @@ class SharedJournalTest {
     /// A server on another node, which has begun its term.
     private final class Server {
         final ServerState state;
-        private final TermJournal journal;
+        private final PairJournal journal;
         /// Runs before each call at the metadata device.
         private Runnable pause = () -> {};
 
@@ -44,7 +44,7 @@ class SharedJournalTest {
                 }
             };
             var node = new JournalDevices(role -> role == Role.METADATA ? metadata : history.data, () -> 3);
-            journal = new TermJournal(node, FSID, new TestLease());
+            journal = new PairJournal(node, FSID, new TestLease());
             state = journal.newest(ServerState.restore(fromSlots.snapshot()), Formats.V4, true);
             var started = next(ServerEvent.newBuilder().setTermStarted(ServerEvent.TermStarted.newBuilder().setTerm(state.term() + 1)));
             var batch = journal.prepare(state, List.of(started), false);

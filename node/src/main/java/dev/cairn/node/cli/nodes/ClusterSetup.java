@@ -108,7 +108,7 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
     }
 
     private void join(List<Path> own) throws IOException {
-        var granted = joining().run(own);
+        var granted = joining().run(own, up.acceptLoss);
         say("joined volume %016x %s%s".formatted(token.get().fsid(), granted.hasSlot() ? "with slot " + granted.getSlot()
                 : "without a slot",
                 granted.getReplacedSlot().isEmpty() ? "" : ", in the place of " + granted.getReplacedSlot()));
@@ -130,7 +130,7 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
         Relocation.settle(state.config(), up.progress());
         var founding = new Founding(state);
         founding.convert(pair, listen.get());
-        founding.addDisks(more);
+        founding.addDisks(more, up.acceptLoss);
         state.origin().ifPresent(origin -> up.progress().warn("%s describes the volume as it was; let its service run 'cairn node %s'"
                 .formatted(origin, Advice.quote(state.config()))));
         state.setOrigin(Optional.empty());
@@ -168,7 +168,7 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
             new Founding(state).move(address);
         }
         if (!more.isEmpty()) {
-            new Founding(state).addDisks(more);
+            new Founding(state).addDisks(more, up.acceptLoss);
         }
     }
 

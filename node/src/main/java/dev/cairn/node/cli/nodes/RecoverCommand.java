@@ -1,19 +1,22 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.Disk;
 import dev.cairn.block.Formats;
+import dev.cairn.block.LocalDevice;
 import dev.cairn.node.Advice;
 import dev.cairn.node.LogSetup;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.Recovery;
 import dev.cairn.node.StoppedVolume;
 import dev.cairn.node.cli.CommandFailure;
-import dev.cairn.node.member.Founding;
+import dev.cairn.node.member.ClusterDisks;
 import dev.cairn.node.member.MemberFile;
 import dev.cairn.proto.RecoveredVolume;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
+import java.time.temporal.ChronoUnit;
 import java.util.HashMap;
 import java.util.List;
 import picocli.CommandLine.Command;
@@ -25,7 +28,8 @@ import picocli.CommandLine.Parameters;
             "Use it when most quorum slots have lost their state directories, or have old ones: all slots then start from the journal",
             "on the metadata device, which has every commit. If a device has lost its label, the command rebuilds that instead.",
             "Stop all nodes first. The only slot of a volume needs no recovery: mount it with an empty state directory.", "",
-        "A cluster with disks of its own has no journal on them: with --accept-loss, one machine that is left becomes its only slot."})
+        "For a cluster with disks of its own, give all disks that this machine has, unless its state directory names them. The",
+                "command says from when their state is, and makes this machine the only slot. Without all disks it needs --accept-loss."})
 final class RecoverCommand extends StateCommand.Printing {
     @Option(names = "--accept-loss",
             description = "Go on with a journal that is old or has lost its end. Later changes are lost, and older files may be damaged.")
@@ -35,7 +39,8 @@ final class RecoverCommand extends StateCommand.Printing {
             description = "Rebuild a lost label although nothing on the device shows that it belongs to the volume, and do nothing else.")
     boolean forceLabel;
 
-    @Parameters(arity = "0..2", paramLabel = "META DATA", description = "The two devices. Default: the volume of the state directory.")
+    @Parameters(arity = "0..*", paramLabel = "[META DATA | DISK...]", hideParamSyntax = true,
+            description = "The two devices, or the disks of a cluster. Default: the volume of the state directory.")
     List<Path> where = List.of();
 
     @Override
@@ -44,8 +49,10 @@ final class RecoverCommand extends StateCommand.Printing {
             throw usage("--force-label does nothing else; run it first, and --accept-loss afterwards");
         }
         LogSetup.level(NodeConfig.LogLevel.ERROR);
-        if (where.isEmpty() && new MemberFile(state()).exists()) {
-            recoverCluster();
+        var disks = where.stream().map(environment()::absolute).toList();
+        if (disks.isEmpty() ? new MemberFile(state()).exists()
+                : disks.size() > 2 || disks.stream().anyMatch(disk -> Disk.labelAt(disk).isPresent())) {
+            recoverCluster(disks);
             return;
         }
         var devices = devices(where);
@@ -58,23 +65,54 @@ final class RecoverCommand extends StateCommand.Printing {
         }
     }
 
-    private void recoverCluster() throws IOException {
-        if (!acceptLoss) {
-            throw new CommandFailure("this machine can go on without the cluster's other slots, but may lack their latest changes. If most "
-                    + "slots are gone for good, stop all nodes and run 'cairn recover --accept-loss --state STATE'");
+    private void recoverCluster(List<Path> given) throws IOException {
+        if (forceLabel) {
+            throw usage("--force-label is for the two devices of mkfs");
         }
-        if (state().nodeAlive()) {
-            throw new CommandFailure("the node still runs; stop it first with 'cairn down --lazy --state STATE'");
+        try (var disks = ClusterDisks.open(state(), given, LocalDevice.Mode.READ_WRITE)) {
+            disks.warnings().forEach(progress()::warn);
+            var outdated = disks.outdated();
+            boolean mayLose = outdated.isPresent() || !disks.absent().isEmpty();
+            boolean goesOn = acceptLoss || !mayLose;
+            if (!json) {
+                print("this machine has volume %s as it was at %s", disks.label().fsidText(), disks.asOf().truncatedTo(ChronoUnit.SECONDS));
+                outdated.ifPresent(why -> print("that is not its last state: %s", why));
+                if (!disks.absent().isEmpty()) {
+                    print("disks that are not here: %s", String.join(", ", disks.absent()));
+                }
+                environment().out().flush();
+            }
+            if (goesOn) {
+                disks.recover();
+                if (!state().exists()) {
+                    state().configure(NewVolume.configuration(state(), Path.of("/")).withMounts(List.of()).asMember());
+                }
+            }
+            var recovered = RecoveredVolume.newBuilder().setFsid(disks.label().fsidText()).setAsOfSeconds(disks.asOf().getEpochSecond())
+                    .addAllAbsentDisks(disks.absent()).setJournalOutdated(outdated.isPresent()).setJournalReplaced(goesOn)
+                    .setLossAccepted(acceptLoss).build();
+            if (json) {
+                json(recovered);
+            } else if (goesOn) {
+                printNextSteps(recovered);
+            }
+            if (!goesOn) {
+                throw new CommandFailure("nothing has been changed, because there may be a later state. Run this command on each machine "
+                        + "that is left, and repeat it with --accept-loss on the one with the latest time");
+            }
         }
-        new Founding(state()).recover();
-        var fsid = "%016x".formatted(new MemberFile(state()).read().getFsid());
-        if (json) {
-            json(RecoveredVolume.newBuilder().setFsid(fsid).setLossAccepted(true).setJournalReplaced(true));
-            return;
+    }
+
+    private void printNextSteps(RecoveredVolume recovered) throws IOException {
+        print("the volume goes on from there, with this machine's slot as the only one, and a new secret");
+        advise("start it with 'cairn up --state STATE --listen %s DIR'",
+                Advice.quote(MemberFile.address(new MemberFile(state()).read()).hostAndPort()));
+        if (recovered.getAbsentDisksCount() > 0) {
+            advise("let each other machine join with a token of 'cairn invite DIR', and a --device for each of its disks");
         }
-        print("volume %s goes on with this machine's journal, its slot as the only one, and a new secret", fsid);
-        advise("start it with 'cairn up --state STATE DIR'; let each other machine that is left join with a token of 'cairn invite DIR'");
-        advise("changes that this slot had not heard of are lost: afterwards run 'cairn check DIR' and 'cairn scrub start DIR'");
+        if (recovered.getJournalOutdated() || recovered.getAbsentDisksCount() > 0) {
+            advise("later changes are lost, if there were any: afterwards run 'cairn check DIR' and 'cairn scrub start DIR'");
+        }
     }
 
     private void print(RecoveredVolume recovered, DeviceLabel label) {

@@ -47,6 +47,9 @@ final class UpCommand extends StateCommand {
     @Option(names = "--witness", description = "With --join: take a quorum slot, and keep no copies.")
     boolean witness;
 
+    @Option(names = "--accept-loss", description = "With --listen: take disks although they have changes that a recovery has missed.")
+    boolean acceptLoss;
+
     @Option(names = "--meta-size", paramLabel = "SIZE",
             description = "Room for a new volume's metadata; its file holds two copies. Default: 1/16 of the free space, at most 64G.")
     String metaSize;
@@ -114,6 +117,7 @@ final class UpCommand extends StateCommand {
 
     private ClusterSetup cluster(StateDirectory state) throws IOException {
         if (listen == null && (token != null || !devices.isEmpty())) throw usage("--join and --device need --listen with this machine's address");
+        if (acceptLoss && listen == null) throw usage("--accept-loss goes with --listen");
         if (witness && (token == null || !devices.isEmpty())) throw usage("--witness goes with --join, and without --device");
         if (listen != null && rescue) throw usage("--rescue and --listen exclude each other");
         if (dataSize != null && !devices.isEmpty()) throw usage("--data-size is for the sparse file, and --device takes its place");

@@ -1,0 +1,84 @@
+package dev.cairn.quorum.journal;
+
+import com.google.protobuf.ByteString;
+import dev.cairn.block.BlockDevice;
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.MetadataBlock;
+import dev.cairn.proto.VolumeDevice;
+import java.lang.foreign.Arena;
+import java.util.List;
+import java.util.stream.LongStream;
+
+/// The end of an owned disk, which can hold a replica of the journal. Its place follows from the size in the disk's label, so it is
+/// found without any map. Generations of a [DeviceLog] take its two halves in turn, and each copy has a quarter:
+///
+///     | half 0, first copy | half 0, second copy | half 1, first copy | half 1, second copy |
+///
+/// Blocks have 64 KiB, and count from the beginning of the disk.
+public record JournalArea(long firstBlock, long quarterBlocks) {
+    private static final int QUARTERS = 4;
+    private static final int PART_OF_DISK = 128;
+    private static final int PART_OF_TINY_DISK = 32;
+    private static final long BYTES_MIN = 4L << 20;
+    private static final long BYTES_MAX = 4L << 30;
+    /// Room for a thousand small records.
+    private static final int PAIRS_MIN = 64;
+
+    /// This formula is part of the format.
+    public static JournalArea ofDisk(long diskBytes) {
+        long bytes = Math.clamp(diskBytes / PART_OF_DISK, Math.min(BYTES_MIN, diskBytes / PART_OF_TINY_DISK), BYTES_MAX);
+        long quarterBlocks = Math.max(1, bytes / MetadataBlock.BYTES / QUARTERS);
+        return new JournalArea(diskBytes / MetadataBlock.BYTES - QUARTERS * quarterBlocks, quarterBlocks);
+    }
+
+    public static JournalArea of(VolumeDevice device) {
+        return new JournalArea(device.getEndByte() / MetadataBlock.BYTES, device.getJournalBytes() / MetadataBlock.BYTES / QUARTERS);
+    }
+
+    /// Describes a disk that has no copies in this area.
+    public VolumeDevice.Builder reserve(VolumeDevice.Builder device) {
+        return device.setEndByte(firstBlock * MetadataBlock.BYTES).setJournalBytes(QUARTERS * quarterBlocks * MetadataBlock.BYTES)
+                .setJournalReady(true);
+    }
+
+    private BlockPair pair(int half, long index) {
+        long first = firstBlock + 2L * half * quarterBlocks + index;
+        return new BlockPair(first, first + quarterBlocks);
+    }
+
+    public LogScan scan(BlockDevice disk, long fsid) {
+        return LogScan.from(disk, fsid, List.of(pair(0, 0), pair(1, 0)), 0);
+    }
+
+    /// Begins a generation beside the present one, and then erases the head of that. So damage never brings an outdated state back,
+    /// and the next writer finds the free half without reading a whole generation.
+    public DeviceLog begin(BlockDevice disk, long fsid, long eventNr, ByteString image) throws DeviceException {
+        long imagePairs = DeviceLog.pairsFor(image.size());
+        if (imagePairs > quarterBlocks) {
+            throw new DeviceException("%s: has room for a journal of %d bytes, and the volume needs %d"
+                    .formatted(disk.name(), DeviceLog.bytesIn(quarterBlocks), image.size()));
+        }
+        int half = freeHalf(disk, fsid);
+        var blocks = LongStream.range(0, Math.min(quarterBlocks, Math.max(PAIRS_MIN, 2 * imagePairs)))
+                .mapToObj(index -> pair(half, index)).toList();
+        var log = DeviceLog.begin(disk, fsid, blocks, 0, eventNr, image);
+        var zeros = Arena.ofAuto().allocate(MetadataBlock.BYTES, LogSector.BYTES);
+        for (long block : pair(1 - half, 0).copies()) {
+            disk.write(block * MetadataBlock.BYTES, zeros);
+        }
+        disk.flush();
+        return log;
+    }
+
+    private int freeHalf(BlockDevice disk, long fsid) throws DeviceException {
+        for (int half = 0; half < 2; half++) {
+            if (!LogScan.isUsed(disk, fsid, pair(half, 0))) {
+                return half;
+            }
+        }
+        // A writer was interrupted, so the newer generation may be incomplete, or only in the disk's cache.
+        var scan = scan(disk, fsid);
+        scan.mend();
+        return scan.newest().filter(newest -> newest.blocks().getFirst().equals(pair(0, 0))).isPresent() ? 1 : 0;
+    }
+}
