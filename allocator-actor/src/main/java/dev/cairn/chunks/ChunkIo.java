@@ -92,7 +92,16 @@ public final class ChunkIo {
 
     /// For a program that has a stopped volume for itself.
     public static ChunkIo of(ChunkMap map, BlockDevice metadata, BlockDevice data) {
-        var directory = DeviceDirectory.ofPair(DeviceAccess.direct(metadata), DeviceAccess.direct(data));
+        return of(map, pair(metadata, data));
+    }
+
+    public static Map<Integer, BlockDevice> pair(BlockDevice metadata, BlockDevice data) {
+        return Map.of(ChunkMap.METADATA_DEVICE, metadata, ChunkMap.DATA_DEVICE, data);
+    }
+
+    /// @param devices by number
+    public static ChunkIo of(ChunkMap map, Map<Integer, ? extends BlockDevice> devices) {
+        DeviceDirectory directory = device -> DeviceAccess.direct(devices.get(device.getNr()));
         return new ChunkIo(MountChunks.of(map), directory, new DeviceUser(0, 0), () -> {});
     }
 

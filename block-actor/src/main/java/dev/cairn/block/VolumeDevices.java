@@ -8,7 +8,7 @@ import java.util.Optional;
 
 /// The two devices of one volume, open, locked for this process, and known to belong together.
 public final class VolumeDevices extends VolumeLabels implements AutoCloseable {
-    private static final LabelProof NO_PROOF = (_, _, _, _) -> false;
+    public static final LabelProof NO_PROOF = (_, _, _, _) -> false;
 
     private final LocalDevice metadata, data;
 

@@ -11,6 +11,7 @@ import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Disk;
 import dev.cairn.block.Extent;
 import dev.cairn.block.FencedException;
+import dev.cairn.block.MetadataBlock;
 import dev.cairn.block.ShutOutException;
 import dev.cairn.block.UnreachableException;
 import dev.cairn.proto.DeviceFailure;
@@ -160,7 +161,9 @@ public final class DeviceService implements LinkService {
             case FLUSH, START_WRITE_BACK -> Long.MAX_VALUE;
             case OPEN, BODY_NOT_SET -> throw new IllegalArgumentException("no request to a device");
         };
-        if (firstByte < labelBytes) {
+        // The first block has nothing of Cairn's, and a reader tells a bad block from a failed device by it.
+        boolean probes = asked.hasRead() && firstByte == 0 && asked.getRead().getBytes() <= MetadataBlock.BYTES;
+        if (firstByte < labelBytes && !probes) {
             throw new DeviceException(device.name() + ": the label area is not served");
         }
         if (isTooLarge(asked.getRead().getBytes()) || ranges.stream().anyMatch(range -> isTooLarge(range.getBytes()))) {

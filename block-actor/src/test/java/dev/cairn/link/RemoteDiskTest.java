@@ -55,6 +55,8 @@ class RemoteDiskTest {
             assertThatThrownBy(() -> disk.serve(under(4, write))).isInstanceOf(FencedException.class);
             disk.serve(under(6, new DeviceOperation.Read(Disk.FIRST_BYTE, bytes, false)));
             assertThat(bytes.mismatch(Arena.ofAuto().allocate(bytes.byteSize()).fill((byte) 1))).isEqualTo(-1);
+            disk.serve(under(5, new DeviceOperation.Read(0, bytes.asSlice(0, 4096), false)));
+            assertThatThrownBy(() -> disk.read(0, Arena.ofAuto().allocate(68 << 10))).hasMessageContaining("label area");
             assertThatThrownBy(() -> disk.serve(under(5, new DeviceOperation.Write(0, bytes)))).hasMessageContaining("label area");
             assertThatThrownBy(() -> new RemoteDisk(client, ByteString.copyFromUtf8("other"), "other", MOUNT).serve(under(5, write)))
                     .isInstanceOf(UnreachableException.class);

@@ -171,7 +171,7 @@ class JoinTest {
         b.cairn("down", "--state", b.state.dir()).orFail();
         a.destroy();
         witness.destroy();
-        refused(b.cairn("check", "--state", b.state.dir()), "needs running nodes");
+        assertThat(b.cairn("check", "--state", b.state.dir()).orFail().out()).contains("cannot be reached", "no problems");
         refused(b.cairn("recover", "--state", b.state.dir()), "--accept-loss");
         b.cairn("recover", "--accept-loss", "--state", b.state.dir()).orFail();
         b.up().orFail();

@@ -9,6 +9,7 @@ import dev.cairn.block.BlockDevice;
 import dev.cairn.block.Extent;
 import dev.cairn.block.MetadataBlock;
 import dev.cairn.block.simulated.SimulatedDevice;
+import dev.cairn.chunks.ChunkIo;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Keys;
@@ -136,7 +137,8 @@ class RepairRoundsTest {
     }
 
     private static VolumeRepair plan(ServerState state, BlockDevice metadata) throws IOException {
-        return VolumeRepair.plan(state, metadata, used.data(), new VolumeRepair.Options(Path.of(System.getProperty("java.io.tmpdir")),
+        var devices = ChunkIo.pair(metadata, used.data());
+        return VolumeRepair.plan(state, devices, new VolumeRepair.Options(Path.of(System.getProperty("java.io.tmpdir")),
                 VolumeRepair.Tiers.REQUIRED, REPAIRER, REPAIRER, false, _ -> {}));
     }
 

@@ -3,8 +3,6 @@ package dev.cairn.node;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Formats;
-import dev.cairn.block.LocalDevice;
-import dev.cairn.block.VolumeDevices;
 import dev.cairn.chunks.ChunkAudit;
 import dev.cairn.chunks.ChunkIo;
 import dev.cairn.filesystem.Format1Items;
@@ -12,15 +10,11 @@ import dev.cairn.filesystem.VolumeCheck;
 import dev.cairn.node.repair.ServerAccount;
 import dev.cairn.node.repair.StoredRuns;
 import dev.cairn.proto.CheckReport;
-import dev.cairn.quorum.server.RecordedState;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
 import java.io.IOException;
-import java.nio.file.Path;
-import java.util.List;
 import java.util.Optional;
-import java.util.function.Function;
 import java.util.function.Supplier;
 
 /// What a check of a volume has found: the server's account of all blocks against itself, and all items against that.
@@ -32,24 +26,22 @@ public final class CheckedVolume {
     private CheckedVolume() {}
 
     /// A volume whose node does not run.
-    ///
-    /// @param journals of slots, given the volume's fsid; the one that knows most counts
-    public static CheckReport offline(Path meta, Path data, Function<String, List<Path>> journals) throws IOException {
-        try (var devices = VolumeDevices.open(meta, data, LocalDevice.Mode.READ_ONLY)) {
-            var label = devices.label();
-            if (label.format() == Formats.V1) throw new IOException("the volume has format 1; 'cairn upgrade %s %s' converts it, then it can be checked"
-                    .formatted(Advice.quote(meta), Advice.quote(data)));
-            var state = RecordedState.read(label, devices.metadata(), devices.data(), journals.apply(label.fsidText()));
-            if (state == null) return CheckReport.getDefaultInstance();
-            StoppedVolume.requirePair(state);
-            if (halfConverted(state, devices)) throw new IOException("the conversion from format 1 was interrupted; mount the volume, then check it");
-            return of(state, devices.metadata());
-        }
+    public static CheckReport offline(DiskSet disks) throws IOException {
+        if (disks.label().format() == Formats.V1)
+            throw new IOException("the volume has format 1; 'cairn upgrade META DATA' converts it, then it can be checked");
+        var state = disks.state();
+        if (state == null) return CheckReport.getDefaultInstance();
+        var metadata = ChunkIo.of(state.chunks(), disks.devices()).device(Role.METADATA);
+        if (halfConverted(state, metadata))
+            throw new IOException("the conversion from format 1 was interrupted; mount the volume, then check it");
+        var report = of(new ServerAccount(state), metadata, () -> state).orElseThrow().toBuilder();
+        disks.lacking().ifPresent(which -> report.addNotes("other copies, and perhaps a later state, were not checked: " + which));
+        return report.build();
     }
 
-    static boolean halfConverted(ServerState state, VolumeDevices devices) {
+    static boolean halfConverted(ServerState state, BlockDevice metadata) {
         try {
-            return Format1Items.remain(new CommittedItems(state.manifest(), devices.metadata(), devices.label().fsid(), CACHE_BYTES));
+            return Format1Items.remain(new CommittedItems(state.manifest(), metadata, state.geometry().getFsid(), CACHE_BYTES));
         } catch (CommittedItems.Unreadable | Errno.Failure reportedByTheCheck) {
             return false;
         }

@@ -159,7 +159,7 @@ final class LocalVolume {
                 devices = new ServedDevices(label, remote.client(), new RemoteDisks(remote.system(), label.fsid(), secrets.keyring));
                 opened.push(devices);
             }
-            if (devices instanceof PairDevices pair) pair.start(server.system(), meters);
+            devices.start(server.system(), meters);
             var label = devices.label();
             opened.push(secrets);
             secrets.start(() -> isRefused(server));

@@ -70,8 +70,9 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
     /// Devices of this machine that the node only reads, for a rescue mount.
     ///
     /// @param journals directories that may hold a slot's journal; they are only read as well
-    public record Rescue(Devices devices, List<Path> journals) implements Volume {
+    public record Rescue(Volume devices, List<Path> journals) implements Volume {
         public Rescue {
+            if (devices instanceof Owned && journals.isEmpty()) throw new Invalid("volume.journals is missing: want the journal in the node's state directory");
             journals = List.copyOf(journals);
         }
 
@@ -307,8 +308,7 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
     }
 
     private static Volume devices(Given given) {
-        if (given.flag(Setting.OWNED, false)) return new Owned();
-        var devices = new Devices(given.path(Setting.META), given.path(Setting.DATA));
+        Volume devices = given.flag(Setting.OWNED, false) ? new Owned() : new Devices(given.path(Setting.META), given.path(Setting.DATA));
         var journals = given.values.hasPath(Setting.JOURNALS.key) ? given.values.getStringList(Setting.JOURNALS.key) : List.<String>of();
         return given.flag(Setting.RESCUE, false) ? new Rescue(devices, journals.stream().map(Path::of).toList()) : devices;
     }

@@ -12,6 +12,7 @@ import java.util.List;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.TimeUnit;
+import org.apache.pekko.actor.typed.ActorSystem;
 
 /// The volume's devices as a node has them: what their label says, the one way to each, and how they are. They are the two of mkfs
 /// ([PairDevices]), or each is opened by one node of a cluster ([OwnedDevices]).
@@ -31,6 +32,9 @@ abstract class NodeDevices implements AutoCloseable {
                 .description("Age of the device's oldest unfinished call").tag("device", kind).register(meters);
     }
 
+    /// Before anybody reads or writes.
+    void start(ActorSystem<?> system, MeterRegistry meters) {}
+
     abstract DeviceDirectory directory();
 
     /// The devices whose health this node answers for.
@@ -42,7 +46,10 @@ abstract class NodeDevices implements AutoCloseable {
     public abstract void close();
 
     /// Refuses the mount's I/O, for good: one that comes back has another rid. Done when all that had begun has ended.
-    abstract CompletionStage<Void> fence(long rid);
+    CompletionStage<Void> fence(long rid) {
+        return CompletableFuture.allOf(gates().stream().map(gate -> gate.fence(rid, Long.MAX_VALUE).toCompletableFuture())
+                .toArray(CompletableFuture[]::new));
+    }
 
     /// Lets this node write again after others have shut it out. Done when it can.
     CompletionStage<Void> letIn() {

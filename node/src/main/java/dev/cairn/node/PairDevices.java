@@ -14,7 +14,7 @@ abstract class PairDevices extends NodeDevices {
     // The server may have to fence before it is known which system the devices' actors live in.
     private final CompletableFuture<List<DeviceGate>> gates = new CompletableFuture<>();
 
-    /// Before anybody reads or writes.
+    @Override
     void start(ActorSystem<?> system, MeterRegistry meters) {
         var started = List.of(gate(system, DeviceLabel.Role.METADATA), gate(system, DeviceLabel.Role.DATA));
         watch("metadata", started.getFirst(), meters);
@@ -44,8 +44,7 @@ abstract class PairDevices extends NodeDevices {
 
     @Override
     CompletionStage<Void> fence(long rid) {
-        return gates.thenCompose(known -> CompletableFuture.allOf(known.stream()
-                .map(gate -> gate.fence(rid, Long.MAX_VALUE).toCompletableFuture()).toArray(CompletableFuture[]::new)));
+        return gates.thenCompose(_ -> super.fence(rid));
     }
 
     /// Returns when every call that goes on now has ended.

@@ -84,7 +84,9 @@ record RegisteredMount(MountClient mount, VolumeClient client, KernelListener li
             });
             var started = new RegisteredMount(mount, client, listener);
             started.awaitRoot(root, who, unlimited, new ServerQuestion(server.system(), devices.label().fsid()), cancelled);
-            Deadline.await(root, Duration.ZERO, () -> devices.label().owned() ? "the volume's root directory cannot be read from any copy"
+            Deadline.await(root, Duration.ZERO, () -> devices.label().owned()
+                    ? "the volume's root directory cannot be read from any copy; stop all nodes, then "
+                    + "copy the files out with 'cairn up --rescue --state STATE DIR', or run 'cairn check --repair --state STATE'"
                     : "the volume's root directory cannot be read from " + devices.gates().getFirst().name()
                     + "; copy the files out of a mount with -o rescue, or run 'cairn check --repair --state STATE'");
             if (old.get()) Format1Conversion.items(client, () -> {

@@ -6,27 +6,32 @@ import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
 import dev.cairn.block.LabelProof;
 import dev.cairn.block.LocalDevice;
-import dev.cairn.block.VolumeDevices;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.DeviceDirectory;
 import dev.cairn.node.repair.OverlayDevice;
 import dev.cairn.node.repair.RepairText;
 import dev.cairn.node.repair.VolumeRepair;
 import dev.cairn.quorum.journal.Format1Journal;
 import dev.cairn.quorum.journal.JournalException;
-import dev.cairn.quorum.server.RecordedState;
 import dev.cairn.quorum.state.ServerState;
+import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
 import java.util.Optional;
+import java.util.TreeMap;
 import org.apache.pekko.actor.typed.ActorSystem;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// The devices of a rescue mount. They are open for reading only, and overlays show the volume as a repair would leave it.
-public final class RescueDevices extends PairDevices {
+public final class RescueDevices extends NodeDevices {
     /// How [#progress] begins.
     public static final String PREPARING = "preparing the rescue mount: ";
 
@@ -35,15 +40,17 @@ public final class RescueDevices extends PairDevices {
     /// Of the one node of this process; null while it prepares nothing.
     private static volatile String progress;
 
-    private final VolumeDevices files;
+    private final DiskSet files;
     private final DeviceLabel label;
     private final VolumeRepair.Preview repaired;
-    private final OverlayDevice data;
+    /// Has the file data of a journal of format 1.
+    private final Optional<OverlayDevice> replayed;
+    private final NavigableMap<Integer, DeviceGate> gates = new TreeMap<>();
 
-    private RescueDevices(VolumeDevices files, VolumeRepair.Preview repaired, OverlayDevice data) {
+    private RescueDevices(DiskSet files, VolumeRepair.Preview repaired, Optional<OverlayDevice> replayed) {
         this.files = files;
         this.repaired = repaired;
-        this.data = data;
+        this.replayed = replayed;
         label = files.label().withFormat(Math.max(files.label().format(), repaired.state().format()));
     }
 
@@ -57,23 +64,22 @@ public final class RescueDevices extends PairDevices {
     }
 
     static RescueDevices open(NodeConfig.Rescue volume, StateDirectory state) throws IOException {
-        var files = VolumeDevices.open(volume.devices().meta(), volume.devices().data(), LocalDevice.Mode.READ_ONLY,
-                LabelProof.NONE_NEEDED);
+        var files = DiskSet.open(volume.devices(), volume.journals(), LocalDevice.Mode.READ_ONLY, LabelProof.NONE_NEEDED);
         try {
             progress = "reading the journal";
-            StoppedVolume.requireStopped(files.label(), volume.journals());
-            ServerState recorded = RecordedState.readWhatIsLeft(files.label(), files.metadata(), files.data(), volume.journals());
+            files.requireStopped();
+            ServerState recorded = files.whatIsLeft();
             if (recorded == null) {
                 throw new IOException("no journal of this volume was found; name the state directory that its node had");
             }
-            StoppedVolume.requirePair(recorded);
-            var data = new OverlayDevice(files.data(), files.data().blocks(), scratch());
-            for (Path journal : files.label().format() == Formats.V1 ? volume.journals() : List.<Path>of()) {
-                Format1Journal.replayData(journal, files.label().fsid(), data);
-            }
-            var repaired = repaired(recorded, files.metadata(), data, report(state));
-            noteLostCommits(files, volume.journals(), report(state));
-            return new RescueDevices(files, repaired, data);
+            var devices = new HashMap<>(files.devices());
+            var replayed = replayFormat1(files, volume.journals());
+            replayed.ifPresent(data -> devices.put(ChunkMap.DATA_DEVICE, data));
+            var repaired = repaired(recorded, devices, report(state));
+            noteLostCommits(files, report(state));
+            Files.write(report(state), files.lacking().map(which -> "files may be missing or give EIO: " + which).stream().toList(),
+                    StandardOpenOption.APPEND);
+            return new RescueDevices(files, repaired, replayed);
         } catch (IOException | RuntimeException e) {
             files.close();
             throw e;
@@ -82,10 +88,22 @@ public final class RescueDevices extends PairDevices {
         }
     }
 
-    private static void noteLostCommits(VolumeDevices files, List<Path> journals, Path report) throws IOException {
+    private static Optional<OverlayDevice> replayFormat1(DiskSet files, List<Path> journals) throws IOException {
+        if (files.label().format() != Formats.V1) {
+            return Optional.empty();
+        }
+        var device = files.devices().get(ChunkMap.DATA_DEVICE);
+        var data = new OverlayDevice(device, device.blocks(), scratch());
+        for (Path journal : journals) {
+            Format1Journal.replayData(journal, files.label().fsid(), data);
+        }
+        return Optional.of(data);
+    }
+
+    private static void noteLostCommits(DiskSet files, Path report) throws IOException {
         try {
             if (files.label().format() > Formats.V1) {
-                RecordedState.read(files.label(), files.metadata(), files.data(), journals);
+                files.state();
             }
         } catch (IOException | JournalException e) {
             Files.writeString(report, "the mount shows an earlier state, in which any file may give EIO: " + e.getMessage() + "\n",
@@ -97,11 +115,11 @@ public final class RescueDevices extends PairDevices {
         return VolumeRepair.defaultScratch();
     }
 
-    private static VolumeRepair.Preview repaired(ServerState recorded, BlockDevice metadata, BlockDevice data,
+    private static VolumeRepair.Preview repaired(ServerState recorded, Map<Integer, BlockDevice> devices,
             Path report) throws IOException {
         var options = new VolumeRepair.Options(scratch(), VolumeRepair.Tiers.IF_REACHABLE, ThisUser.uid(), ThisUser.gid(),
                 false, step -> progress = step);
-        try (var repair = VolumeRepair.plan(recorded, metadata, data, options);
+        try (var repair = VolumeRepair.plan(recorded, devices, options);
                 var out = new PrintWriter(Files.newBufferedWriter(report))) {
             RepairText.print(repair, out::println);
             if (out.checkError()) {
@@ -114,7 +132,7 @@ public final class RescueDevices extends PairDevices {
                     + (e instanceof IOException ? e.getMessage() : "planning a repair has failed: " + e);
             LOG.warn(what, e);
             Files.writeString(report, what + "\n");
-            return VolumeRepair.unrepaired(recorded, metadata, scratch());
+            return VolumeRepair.unrepaired(recorded, devices, scratch());
         }
     }
 
@@ -123,8 +141,22 @@ public final class RescueDevices extends PairDevices {
     }
 
     @Override
-    DeviceGate gate(ActorSystem<?> system, DeviceLabel.Role role) {
-        return DeviceGate.start(system, role == DeviceLabel.Role.METADATA ? repaired.metadata() : data);
+    void start(ActorSystem<?> system, MeterRegistry meters) {
+        repaired.devices().forEach((nr, device) -> {
+            gates.put(nr, DeviceGate.start(system, device));
+            watch(label.owned() ? device.name() : DeviceLabel.Role.values()[nr].word(), gates.get(nr), meters);
+        });
+    }
+
+    /// A mount asks what the two devices of mkfs are like before it has the map.
+    @Override
+    DeviceDirectory directory() {
+        return device -> gates.getOrDefault(device.getNr(), gates.firstEntry().getValue());
+    }
+
+    @Override
+    List<DeviceGate> gates() {
+        return List.copyOf(gates.values());
     }
 
     @Override
@@ -134,8 +166,8 @@ public final class RescueDevices extends PairDevices {
 
     @Override
     public void close() {
-        repaired.metadata().close();
-        data.close();
+        repaired.close();
+        replayed.ifPresent(OverlayDevice::close);
         files.close();
     }
 }

@@ -23,7 +23,7 @@ public enum Setting {
     RESCUE("volume.rescue", c -> c.volume() instanceof Rescue ? true : null,
             "rescue", "mount what is left of a damaged volume read-only, and write nothing to its devices or its journal"),
     JOURNALS("volume.journals", c -> c.volume() instanceof Rescue rescue ? rescue.journals().stream().map(Path::toString).toList() : null),
-    OWNED("volume.owned", c -> c.volume() instanceof NodeConfig.Owned ? true : null),
+    OWNED("volume.owned", c -> source(c) instanceof NodeConfig.Owned ? true : null),
     HOSTS("volume.hosts", c -> c.volume() instanceof Served served ? served.hosts() : null),
     SECRET("volume.secret", c -> c.volume() instanceof Served served ? served.secret() : null,
             "secret=FILE", "a file with the output of 'cairn secret'; required with HOST:/"),
@@ -88,11 +88,11 @@ public enum Setting {
     }
 
     private static Optional<Devices> devices(NodeConfig config) {
-        return switch (config.volume()) {
-            case Devices devices -> Optional.of(devices);
-            case Rescue rescue -> Optional.of(rescue.devices());
-            case Served _, NodeConfig.Owned _ -> Optional.empty();
-        };
+        return source(config) instanceof Devices devices ? Optional.of(devices) : Optional.empty();
+    }
+
+    private static NodeConfig.Volume source(NodeConfig config) {
+        return config.volume() instanceof Rescue rescue ? rescue.devices() : config.volume();
     }
 
     private static Function<NodeConfig, Object> mount(Function<Mount, Object> value) {

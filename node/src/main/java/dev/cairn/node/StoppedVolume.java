@@ -63,7 +63,7 @@ public final class StoppedVolume {
                 var after = RecordedState.read(devices.metadata(), devices.data(), before.fsid());
                 raised.setMetadataTwice(after == null ? before.metadata().copies() > 1 : RecordedState.hasMetadataTwice(after));
             }
-            itemsRemain = recorded != null && CheckedVolume.halfConverted(recorded, devices);
+            itemsRemain = recorded != null && CheckedVolume.halfConverted(recorded, devices.metadata());
         } catch (JournalException e) {
             throw new IOException(e.getMessage(), e);
         }
@@ -127,13 +127,6 @@ public final class StoppedVolume {
             }
             if (label.slots().isShared()) requireSilent(label.slots());
             devices.changeSecret(label.secret(), DeviceLabel.newSecret(), List.of());
-        }
-    }
-
-    /// Fails unless the two devices of mkfs are all that the volume has.
-    public static void requirePair(ServerState state) throws IOException {
-        if (state.chunks().hasOwnedDevices()) {
-            throw new IOException("the volume's devices belong to the nodes of a cluster; start the nodes, and run 'cairn check DIR'");
         }
     }
 

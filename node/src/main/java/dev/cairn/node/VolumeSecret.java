@@ -38,7 +38,7 @@ public record VolumeSecret(long fsid, String secret) {
         return "%016x".formatted(fsid);
     }
 
-    Secret key() {
+    public Secret key() {
         return new Secret(HexFormat.of().parseHex(secret));
     }
 

@@ -103,7 +103,7 @@ final class UnclaimedBlocks {
             return true;
         } catch (DeviceException unreadable) {
             try {
-                data.readUncached(0, buffer.asSlice(0, BLOCK));
+                data.probe(place * BLOCK, buffer.asSlice(0, BLOCK));
                 return false;
             } catch (DeviceException e) {
                 throw new UncheckedIOException(e.getMessage(), e);

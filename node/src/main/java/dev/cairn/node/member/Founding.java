@@ -25,6 +25,7 @@ import dev.cairn.quorum.state.ServerState;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayList;
 import java.util.List;
 import java.util.OptionalLong;
 
@@ -53,9 +54,12 @@ public record Founding(StateDirectory state) {
                     address);
             LabelFile.create(state.label(), label);
             var member = Member.newBuilder().addAllDisks(given.label(label, new MemberFile(state)));
-            var first = JournalArea.ofDisk(bytes).reserve(device(given.first().label(label), disks.getFirst(), identity).toBuilder())
-                    .build();
-            RecordedState.found(state.journal(), FirstState.onOneDisk(StoppedVolume.geometry(label), first));
+            var devices = new ArrayList<VolumeDevice>();
+            for (var path : disks) {
+                var part = given.at(path).label(label);
+                devices.add(JournalArea.ofDisk(part.bytes()).reserve(device(part, path, identity).toBuilder()).build());
+            }
+            RecordedState.found(state.journal(), FirstState.onDisks(StoppedVolume.geometry(label), devices));
             finish(member, label);
         }
     }

@@ -113,6 +113,10 @@ final class GivenDisks implements AutoCloseable {
         return List.copyOf(known.keySet());
     }
 
+    Disk at(Path path) {
+        return disks.get(path);
+    }
+
     Disk first() {
         return disks.firstEntry().getValue();
     }

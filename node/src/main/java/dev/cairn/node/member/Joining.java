@@ -20,6 +20,7 @@ import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.Member;
 import dev.cairn.proto.PortsProbed;
 import dev.cairn.proto.ProbePorts;
+import dev.cairn.quorum.journal.Journal;
 import java.io.IOException;
 import java.net.BindException;
 import java.net.InetAddress;
@@ -111,6 +112,7 @@ public record Joining(StateDirectory state, JoinToken token, QuorumSlot address,
             // The volume may have removed them while the machine was away. They are added anew then.
             member.getDisksBuilderList().forEach(disk -> disk.setAdded(false));
             Founding.include(member, given.label(label, file));
+            Journal.abandonFounding(state.journal());
             LabelFile.create(state.label(), label);
             file.write(member);
             return granted;

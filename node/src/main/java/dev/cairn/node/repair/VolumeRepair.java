@@ -6,7 +6,6 @@ import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.chunks.Chunk;
 import dev.cairn.chunks.ChunkIo;
-import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Copy;
 import dev.cairn.filesystem.repair.AffectedFile;
 import dev.cairn.filesystem.repair.Repair;
@@ -25,6 +24,7 @@ import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.function.Consumer;
@@ -47,12 +47,17 @@ public final class VolumeRepair implements AutoCloseable {
     /// @param progress hears what is being done
     public record Options(Path scratch, Tiers tiers, int uid, int gid, boolean trustsOlder, Consumer<String> progress) {}
 
-    /// The volume as a repair would leave it, on an overlay that the receiver closes.
-    public record Preview(ServerState state, OverlayDevice metadata) {}
+    /// The volume as a repair would leave it, on overlays of all devices, which the receiver closes.
+    public record Preview(ServerState state, Map<Integer, OverlayDevice> devices) implements AutoCloseable {
+        @Override
+        public void close() {
+            devices.values().forEach(OverlayDevice::close);
+        }
+    }
 
     private final ServerState recorded;
     private final ServerState state;
-    private final BlockDevice metadata;
+    private final Map<Integer, BlockDevice> devices;
     private final BlockDevice data;
     private final Options options;
     private final StoredRuns stored;
@@ -61,13 +66,13 @@ public final class VolumeRepair implements AutoCloseable {
     private List<RunScrub.Verified> damaged;
     private Repair plan;
 
-    private VolumeRepair(ServerState recorded, BlockDevice metadata, BlockDevice data, Options options) throws IOException {
+    private VolumeRepair(ServerState recorded, Map<Integer, BlockDevice> devices, Options options) throws IOException {
         this.recorded = recorded;
-        this.metadata = metadata;
-        this.data = data;
+        this.devices = devices;
+        data = ChunkIo.of(recorded.chunks(), devices).device(Role.DATA);
         this.options = options;
         state = RepairedState.stopped(recorded);
-        stored = new StoredRuns(space(state, metadata), state.geometry().getFsid());
+        stored = new StoredRuns(space(state, devices), state.geometry().getFsid());
         scratch = new ScratchFile(options.scratch);
     }
 
@@ -77,8 +82,8 @@ public final class VolumeRepair implements AutoCloseable {
         return temporary.equals(Path.of("/tmp")) && Files.isWritable(Catalogue.SCRATCH) ? Catalogue.SCRATCH : temporary;
     }
 
-    public static VolumeRepair plan(ServerState recorded, BlockDevice metadata, BlockDevice data, Options options) throws IOException {
-        var repair = new VolumeRepair(recorded, metadata, data, options);
+    public static VolumeRepair plan(ServerState recorded, Map<Integer, BlockDevice> devices, Options options) throws IOException {
+        var repair = new VolumeRepair(recorded, devices, options);
         try {
             repair.plan();
             return repair;
@@ -91,9 +96,9 @@ public final class VolumeRepair implements AutoCloseable {
         }
     }
 
-    /// The metadata space with its copies. The data space of a pair is its data device.
-    private BlockDevice space(ServerState of, BlockDevice metadataDevice) {
-        return ChunkIo.of(of.chunks(), metadataDevice, data).device(Role.METADATA);
+    /// The metadata space with its copies.
+    private static BlockDevice space(ServerState of, Map<Integer, ? extends BlockDevice> devices) {
+        return ChunkIo.of(of.chunks(), devices).device(Role.METADATA);
     }
 
     private void plan() throws IOException {
@@ -103,9 +108,8 @@ public final class VolumeRepair implements AutoCloseable {
             return;
         }
         // The damage has hit the tiers' own files, which the first plan may have restored.
-        Preview first = preview();
-        try (OverlayDevice overlay = first.metadata) {
-            if (!planWithTiersOf(new StoredRuns(space(first.state, overlay), state.geometry().getFsid())
+        try (Preview first = preview()) {
+            if (!planWithTiersOf(new StoredRuns(space(first.state, first.devices), state.geometry().getFsid())
                     .items(first.state.manifest()))) {
                 warnings.add("the files in .cairn/tiers are damaged, so a tier's catalogue may have been left out");
             }
@@ -195,30 +199,37 @@ public final class VolumeRepair implements AutoCloseable {
     ///
     /// @return the repaired state
     public ServerState apply(Journal journal) throws IOException {
-        return new RepairedState(state, plan, stored, space(state, metadata), journal, options.progress).write(damagedRuns());
+        return new RepairedState(state, plan, stored, space(state, devices), journal, options.progress).write(damagedRuns());
     }
 
     /// Writes the repair to an overlay. That is larger than the device, so it never lacks room.
     public Preview preview() throws IOException {
-        ServerState larger = withFormat4(state, 2 * state.geometry().getMetadataBlocks());
-        var overlay = new OverlayDevice(metadata, larger.geometry().getMetadataBlocks(), options.scratch);
+        Preview before = unrepaired(recorded, devices, options.scratch);
         try {
-            return new Preview(isNeeded()
-                    ? new RepairedState(larger, plan, stored, space(larger, overlay), next -> next, options.progress).write(damagedRuns())
-                    : larger, overlay);
+            return !isNeeded() ? before : new Preview(new RepairedState(before.state, plan, stored, space(before.state, before.devices),
+                    next -> next, options.progress).write(damagedRuns()), before.devices);
         } catch (IOException | RuntimeException e) {
-            overlay.close();
+            before.close();
             throw e;
         }
     }
 
-    /// The volume as it is, on an overlay: for one that cannot be repaired.
-    public static Preview unrepaired(ServerState recorded, BlockDevice metadata, Path scratch) throws IOException {
-        ServerState state = withFormat4(RepairedState.stopped(recorded), 2 * recorded.geometry().getMetadataBlocks());
-        return new Preview(state, new OverlayDevice(metadata, state.geometry().getMetadataBlocks(), scratch));
+    /// The volume as it is, on overlays: for one that cannot be repaired. The metadata space doubles behind the first device's end.
+    public static Preview unrepaired(ServerState recorded, Map<Integer, BlockDevice> devices, Path scratch) throws IOException {
+        var first = recorded.chunks().devices().iterator().next();
+        long blocks = recorded.geometry().getMetadataBlocks();
+        long endBlock = Math.max(blocks, Math.ceilDiv(first.getEndByte() + first.getJournalBytes(), Role.METADATA.blockBytes()));
+        var added = Copy.at(Role.METADATA, blocks, first.getNr(), endBlock * Role.METADATA.blockBytes());
+        var overlays = new HashMap<Integer, OverlayDevice>();
+        for (var entry : devices.entrySet()) {
+            var device = entry.getValue();
+            long grown = entry.getKey() == added.device() ? added.byteOffset(2 * blocks) / device.blockBytes() : 0;
+            overlays.put(entry.getKey(), new OverlayDevice(device, Math.max(device.blocks(), grown), scratch));
+        }
+        return new Preview(withFormat4(RepairedState.stopped(recorded), 2 * blocks, added), overlays);
     }
 
-    private static ServerState withFormat4(ServerState state, long metadataBlocks) {
+    private static ServerState withFormat4(ServerState state, long metadataBlocks, Copy place) {
         ServerState copy = ServerState.restore(state.snapshot());
         copy.apply(ServerEvent.newBuilder().setNr(copy.eventNr() + 1).setVolumeGrown(ServerEvent.VolumeGrown.newBuilder()
                 .setMetadataBlocks(metadataBlocks).setDataBlocks(state.geometry().getDataBlocks())).build());
@@ -227,8 +238,7 @@ public final class VolumeRepair implements AutoCloseable {
         // The added blocks are only in the overlay, so one copy is enough.
         if (copy.chunks().version() > 0) {
             long formerEnd = state.geometry().getMetadataBlocks();
-            var added = new Chunk(Role.METADATA, new Extent(formerEnd, metadataBlocks - formerEnd),
-                    List.of(new Copy(Role.METADATA, ChunkMap.METADATA_DEVICE, 0)), List.of());
+            var added = new Chunk(Role.METADATA, new Extent(formerEnd, metadataBlocks - formerEnd), List.of(place), List.of());
             copy.apply(ServerEvent.newBuilder().setNr(copy.eventNr() + 1).setChunkMapChanged(
                     ChunkMapDelta.newBuilder().setVersion(copy.chunks().version() + 1).addChunks(added.toMessage())).build());
         }

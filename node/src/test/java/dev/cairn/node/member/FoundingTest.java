@@ -8,6 +8,8 @@ import dev.cairn.block.Disk;
 import dev.cairn.block.LabelFile;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeDevices;
+import dev.cairn.chunks.ChunkAudit;
+import dev.cairn.chunks.Copy;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.quorum.server.RecordedState;
 import dev.cairn.quorum.state.ServerState;
@@ -62,6 +64,18 @@ class FoundingTest {
         assertThat(data.copies().getFirst().byteOffset(data.blocks().end())).isLessThanOrEqualTo(Disk.BYTES_MIN);
         assertThatThrownBy(() -> VolumeDevices.open(dir.resolve("one"), dir.resolve("two")))
                 .hasMessageContaining("is a disk of the cluster");
+    }
+
+    @Test
+    void aNewVolumeOnSeveralDisksHasAllItsCopiesFromTheStart() throws IOException {
+        var file = found("a", disk("large", 8L << 30, 0, new byte[0]), blank("two"), disk("three", 1L << 30, 0, new byte[0]));
+        var map = RecordedState.read(file.state().journal(), file.read().getFsid()).chunks();
+        for (var space : Role.values()) {
+            assertThat(map.chunks(space)).allMatch(chunk -> chunk.copies().stream().map(Copy::device).distinct().count() >= 2);
+        }
+        assertThat(map.missing()).isEmpty();
+        assertThat(ChunkAudit.problems(map)).isEmpty();
+        assertThat(map.devices()).noneMatch(device -> map.hasCopyInJournalArea(device.getNr()));
     }
 
     @Test

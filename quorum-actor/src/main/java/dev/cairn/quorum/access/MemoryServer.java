@@ -50,7 +50,12 @@ public final class MemoryServer implements ServerAccess {
                     .tell(Receptionist.register(ServerProtocol.serviceKey(state.geometry().getFsid()), context.getSelf()));
             return Behaviors.receiveMessage(message -> {
                 mounts.put(message.request().getRid(), message.replyTo());
-                for (ServerMessage send : core.decide(message.request(), System.nanoTime()).sends()) {
+                var request = message.request().toBuilder();
+                if (request.hasFollowMap()) {
+                    // Copies would only fill the overlays, and nobody would bring a device in again.
+                    request.getFollowMapBuilder().clearClaimsJob().clearSlowDevices();
+                }
+                for (ServerMessage send : core.decide(request.build(), System.nanoTime()).sends()) {
                     if (mounts.containsKey(send.getRid()) && !send.hasMergeAvailable()) {
                         mounts.get(send.getRid()).tell(new ServerProtocol.ToMount(send));
                     }

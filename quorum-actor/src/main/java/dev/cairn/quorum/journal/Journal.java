@@ -77,6 +77,11 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
         FileJournal.found(directory, state);
     }
 
+    /// Deletes what [#found] has left, for a machine that joins another slot's group instead.
+    public static void abandonFounding(Path directory) throws IOException {
+        if (Files.isDirectory(directory) && FileJournal.leave(directory).isPresent()) FileJournal.left(directory);
+    }
+
     /// What the journal holds of one writer's stream.
     ///
     /// @param snapshot the latest one, or null

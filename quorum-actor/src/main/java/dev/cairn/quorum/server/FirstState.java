@@ -5,6 +5,7 @@ import dev.cairn.block.Extent;
 import dev.cairn.chunks.Chunk;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Copy;
+import dev.cairn.chunks.Placement;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeDevice;
@@ -12,6 +13,7 @@ import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.state.ServerState;
 import java.time.Instant;
 import java.util.List;
+import java.util.stream.IntStream;
 
 /// The state with which a volume with owned devices begins its journal. Its devices are out until their node has reported them.
 public final class FirstState {
@@ -19,8 +21,30 @@ public final class FirstState {
 
     private FirstState() {}
 
-    /// A new volume, whose two spaces lie one behind the other on its first disk.
-    public static ServerState onOneDisk(VolumeGeometry geometry, VolumeDevice disk) {
+    /// A new volume. Its chunks get all their copies now, while they are free and nothing has to be copied.
+    public static ServerState onDisks(VolumeGeometry geometry, List<VolumeDevice> disks) {
+        var state = onOneDisk(geometry, disks.getFirst());
+        if (disks.size() == 1) {
+            return state;
+        }
+        var map = state.chunks();
+        var numbered = IntStream.range(0, disks.size())
+                .mapToObj(i -> disks.get(i).toBuilder().setNr(i == 0 ? ChunkMap.METADATA_DEVICE : ChunkMap.DATA_DEVICE + i).build())
+                .toList();
+        var draft = new DecisionDraft(state);
+        var maps = new MapDesk(state, _ -> false);
+        maps.change(draft, ChunkMapDelta.newBuilder().addAllDevices(numbered));
+        var placement = new PlacementDesk(state, maps, () -> 0);
+        for (var step = Placement.plan(map, state.pools(), 0); !step.isEmpty(); step = Placement.plan(map, state.pools(), 0)) {
+            placement.carryOut(draft, step);
+        }
+        maps.change(draft, ChunkMapDelta.newBuilder()
+                .addAllDevices(numbered.stream().map(disk -> out(state, disk, disk.getNr()).build()).toList()));
+        return state;
+    }
+
+    /// The two spaces lie one behind the other.
+    private static ServerState onOneDisk(VolumeGeometry geometry, VolumeDevice disk) {
         var state = new ServerState();
         RecordedState.apply(state, ServerEvent.newBuilder().setVolumeInitialized(
                 ServerEvent.VolumeInitialized.newBuilder().setGeometry(geometry)));

@@ -89,9 +89,13 @@ final class PlacementDesk {
         unfinished = step.unfinished();
         lacksRoom = step.lacksRoom();
         plannedFor = step.isEmpty() ? situation : List.of();
-        if (step.isEmpty()) {
-            return;
+        if (!step.isEmpty()) {
+            carryOut(draft, step);
         }
+    }
+
+    void carryOut(DecisionDraft draft, Placement.Step step) {
+        var pools = state.pools();
         var sizes = pools.policy();
         if (step.metadataEnd() > pools.end(Role.METADATA) || step.dataEnd() > pools.end(Role.DATA)) {
             draft.emit(ServerEvent.newBuilder().setVolumeGrown(

@@ -1,17 +1,22 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.block.LocalDevice;
+import dev.cairn.block.VolumeDevices;
 import dev.cairn.node.Advice;
 import dev.cairn.node.CheckedVolume;
+import dev.cairn.node.DiskSet;
 import dev.cairn.node.LogSetup;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.member.DiskServer;
+import dev.cairn.node.member.MemberFile;
 import dev.cairn.proto.CheckReport;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
-import java.util.function.Function;
+import java.util.concurrent.CountDownLatch;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -48,8 +53,15 @@ final class CheckCommand extends StateCommand.Printing {
     @Option(names = "--scratch", paramLabel = "DIR", description = "With --repair: a directory for temporary files. Default: /var/tmp.")
     Path scratch;
 
+    @Option(names = "--serve", description = "Serve this machine's disks to a check, a repair or a rescue mount on another machine of the stopped cluster.")
+    boolean serve;
+
     @Override
     public void run() throws IOException {
+        if (serve) {
+            serve();
+            return;
+        }
         if (repair) {
             if (where.size() == 1 || where.isEmpty() && state().nodeAlive())
                 throw new CommandFailure("a repair needs a stopped volume: unmount it on every machine, then run "
@@ -59,9 +71,9 @@ final class CheckCommand extends StateCommand.Printing {
         }
         if (yes || withoutTiers || olderPermissions || scratch != null) throw usage("--yes, --without-tiers, --older-permissions and --scratch go with --repair");
         var found = switch (where.size()) {
-            case 0 -> state().nodeAlive() ? online(running(state())) : offline();
+            case 0 -> state().nodeAlive() ? online(running(state())) : offline(devicesToRead(), List.of(state().journal()));
             case 1 -> online(nodeOf(environment().absolute(where.getFirst())));
-            default -> offline(environment().absolute(where.get(0)), environment().absolute(where.get(1)), this::journals);
+            default -> offline(volume(where), journals(fsid(volume(where))));
         };
         if (json) json(found);
         else print(found);
@@ -78,7 +90,7 @@ final class CheckCommand extends StateCommand.Printing {
     private void print(CheckReport found) {
         found.getProblemsList().forEach(problem -> advise("%s", problem));
         if (found.getProblemCount() > found.getProblemsCount()) print("... and %d more", found.getProblemCount() - found.getProblemsCount());
-        found.getNotesList().forEach(note -> print("note: %s", note));
+        found.getNotesList().forEach(note -> advise("note: %s", note));
         if (found.containsChecked("lost_items")) print("to mend the volume, stop it and run %s", repairCommand(""));
         printCounts(found);
     }
@@ -97,15 +109,25 @@ final class CheckCommand extends StateCommand.Printing {
                 found.getProblemCount() == 0 ? "no problems" : found.getProblemCount() == 1 ? "1 problem" : found.getProblemCount() + " problems");
     }
 
-    private CheckReport offline() throws IOException {
-        var devices = devicesToRead();
-        return offline(devices.meta(), devices.data(), _ -> List.of(state().journal()));
+    private void serve() throws IOException {
+        if (repair || json || !where.isEmpty()) throw usage("--serve takes only --state");
+        if (!new MemberFile(state()).exists()) throw new CommandFailure("--serve is for a machine of a cluster with disks of its own; give its --state");
+        LogSetup.level(NodeConfig.LogLevel.ERROR);
+        try (var server = DiskServer.start(state(), progress()::warn)) {
+            print("serving this machine's disks at %s; end this with Ctrl-C when the other machine has finished", server.address());
+            environment().out().flush();
+            new CountDownLatch(1).await();
+        } catch (InterruptedException e) {
+            Thread.currentThread().interrupt();
+        }
     }
 
-    private CheckReport offline(Path meta, Path data, Function<String, List<Path>> journals) throws IOException {
+    private CheckReport offline(NodeConfig.Volume volume, List<Path> journals) throws IOException {
         // A damaged block is a line of what is printed; the parts below would warn of it as well.
         LogSetup.level(NodeConfig.LogLevel.ERROR);
-        return CheckedVolume.offline(meta, data, journals);
+        try (var disks = DiskSet.open(volume, journals, LocalDevice.Mode.READ_ONLY, VolumeDevices.NO_PROOF)) {
+            return CheckedVolume.offline(disks);
+        }
     }
 
     private StateDirectory.Running running(StateDirectory state) {

@@ -59,7 +59,7 @@ final class MountCommand extends Cairn.Subcommand {
         var fsid = fsid(parsed.volume());
         if (parsed.volume() instanceof NodeConfig.Rescue(var devices, var _)) {
             var named = parsed.state().equals(MountArguments.NO_STATE) ? null : new StateDirectory(parsed.state());
-            var config = RescueMount.configure(this, parsed, devices, StateCommand.journals(environment(), named, fsid), dir);
+            var config = RescueMount.configure(this, parsed, new NodeConfig.Rescue(devices, StateCommand.journals(environment(), named, fsid)), fsid, dir);
             if (foreground) exitWith(NodeRunner.run(config, environment().variables()));
             else RescueMount.start(this, config);
             return;
@@ -78,7 +78,7 @@ final class MountCommand extends Cairn.Subcommand {
     private static String fsid(NodeConfig.Volume volume) throws IOException {
         return switch (volume) {
             case NodeConfig.Devices devices -> StoppedVolume.label(devices).fsidText();
-            case NodeConfig.Rescue rescue -> StoppedVolume.label(rescue.devices()).fsidText();
+            case NodeConfig.Rescue rescue -> fsid(rescue.devices());
             case NodeConfig.Owned _ -> throw new AssertionError("no mount option names a cluster's disks");
             case NodeConfig.Served served -> VolumeSecret.read(served.secret()).fsidText();
         };

@@ -69,36 +69,31 @@ final class RecoverCommand extends StateCommand.Printing {
         if (forceLabel) {
             throw usage("--force-label is for the two devices of mkfs");
         }
-        try (var disks = ClusterDisks.open(state(), given, LocalDevice.Mode.READ_WRITE)) {
+        try (var disks = ClusterDisks.openLocal(state(), given, LocalDevice.Mode.READ_WRITE)) {
             disks.warnings().forEach(progress()::warn);
             var outdated = disks.outdated();
-            boolean mayLose = outdated.isPresent() || !disks.absent().isEmpty();
-            boolean goesOn = acceptLoss || !mayLose;
+            var found = "this machine has volume %s as it was at %s%s".formatted(disks.label().fsidText(),
+                    disks.asOf().truncatedTo(ChronoUnit.SECONDS), outdated.map(why -> ", but " + why).orElse(""));
+            if (!acceptLoss && (outdated.isPresent() || !disks.absent().isEmpty())) {
+                var absent = disks.absent().isEmpty() ? "" : ", and " + String.join(", ", disks.absent()) + " may have a later state";
+                throw new CommandFailure(found + absent + "; nothing has been changed. Run this command on each machine that is left, "
+                        + "and repeat it with --accept-loss on the one with the latest time");
+            }
             if (!json) {
-                print("this machine has volume %s as it was at %s", disks.label().fsidText(), disks.asOf().truncatedTo(ChronoUnit.SECONDS));
-                outdated.ifPresent(why -> print("that is not its last state: %s", why));
-                if (!disks.absent().isEmpty()) {
-                    print("disks that are not here: %s", String.join(", ", disks.absent()));
-                }
+                print("%s", found);
                 environment().out().flush();
             }
-            if (goesOn) {
-                disks.recover();
-                if (!state().exists()) {
-                    state().configure(NewVolume.configuration(state(), Path.of("/")).withMounts(List.of()).asMember());
-                }
+            disks.recover();
+            if (!state().exists()) {
+                state().configure(NewVolume.configuration(state(), Path.of("/")).withMounts(List.of()).asMember());
             }
             var recovered = RecoveredVolume.newBuilder().setFsid(disks.label().fsidText()).setAsOfSeconds(disks.asOf().getEpochSecond())
-                    .addAllAbsentDisks(disks.absent()).setJournalOutdated(outdated.isPresent()).setJournalReplaced(goesOn)
+                    .addAllAbsentDisks(disks.absent()).setJournalOutdated(outdated.isPresent()).setJournalReplaced(true)
                     .setLossAccepted(acceptLoss).build();
             if (json) {
                 json(recovered);
-            } else if (goesOn) {
+            } else {
                 printNextSteps(recovered);
-            }
-            if (!goesOn) {
-                throw new CommandFailure("nothing has been changed, because there may be a later state. Run this command on each machine "
-                        + "that is left, and repeat it with --accept-loss on the one with the latest time");
             }
         }
     }

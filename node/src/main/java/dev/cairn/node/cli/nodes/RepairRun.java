@@ -5,10 +5,10 @@ import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
 import dev.cairn.block.LocalDevice;
 import dev.cairn.block.VolumeDevices;
+import dev.cairn.node.DiskSet;
 import dev.cairn.node.LogSetup;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
-import dev.cairn.node.StoppedVolume;
 import dev.cairn.node.ThisUser;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Progress;
@@ -17,7 +17,6 @@ import dev.cairn.node.repair.VolumeRepair;
 import dev.cairn.node.scrub.Scrubber;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.quorum.journal.JournalException;
-import dev.cairn.quorum.server.RecordedState;
 import dev.cairn.quorum.state.ServerState;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -38,7 +37,7 @@ final class RepairRun {
     void run() throws IOException {
         // A damaged block is a line of the report; the parts below would warn of it as well.
         LogSetup.level(NodeConfig.LogLevel.ERROR);
-        NodeConfig.Devices volume = command.devices(command.where);
+        NodeConfig.Volume volume = command.volume(command.where);
         CheckReport report = run(volume, command.yes, null);
         if (report.getProblemCount() > 0 && !command.json && isConfirmed()) {
             report = run(volume, true, report);
@@ -60,26 +59,28 @@ final class RepairRun {
     }
 
     /// @param confirmed what the user has seen and confirmed, or null. The devices were only open for reading then, so this plans again
-    private CheckReport run(NodeConfig.Devices volume, boolean applies, CheckReport confirmed) throws IOException {
-        try (var devices = VolumeDevices.open(volume.meta(), volume.data(), applies
-                ? LocalDevice.Mode.READ_WRITE : LocalDevice.Mode.READ_ONLY)) {
+    private CheckReport run(NodeConfig.Volume volume, boolean applies, CheckReport confirmed) throws IOException {
+        List<Path> journals = command.journals(command.fsid(volume));
+        var mode = applies ? LocalDevice.Mode.READ_WRITE : LocalDevice.Mode.READ_ONLY;
+        try (var devices = DiskSet.open(volume, journals, mode, VolumeDevices.NO_PROOF)) {
             DeviceLabel label = devices.label();
-            List<Path> journals = command.journals(label.fsidText());
-            StoppedVolume.requireStopped(label, journals);
+            devices.requireStopped();
+            if (devices.lacking().isPresent()) {
+                throw new CommandFailure("a repair needs every copy, but " + devices.lacking().get());
+            }
             if (label.format() < Formats.V4) {
                 throw new CommandFailure(("the volume has format %d, and a repair needs format 4: run %s first, "
                         + "or copy the files out with the mount option rescue").formatted(label.format(),
                         command.where.isEmpty() ? "'cairn upgrade --state STATE'" : "'cairn upgrade META DATA'"));
             }
-            ServerState state = RecordedState.read(label, devices.metadata(), devices.data(), journals);
+            ServerState state = devices.state();
             if (state == null) {
                 return CheckReport.getDefaultInstance();
             }
-            StoppedVolume.requirePair(state);
             if (confirmed != null && confirmed.getEventNr() != state.eventNr()) {
                 throw new CommandFailure("the volume was used while the question waited; run the command again");
             }
-            try (var repair = withProgress(() -> VolumeRepair.plan(state, devices.metadata(), devices.data(), options()))) {
+            try (var repair = withProgress(() -> VolumeRepair.plan(state, devices.devices(), options()))) {
                 if (confirmed == null && !command.json) {
                     RepairText.print(repair, line -> command.print("%s", line));
                     command.environment().out().flush();
@@ -102,11 +103,9 @@ final class RepairRun {
                 ThisUser.uid(), ThisUser.gid(), command.olderPermissions, now -> step = now);
     }
 
-    private void apply(VolumeRepair repair, VolumeDevices devices, List<Path> journals) throws IOException {
-        withProgress(() -> repair.apply(next -> {
-            RecordedState.replace(devices.metadata(), devices.data(), next);
-            return RecordedState.read(devices.metadata(), devices.data(), devices.label().fsid());
-        }));
+    private void apply(VolumeRepair repair, DiskSet devices, List<Path> journals) throws IOException {
+        withProgress(() -> repair.apply(devices::replace));
+        devices.afterReplacement().map(command.advice()::complete).ifPresent(command.progress()::warn);
         for (Path journal : journals) {
             var state = new StateDirectory(journal.getParent());
             if (Files.exists(state.scrubReport()) && state.secret().fsid() == devices.label().fsid()) {

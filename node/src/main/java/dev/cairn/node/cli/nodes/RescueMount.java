@@ -3,12 +3,10 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.RescueDevices;
 import dev.cairn.node.StateDirectory;
-import dev.cairn.node.StoppedVolume;
 import dev.cairn.node.cli.Cairn;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.util.List;
 
 /// Starts the node of a rescue mount, for `mount -o rescue` and `up --rescue`. It gets a state directory of its own, so that the volume's
 /// stays as it is.
@@ -16,12 +14,12 @@ final class RescueMount {
     private RescueMount() {}
 
     /// @param options has the options of the mount
-    static NodeConfig configure(Cairn.Subcommand command, NodeConfig options, NodeConfig.Devices devices, List<Path> journals, Path dir)
+    static NodeConfig configure(Cairn.Subcommand command, NodeConfig options, NodeConfig.Rescue volume, String fsid, Path dir)
             throws IOException {
-        Path volumeState = command.environment().volumeState(StoppedVolume.label(devices).fsidText());
+        Path volumeState = command.environment().volumeState(fsid);
         var state = new StateDirectory(volumeState.resolve("rescue" + dir.toString().replace('/', '-')));
         state.create();
-        NodeConfig config = options.rescuing(new NodeConfig.Rescue(devices, journals), state.dir(), dir);
+        NodeConfig config = options.rescuing(volume, state.dir(), dir);
         state.configure(config);
         return config;
     }

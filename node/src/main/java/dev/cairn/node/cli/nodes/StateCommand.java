@@ -4,9 +4,11 @@ import dev.cairn.node.Advice;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.PairNames;
 import dev.cairn.node.StateDirectory;
+import dev.cairn.node.StoppedVolume;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Environment;
+import dev.cairn.node.member.MemberFile;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -27,28 +29,33 @@ abstract class StateCommand extends Cairn.Subcommand {
     }
 
     /// The devices to write to: the two that are given, or those of the state directory.
-    NodeConfig.Devices devices(List<Path> given) throws IOException {
+    NodeConfig.Volume volume(List<Path> given) throws IOException {
         if (given.size() == 2) return new NodeConfig.Devices(environment().absolute(given.get(0)), environment().absolute(given.get(1)));
         if (!given.isEmpty()) throw usage("want both devices, META and DATA, or --state");
         if (!state().exists()) throw new CommandFailure("there is no volume in " + state().dir() + "; name its devices, or --state");
-        var volume = Relocation.forWriting(state().config()).volume();
-        if (volume instanceof NodeConfig.Devices devices) return devices;
-        throw elsewhere(volume);
+        return here(Relocation.forWriting(state().config()).volume());
+    }
+
+    /// As [#volume], for a command that changes the labels of mkfs.
+    NodeConfig.Devices devices(List<Path> given) throws IOException {
+        if (volume(given) instanceof NodeConfig.Devices devices) return devices;
+        throw new CommandFailure("the volume's disks are on the machines of its cluster, so this needs running nodes: "
+                + "start them with 'cairn up --state STATE DIR', and name the mount");
     }
 
     /// The devices of the state directory, for a command that only reads them.
-    NodeConfig.Devices devicesToRead() throws IOException {
+    NodeConfig.Volume devicesToRead() throws IOException {
         if (!state().exists()) throw new CommandFailure("there is no volume in " + state().dir() + "; name its mount or its devices, or --state");
-        var volume = PairNames.locate(NodeConfig.load(state().config())).volume();
-        if (volume instanceof NodeConfig.Devices devices) return devices;
-        throw elsewhere(volume);
+        return here(PairNames.locate(NodeConfig.load(state().config())).volume());
     }
 
-    private static CommandFailure elsewhere(NodeConfig.Volume volume) {
-        return new CommandFailure(volume instanceof NodeConfig.Owned
-                ? "the volume's disks are on the machines of its cluster, so this needs running nodes: after 'cairn up --state STATE DIR', "
-                        + "'cairn check DIR' checks it, and 'cairn scrub start DIR' repairs damage from other copies"
-                : "the devices are at " + volume.source() + ": run the command there");
+    private static NodeConfig.Volume here(NodeConfig.Volume volume) {
+        if (volume instanceof NodeConfig.Devices || volume instanceof NodeConfig.Owned) return volume;
+        throw new CommandFailure("the devices are at " + volume.source() + ": run the command there");
+    }
+
+    String fsid(NodeConfig.Volume volume) throws IOException {
+        return volume instanceof NodeConfig.Devices pair ? StoppedVolume.label(pair).fsidText() : "%016x".formatted(new MemberFile(state()).read().getFsid());
     }
 
     /// Where this machine may have journals of the volume.

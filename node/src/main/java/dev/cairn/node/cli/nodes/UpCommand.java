@@ -145,7 +145,7 @@ final class UpCommand extends StateCommand {
     private void rescue(StateDirectory state, Path dir) throws IOException {
         var devices = devicesToRead();
         prepare(dir);
-        var config = RescueMount.configure(this, NodeConfig.load(state.config()), devices, List.of(state.journal()), dir);
+        var config = RescueMount.configure(this, NodeConfig.load(state.config()), new NodeConfig.Rescue(devices, List.of(state.journal())), fsid(devices), dir);
         RescueMount.start(this, config);
         print("mounted at %s, read-only", dir);
         print("stop       %s", advice().command("umount DIR"));
