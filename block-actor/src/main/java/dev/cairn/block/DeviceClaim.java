@@ -80,6 +80,11 @@ final class DeviceClaim implements AutoCloseable {
         return claim;
     }
 
+    /// Whether somebody has claimed the device and not released it.
+    static boolean isHeld(BlockDevice device, long fsid) {
+        return new DeviceClaim(device, fsid, null, INTERVAL).readOrNothing().filter(note -> note.holder != 0).isPresent();
+    }
+
     private void awaitSilence() throws DeviceException {
         var found = readOrNothing();
         if (found.isEmpty() || found.get().holder == 0 || found.get().place.hash == place.hash) {

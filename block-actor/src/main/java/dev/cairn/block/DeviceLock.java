@@ -32,6 +32,17 @@ final class DeviceLock {
         }
         check(name, answer);
         check(name, Libc.flock(fd, LOCK_UN));
+        requireImageUnlocked(name, KernelUse.backingFile(stat));
+    }
+
+    /// The lock of a loop device is not that of its file. A file that cannot be opened from here has to go unchecked.
+    private static void requireImageUnlocked(String name, String image) throws DeviceException {
+        int fd = image.isEmpty() ? -1 : Libc.open(image, Libc.O_RDONLY | Libc.O_NONBLOCK | Libc.O_CLOEXEC);
+        if (fd >= 0) {
+            boolean locked = Libc.flock(fd, Libc.LOCK_SH | Libc.LOCK_NB) == -Libc.EAGAIN;
+            Libc.close(fd);
+            check("%s, the file of %s".formatted(image, name), locked ? -Libc.EAGAIN : 0);
+        }
     }
 
     private static void check(String name, int answer) throws DeviceException {

@@ -38,8 +38,17 @@ final class KernelUse {
         return mounts.entries().stream().filter(mount -> devices.contains(mount.device())).map(MountTable.Entry::dir).findFirst();
     }
 
+    /// Empty unless the device is a loop device.
+    static String backingFile(Libc.Stat device) {
+        return text(Path.of("/sys/dev/block", number(device.deviceNumber()), "loop/backing_file")).strip();
+    }
+
+    private static String number(long device) {
+        return (device >>> 32) + ":" + (device & 0xffff_ffffL);
+    }
+
     private static Set<String> withPartitions(long device) {
-        var number = (device >>> 32) + ":" + (device & 0xffff_ffffL);
+        var number = number(device);
         var all = new HashSet<>(Set.of(number));
         var directory = Path.of("/sys/dev/block", number);
         if (!Files.isDirectory(directory)) return all;

@@ -70,8 +70,8 @@ public final class VolumeDevices extends VolumeLabels implements AutoCloseable {
         meta.limit(label.metadata().blocks());
         data.limit(label.data().blocks());
         var claim = Optional.<DeviceClaim>empty();
-        // The lock on a file holds wherever the file can be opened.
-        if (mode == LocalDevice.Mode.READ_WRITE && !label.slots().isShared() && meta.stat().isBlockDevice()) {
+        // The lock on a file holds wherever the file can be opened, but not against a loop device or a guest that has it as a disk.
+        if (mode == LocalDevice.Mode.READ_WRITE && !label.slots().isShared() && (meta.stat().isBlockDevice() || DeviceClaim.isHeld(meta, label.fsid()))) {
             claim = Optional.of(DeviceClaim.take(meta, label.fsid(), DeviceClaim.Place.of(meta), DeviceClaim.INTERVAL));
             meta.guardBy(claim.get());
             data.guardBy(claim.get());

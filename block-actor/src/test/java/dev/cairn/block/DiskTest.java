@@ -13,6 +13,8 @@ import java.io.RandomAccessFile;
 import java.lang.foreign.Arena;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
+import java.util.OptionalLong;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.TimeUnit;
 import org.junit.jupiter.api.AfterEach;
@@ -68,6 +70,22 @@ class DiskTest {
         }
         try (var _ = LocalDevice.open(disk, READ_ONLY, 4096)) {
             assertThatThrownBy(() -> LocalDevice.open(disk, READ_WRITE, 4096)).isInstanceOf(DeviceInUseException.class);
+        }
+    }
+
+    @Test
+    void a_volume_is_not_opened_through_its_image_and_a_loop_device_at_once() throws Exception {
+        var image = TestFiles.sparse(dir.resolve("image"), 64 << 20);
+        var data = TestFiles.sparse(dir.resolve("data"), 64 << 20);
+        VolumeFormat.format(new FormatRequest(image, data, OptionalLong.empty(), OptionalLong.empty(),
+                List.of(new QuorumSlot(0, "127.0.0.1", 12345)), 0, 0, 0, true, true, true, false, Formats.NEWEST, 1));
+        var otherData = Files.copy(data, dir.resolve("other"));
+        assumeTrue(losetup("--find --show image"), "needs a loop device");
+        disk = Path.of(Files.readString(dir.resolve("out")).strip());
+        for (var ways : List.of(List.of(disk, image), List.of(image, disk))) {
+            try (var _ = VolumeDevices.open(ways.getFirst(), data)) {
+                assertThatThrownBy(() -> VolumeDevices.open(ways.getLast(), otherData)).isInstanceOf(DeviceInUseException.class);
+            }
         }
     }
 
