@@ -28,7 +28,9 @@ import java.util.function.Supplier;
 final class JournalReplica {
     /// As long as a mount waits for a disk.
     private static final Duration SILENCE_MAX = Duration.ofSeconds(5);
-    private static final Duration ASK_AGAIN = Duration.ofMillis(50);
+    private static final Duration LOOK_AGAIN = Duration.ofMillis(50);
+    /// Each renewal is an entry for the slots, which are slow already.
+    private static final int LOOKS_PER_RENEWAL = 10;
     /// Blocks rot unseen while nobody reads them, so even an idle volume writes its journal anew.
     private static final Duration RENEW_EVERY = Duration.ofDays(1);
     private static final DeviceUser SERVER = new DeviceUser(-1, 0);
@@ -141,14 +143,16 @@ final class JournalReplica {
         }
 
         private void awaitLease() throws FencedException {
-            while (!closed && !term.isClosed()) {
+            for (int looks = 0; !closed && !term.isClosed(); looks++) {
                 if (term.lease.held()) {
                     return;
                 }
                 // This wait is not the disk's fault.
                 progressNanos = node.nanos.getAsLong();
-                term.lease.renew();
-                LockSupport.parkNanos(ASK_AGAIN.toNanos());
+                if (looks % LOOKS_PER_RENEWAL == 0) {
+                    term.lease.renew();
+                }
+                LockSupport.parkNanos(LOOK_AGAIN.toNanos());
             }
             throw new FencedException("the server has given up this replica");
         }
