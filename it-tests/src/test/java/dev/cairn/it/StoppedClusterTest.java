@@ -109,7 +109,7 @@ class StoppedClusterTest {
     private void bringAllDisksIntoOneMachine() throws IOException {
         TestVolume.deleteTree(a.state.dir());
         TestVolume.deleteTree(b.state.dir());
-        assertThat(a.up("--listen", a.listen, "--device", first).err()).contains("cairn recover", "--join").doesNotContain("wipefs");
+        assertThat(a.up("--device", first).err()).contains("cairn recover", "--join").doesNotContain("wipefs");
         assertThat(run(a, "recover", first, second).orFail().out().lines().findFirst().orElseThrow()).contains("as it was at 20");
         TestVolume.shell("cp --sparse=always '%s' '%1$s.old'".formatted(second)).orFail();
         a.found();

@@ -14,7 +14,6 @@ import dev.cairn.text.Bytes;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.net.InetAddress;
-import java.net.InetSocketAddress;
 import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -30,7 +29,7 @@ import java.util.random.RandomGenerator;
 /// configuration means that all is there, a metadata file without configuration still is a whole volume and is never
 /// formatted again, and anything less is rubbish of an interrupted attempt.
 record NewVolume(Environment environment, StateDirectory state) {
-    private static final String LOOPBACK = "127.0.0.1";
+    static final String LOOPBACK = "127.0.0.1";
     // Below the ports that outgoing connections take, so that nobody sits on it by chance at a later start.
     private static final int PORT_MIN = 20_000, PORT_MAX = 30_000, PORT_TRIES = 200;
     private static final int METADATA_COPIES = 2;
@@ -110,8 +109,8 @@ record NewVolume(Environment environment, StateDirectory state) {
         var random = RandomGenerator.getDefault();
         for (int i = 0; i < PORT_TRIES; i++) {
             int port = random.nextInt(PORT_MIN, PORT_MAX);
-            try (var probe = new ServerSocket()) {
-                probe.bind(new InetSocketAddress(InetAddress.ofLiteral(LOOPBACK), QuorumSlot.linkPort(port)));
+            try {
+                for (int each : new QuorumSlot(0, LOOPBACK, port).ports()) new ServerSocket(each, 1, InetAddress.ofLiteral(LOOPBACK)).close();
                 return port;
             } catch (IOException taken) {
                 // The next one.

@@ -41,7 +41,7 @@ final class UpCommand extends StateCommand {
     String token;
 
     @Option(names = "--device", paramLabel = "PATH",
-            description = "With --listen: a blank disk or file for the volume; may be repeated. Default: one sparse file under STATE.")
+            description = "A blank disk or file for the volume; may be repeated. Default: one sparse file under STATE.")
     List<Path> devices = List.of();
 
     @Option(names = "--witness", description = "With --join: take a quorum slot, and keep no copies.")
@@ -74,6 +74,8 @@ final class UpCommand extends StateCommand {
 
     @Parameters(paramLabel = "DIR", description = "Where to mount; made if it does not exist.")
     Path dirArgument;
+
+    private boolean invites;
 
     @Override
     public void run() throws IOException {
@@ -116,7 +118,10 @@ final class UpCommand extends StateCommand {
     }
 
     private ClusterSetup cluster(StateDirectory state) throws IOException {
-        if (listen == null && (token != null || !devices.isEmpty())) throw usage("--join and --device need --listen with this machine's address");
+        if (listen == null && token != null) throw usage("--join needs --listen with this machine's address");
+        if (rescue && !devices.isEmpty()) throw usage("--rescue and --device exclude each other");
+        invites = listen != null;
+        if (listen == null && !devices.isEmpty()) listen = presentAddress(state);
         if (acceptLoss && listen == null) throw usage("--accept-loss goes with --listen");
         if (witness && (token == null || !devices.isEmpty())) throw usage("--witness goes with --join, and without --device");
         if (listen != null && rescue) throw usage("--rescue and --listen exclude each other");
@@ -129,10 +134,18 @@ final class UpCommand extends StateCommand {
                 devices.stream().map(environment()::absolute).toList());
     }
 
+    /// A volume on the disks of one machine stays at the loopback address until it is given another one.
+    private String presentAddress(StateDirectory state) throws IOException {
+        var file = new MemberFile(state);
+        if (file.exists()) return MemberFile.address(file.read()).hostAndPort();
+        if (state.exists()) throw usage("the volume in " + state.dir() + " takes a --device only with --listen, which makes it a cluster");
+        return NewVolume.LOOPBACK + ":" + NewVolume.freePort();
+    }
+
     private void reportCluster(StateDirectory state, Path dir) throws IOException {
         var node = new NodeClient(state.running().orElseThrow(() -> new CommandFailure("the node has just ended; see " + state.log())));
         node.order("/disks", NodeProcess.USABLE_WITHIN, OrderReply.newBuilder());
-        if (node.status().report().hasSlot())
+        if (invites && node.status().report().hasSlot())
             print("next       %s", advice().withDir(dir).command("up --join " + InviteCommand.invite(node, InviteCommand.VALID_SECONDS).getToken()
                     + " --listen ADDR" + (atBoot ? " --at-boot" : "") + " DIR"));
     }
