@@ -16,7 +16,6 @@ import dev.cairn.proto.RecoveredVolume;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
-import java.time.temporal.ChronoUnit;
 import java.util.HashMap;
 import java.util.List;
 import picocli.CommandLine.Command;
@@ -73,7 +72,7 @@ final class RecoverCommand extends StateCommand.Printing {
             disks.warnings().forEach(progress()::warn);
             var outdated = disks.outdated();
             var found = "this machine has volume %s as it was at %s%s".formatted(disks.label().fsidText(),
-                    disks.asOf().truncatedTo(ChronoUnit.SECONDS), outdated.map(why -> ", but " + why).orElse(""));
+                    disks.asOf(), outdated.map(why -> ", but " + why).orElse(""));
             if (!acceptLoss && (outdated.isPresent() || !disks.absent().isEmpty())) {
                 var absent = disks.absent().isEmpty() ? "" : ", and " + String.join(", ", disks.absent()) + " may have a later state";
                 throw new CommandFailure(found + absent + "; nothing has been changed. Run this command on each machine that is left, "
