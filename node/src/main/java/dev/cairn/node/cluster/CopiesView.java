@@ -67,7 +67,8 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
         var state = device.getRemoving() ? "removing" : !device.getOut() ? "in" : found.getSecondsToRebuild() > 0 ? "out" : "lost";
         var row = ClusterDevice.newBuilder().setNr(device.getNr()).setNode(device.getNodeId()).setState(state)
                 .setPath(owned || pairPaths.isEmpty() ? device.getPath() : pairPaths.get(device.getNr())).setWhyOut(device.getWhyOut())
-                .setSizeBytes(owned ? Spread.bytes(device) : found.getPlacedBytes()).setPlacedBytes(found.getPlacedBytes())
+                .setSizeBytes(owned ? Spread.bytes(device) + device.getJournalBytes() : found.getPlacedBytes())
+                .setPlacedBytes(found.getPlacedBytes())
                 .setMissingBytes(found.getMissingBytes()).setBadBlocks(device.getBadBlocks());
         return (found.hasUsedBytes() ? row.setUsedBytes(found.getUsedBytes()) : row).build();
     }

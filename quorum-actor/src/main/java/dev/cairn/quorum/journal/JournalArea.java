@@ -18,15 +18,15 @@ import java.util.stream.LongStream;
 public record JournalArea(long firstBlock, long quarterBlocks) {
     private static final int QUARTERS = 4;
     private static final int PART_OF_DISK = 128;
-    private static final int PART_OF_TINY_DISK = 32;
-    private static final long BYTES_MIN = 4L << 20;
+    private static final int PART_OF_SMALL_DISK = 32;
+    private static final long BYTES_MIN = 32L << 20;
     private static final long BYTES_MAX = 4L << 30;
     /// Room for a thousand small records.
     private static final int PAIRS_MIN = 64;
 
     /// This formula is part of the format.
     public static JournalArea ofDisk(long diskBytes) {
-        long bytes = Math.clamp(diskBytes / PART_OF_DISK, Math.min(BYTES_MIN, diskBytes / PART_OF_TINY_DISK), BYTES_MAX);
+        long bytes = Math.clamp(diskBytes / PART_OF_DISK, Math.min(BYTES_MIN, diskBytes / PART_OF_SMALL_DISK), BYTES_MAX);
         long quarterBlocks = Math.max(1, bytes / MetadataBlock.BYTES / QUARTERS);
         return new JournalArea(diskBytes / MetadataBlock.BYTES - QUARTERS * quarterBlocks, quarterBlocks);
     }
