@@ -155,14 +155,14 @@ class ArchiveCommandsTest extends OnTwoMounts {
         assertThat(cold()).returns(false, TierReport::getAllCopied).returns(6L, TierReport::getUncopiedBytes);
         tier.policy("release.after = 0s");
         runAgent();
-        assertThat(cairn(b, "tier", "status").orFail().out()).contains("all is copied");
+        assertThat(cairn(b, "tier", "status").orFail().out()).contains("only what the policy selects is copied", "left out   1 file");
 
         cairn(a, "tier", "add", "bad", "s3://archive/bad", "--endpoint", server.endpoint(),
                 "--credentials", server.credentials().toString()).orFail();
         shell("echo 'deleted.keep = 90' >> .cairn/tiers/bad/policy.conf");
         var ran = cairn(b, "tier", "status");
         assertThat(ran.code()).isEqualTo(1);
-        assertThat(ran.out()).contains("bad/policy.conf: line", "deleted.keep is '90'", "all is copied");
+        assertThat(ran.out()).contains("bad/policy.conf: line", "deleted.keep is '90'", "only what the policy selects is copied");
         // As an older version made it.
         shell("rm .cairn/tiers/bad/strict-policy");
         assertThat(cairn(b, "tier", "status").orFail().out()).contains("it is read as forever");

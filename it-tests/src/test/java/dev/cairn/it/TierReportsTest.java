@@ -11,6 +11,10 @@ import dev.cairn.tier.store.Stores;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.TimeUnit;
+import java.util.concurrent.TimeoutException;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
@@ -78,7 +82,7 @@ class TierReportsTest extends OnTwoMounts {
         assertThat(run("tier verify cold a --read 100%").orFail().out()).contains("; 1 bad", "replaced");
         shell(rot);
         policy("cold", "release { confirm = read, after = 0 }");
-        run("tier run --once cold a");
+        assertThat(fails("tier run --once cold a")).contains("the bad copy of f");
         assertThat(offlineFiles()).isZero();
 
         try (var store = Stores.open(TierDirectory.of(a, "cold").policy().bucket())) {
@@ -104,13 +108,21 @@ class TierReportsTest extends OnTwoMounts {
     }
 
     @Test
-    void deleting_makes_room_in_a_store_without_a_free_block() {
-        shell("mkdir disk; mount -t tmpfs -o size=4m,mode=755 disk disk; put f 2M");
+    void a_full_store_fails_every_run_until_it_has_room_and_deleting_makes_room() {
+        shell("mkdir disk; mount -t tmpfs -o size=1m,mode=755 disk disk; put f 2M");
         add("cold", "disk/store");
         policy("cold", "deleted.keep = 0");
+        for (int i = 0; i < 2; i++) {
+            assertThat(fails("tier run --once cold a")).contains("is full");
+        }
+        shell("mount -o remount,size=4m disk");
         agentRuns();
+        assertThat(shell("find disk/store -size 2M")).isNotEmpty();
         shell("cat /dev/zero > disk/other || rm a/f");
         await().until(() -> run("undelete --list a").out().contains("f\n"));
+        assertThat(run("tier run --once cold a").orFail().err()).contains("stay for history.keep");
+        policy("cold", "history.keep = 0");
+        shell("! cat /dev/zero >> disk/other");
         agentRuns();
         assertThat(shell("find disk/store -size 2M")).isEmpty();
     }
@@ -126,7 +138,8 @@ class TierReportsTest extends OnTwoMounts {
                 .formatted(directory, shell("cut -d ' ' -f 3 disk/store/cairn-store").strip()));
         policy("cold", "release { after = 0, copies = 2 }");
         run("tier run --once twin a").orFail();
-        run("tier run --once cold a");
+        assertThat(fails("tier run --once cold a")).contains("not all files were released", "tier twin has its copy in");
+        assertThat(run("tier status a").out()).contains("tier twin has the same store");
         assertThat(offlineFiles()).isZero();
     }
 
@@ -145,5 +158,36 @@ class TierReportsTest extends OnTwoMounts {
                     .containsPattern("/d: .*ignores case").containsPattern("/x:y: .*does not take this name")
                     .contains("/link: cannot make a symbolic link there: not supported", summary);
         }
+    }
+
+    @Test
+    void status_counts_what_the_policy_leaves_out_and_a_moved_directory_is_copied() {
+        shell("mkdir -p a/projects a/new/deep new/deep; put new/deep/f 3K; put g 1K; ln -s deep a/new/link");
+        add("cold", "store");
+        policy("cold", "copy.only = [\"" + a + "/projects\"]");
+        assertThat(run("tier run --once cold a").orFail().err()).contains("write \"/projects\"");
+        assertThat(run("tier status a").out()).contains("left out   2 files (4K)", "write \"/projects\"").doesNotContain("all is copied");
+        policy("cold", "copy.only = [\"/projects\"]");
+        agentRuns();
+        shell("mv a/new a/projects/");
+        assertThat(run("tier status a").out()).contains("left out   1 file (1K)", "1 file (3K) not copied yet");
+        shell("mkdir a/z; ln a/g a/projects/g; ln a/g a/z/g");
+        agentRuns();
+        assertThat(run("tier status a").out()).contains("copied     2 files", "all is copied").doesNotContain("left out", "warning");
+    }
+
+    @Test
+    void a_single_run_waits_for_the_batch_of_another_agent() throws Exception {
+        shell("put f 10");
+        add("cold", "store");
+        var dir = TierDirectory.of(a, "cold");
+        var other = dir.open(Stores.open(dir.policy().bucket()));
+        CompletableFuture<Void> single;
+        try (var _ = other.volume(); var _ = other.batches().next(Duration.ZERO, dir.policy().copy().fingerprint())) {
+            single = CompletableFuture.runAsync(this::agentRuns);
+            assertThatThrownBy(() -> single.get(2, TimeUnit.SECONDS)).isInstanceOf(TimeoutException.class);
+        }
+        single.get();
+        assertThat(run("tier status a").out()).contains("all is copied");
     }
 }

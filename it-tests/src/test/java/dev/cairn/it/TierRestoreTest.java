@@ -106,6 +106,10 @@ class TierRestoreTest {
                 // As if it had been killed at its end.
                 Files.writeString(tier.dir().path().resolve("restoring"), volume);
                 assertThat(restore(found, "--volume", volume).orFail().out()).contains(" were there");
+                Files.writeString(tier.dir().path().resolve("restoring"), volume);
+                tier.policy("copy.except = []");
+                assertThat(restore(found, "--volume", volume).code()).as("contents are missing that the policy wants").isOne();
+                tier.policy("");
                 assertThat(sh(LOOK, found)).isEqualTo(before);
                 var agent = Thread.ofPlatform().start(() -> {
                     try {

@@ -44,7 +44,7 @@ class TierYesterdayTest {
     }
 
     private String sh(String script) {
-        return TestVolume.run(Duration.ofSeconds(120), Map.of("LC_ALL", "C"), "bash", "-euc", "cd $0; " + script, mount.toString()).orFail()
+        return TestVolume.run(Duration.ofMinutes(2), Map.of("LC_ALL", "C"), "bash", "-euc", "cd $0; " + script, mount.toString()).orFail()
                 .out();
     }
 

@@ -38,7 +38,7 @@ public final class Batches {
     public static final int ROWS = 2000;
     /// A longer path is left out of its line, and looked up when it is needed.
     private static final int PATH_BYTES_MAX = 8192;
-    private static final String OWN_FILES = ".cairn/";
+    public static final String OWN_FILES = ".cairn/";
     private static final Duration AGAIN_AFTER = Duration.ofMinutes(10);
     static final String PLACE = "place";
     private static final String DIR = "batches";
@@ -51,6 +51,9 @@ public final class Batches {
     private final InstantSource clock;
     private final RandomGenerator random;
     private volatile Quiet quiet;
+    /// These batches are taken even if they were put off.
+    private volatile Set<Long> dueNow = Set.of();
+    private volatile String lastFailure;
 
     Batches(Volume volume, TierState state, InstantSource clock, RandomGenerator random) throws IOException {
         this.volume = volume;
@@ -116,7 +119,9 @@ public final class Batches {
         /// @throws IOException when the mount is gone, and nothing works
         public void putOff(long ino, IOException why) throws IOException {
             volume.file(Volume.ROOT);
-            if (filesLater.add(ino)) LOG.warn("inode {} ({}) is copied later: {}", ino, changes.get(ino).getPath().toStringUtf8(), Reason.of(why));
+            var failure = "inode %d (%s) is copied later: %s".formatted(ino, changes.get(ino).getPath().toStringUtf8(), Reason.of(why));
+            lastFailure = failure;
+            if (filesLater.add(ino)) LOG.warn("{}", failure);
         }
 
         /// The file is looked at again in some minutes.
@@ -173,6 +178,10 @@ public final class Batches {
 
     public static BatchLine changed(long ino) {
         return BatchLine.newBuilder().setChange(Row.newBuilder().setIno(ino)).build();
+    }
+
+    public static BatchLine changed(Row row) {
+        return row.getSerializedSize() > PATH_BYTES_MAX ? changed(row.getIno()) : BatchLine.newBuilder().setChange(row).build();
     }
 
     private static List<String> text(List<BatchLine> lines) {
@@ -282,7 +291,7 @@ public final class Batches {
         try {
             lock = state.lock(name(nr), false);
             var batch = lock == null ? null : new Batch(nr, lock);
-            if (batch == null || !exists(state, nr) || batch.lines.stream().anyMatch(line -> line.getNotBefore() > clock.millis() / 1000)) return null;
+            if (batch == null || !exists(state, nr) || !isDue(nr, batch.lines)) return null;
             lock = null;
             return batch;
         } catch (NoSuchFileException doneMeanwhile) {
@@ -290,6 +299,33 @@ public final class Batches {
         } finally {
             if (lock != null) lock.close();
         }
+    }
+
+    private boolean isDue(long nr, List<BatchLine> lines) {
+        return dueNow.contains(nr) || lines.stream().allMatch(line -> line.getNotBefore() <= clock.millis() / 1000);
+    }
+
+    /// Makes what has been put off so far due for this agent.
+    public void retryNow() throws IOException {
+        dueNow = Set.copyOf(numbers(state));
+    }
+
+    /// The batches that are due, also those that an agent works on.
+    public List<Long> due() throws IOException {
+        var due = new ArrayList<Long>();
+        for (long nr : numbers(state)) if (isDue(nr, lines(state, nr))) due.add(nr);
+        return due;
+    }
+
+    /// The changes that any agent has put off.
+    public void putOff(RowSink sink) throws IOException {
+        for (long nr : numbers(state))
+            for (var line : lines(state, nr)) if (line.hasChange() && line.getNotBefore() != 0) sink.row(line.getChange());
+    }
+
+    /// Why this agent last put a file off; null if it never did.
+    public String lastFailure() {
+        return lastFailure;
     }
 
     /// More work, for whoever has time.
@@ -353,7 +389,7 @@ public final class Batches {
             for (var row : reply.getRowsList()) {
                 if (isOwn(row)) continue;
                 if (isYoung(row, quietFor)) return at.toBuilder().setFrom(Math.max(row.getSeq(), at.getSince() + 1)).clearAt().build();
-                rows.add(row.getSerializedSize() > PATH_BYTES_MAX ? changed(row.getIno()) : BatchLine.newBuilder().setChange(row).build());
+                rows.add(changed(row));
             }
             if (!reply.hasMore()) {
                 at = at.toBuilder().setSince(reply.getNextSince()).setFrom(reply.getNextFrom()).clearAt().build();

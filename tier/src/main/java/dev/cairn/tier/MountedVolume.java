@@ -11,6 +11,7 @@ import dev.cairn.fuse.admin.StagingFile;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
+import dev.cairn.linux.TreeCalls;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.CatalogueInode;
@@ -46,8 +47,10 @@ import dev.cairn.proto.XattrPosition;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.Total;
 import java.io.IOException;
+import java.nio.file.DirectoryIteratorException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.concurrent.atomic.AtomicReference;
@@ -300,6 +303,34 @@ public final class MountedVolume implements Volume {
     public boolean files(long afterSeq, long afterIno, Visitor<WalkInodesReply.Row> visitor) throws IOException {
         var files = WalkInodes.newBuilder().setIndex(InodeIndex.DATA_SEQ).setFirstMajor(afterSeq).setFirstIno(afterIno + 1).setLastMajor(-1).setLastIno(-1);
         return walk(AdminRequest.newBuilder().setWalkInodes(files), page -> page.getWalkInodes().getRowsList(), visitor);
+    }
+
+    /// It opens each directory by its number, so no rename or link leads it elsewhere.
+    @Override
+    public void filesBelow(long top, Visitor<ListChangesReply.Row> visitor) throws IOException {
+        for (var dirs = new ArrayDeque<>(List.of(top)); !dirs.isEmpty(); ) {
+            long dir = dirs.pop();
+            var path = path(dir);
+            int opened = path == null ? -1 : open(dir, TreeCalls.O_PATH | Libc.O_CLOEXEC);
+            if (opened < 0) continue;
+            var self = Libc.stat(opened).stat();
+            try (var entries = self != null && self.isDirectory() ? Files.newDirectoryStream(Path.of("/proc/self/fd/" + opened)) : null) {
+                for (var entry : entries == null ? List.<Path>of() : entries) {
+                    var answer = TreeCalls.stat(FileNames.bytes(entry));
+                    if (answer.errno() == Libc.ENOENT) continue;
+                    if (answer.errno() != 0) throw new IOException("cannot look into " + path + ": " + Libc.reason(answer.errno()));
+                    var found = answer.stat();
+                    if (found.device() != self.device()) continue;
+                    if (found.isDirectory()) dirs.push(found.inode());
+                    var row = ListChangesReply.Row.newBuilder().setIno(found.inode()).setDir(dir).setPath(ByteString.copyFromUtf8(path + "/" + entry.getFileName()));
+                    if (found.isFile() && !visitor.visit(row.build())) return;
+                }
+            } catch (DirectoryIteratorException e) {
+                throw e.getCause();
+            } finally {
+                Libc.close(opened);
+            }
+        }
     }
 
     @Override

@@ -44,8 +44,15 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
         }
 
         public boolean covers(String path, long project) {
-            return (projects.isEmpty() || projects.contains(project))
-                    && (only.isEmpty() || only.stream().anyMatch(pattern -> pattern.matches(path))) && except.stream().noneMatch(pattern -> pattern.matches(path));
+            return (projects.isEmpty() || projects.contains(project)) && coversPath(path);
+        }
+
+        public boolean wantsAll() {
+            return only.isEmpty() && except.isEmpty() && projects.isEmpty() && sizeMin <= 1 && sizeMax == Long.MAX_VALUE;
+        }
+
+        public boolean coversPath(String path) {
+            return (only.isEmpty() || only.stream().anyMatch(pattern -> pattern.matches(path))) && except.stream().noneMatch(pattern -> pattern.matches(path));
         }
     }
 
@@ -128,7 +135,8 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
             for (var setting : config.entrySet()) if (!defaults.hasPath(setting.getKey())) throw new Invalid("there is no setting " + setting.getKey(), null);
             var bucket = Bucket.of(config.getString("bucket.url"), config.getString("bucket.endpoint"), config.getString("bucket.region"),
                     config.getString("bucket.storage-class"), config.getString("bucket.credentials"))
-                    .withId(config.getString("bucket.id")).withKey(config.getString("bucket.key")).withCompression(isCompressed(config));
+                    .withId(config.getString("bucket.id")).withKey(config.getString("bucket.key")).withCompression(isCompressed(config))
+                    .withBulkThaws(new PolicyValues(config, strict).choice("bucket.retrieval", "standard", "bulk").equals("bulk"));
             var values = new PolicyValues(config, strict);
             var copy = new Copying(values.delay("copy.after"), values.patterns("copy.only"), values.patterns("copy.except"),
                     values.size("copy.size-min", 0), values.size("copy.size-max", Long.MAX_VALUE), Set.copyOf(config.getLongList("copy.projects")));
@@ -174,7 +182,7 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
 
     private static final String DEFAULTS = """
             index = 0
-            bucket { url = "", endpoint = "", region = "us-east-1", storage-class = "", credentials = "", id = "", key = "", compression = none }
+            bucket { url = "", endpoint = "", region = "us-east-1", storage-class = "", credentials = "", id = "", key = "", compression = none, retrieval = standard }
             copy { after = 1 minute, only = [], except = [], size-min = 0, size-max = "", projects = [] }
             release { after = never, keep-free = 10%, copies = 1, confirm = size }
             verify { every = never, read = 5%, rate = 50M }

@@ -90,6 +90,13 @@ public record Tier(String name, int index) {
         return copy != null && copy.version() == file.version() && damage(file) == null;
     }
 
+    /// Whether a live file has contents that have never been copied to this tier, and that could be.
+    public boolean lacksCopy(TierFile file) {
+        var copy = copy(file);
+        return file.regular() && file.links() > 0 && file.size() > 0 && (copy == null || copy.version() != file.version())
+                && !hasLost(file, file.version());
+    }
+
     /// Null when none is known. Older agents leave the value empty.
     public Damage damage(TierFile file) {
         var value = file.notes().get(damaged());

@@ -136,6 +136,9 @@ public interface Volume extends AutoCloseable {
     /// Visits the regular files behind a data_seq and inode, oldest contents first. Returns whether the visitor ended the walk.
     boolean files(long afterSeq, long afterIno, Visitor<WalkInodesReply.Row> visitor) throws IOException;
 
+    /// Visits each name of a regular file below a directory. Any other inode has none.
+    void filesBelow(long dir, Visitor<ListChangesReply.Row> visitor) throws IOException;
+
     /// Visits a tier's index of files that can be released, the longest unused first. The minor number is the second of the last use.
     void listed(Tier tier, XattrPosition after, Visitor<XattrPosition> visitor) throws IOException;
 

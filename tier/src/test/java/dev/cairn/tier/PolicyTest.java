@@ -5,8 +5,14 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.tier.store.Bucket;
 import dev.cairn.tier.store.HistoryPolicy;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
 import java.time.Duration;
+import java.util.List;
+import java.util.function.Function;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.io.TempDir;
 
 class PolicyTest {
     private static final Bucket BUCKET = Bucket.of("s3://archive/v", "http://127.0.0.1:9000", "eu-central-1", "", "");
@@ -47,6 +53,16 @@ class PolicyTest {
 
     private static boolean wants(String copy, String path, long size) {
         return parse("copy { " + copy + " }").copy().wants(path, size, 5);
+    }
+
+    @Test
+    void a_selection_that_can_match_nothing_gets_a_warning(@TempDir Path root) throws IOException {
+        Files.createSymbolicLink(root.resolve("link"), Files.createDirectory(root.resolve("home")));
+        Function<String, List<String>> advice = copy -> PolicyAdvice.aboutSelection(parse("copy." + copy).copy(), root, List.of(Path.of("/mnt/a")));
+        assertThat(advice.apply("only = [\"/\", \"./home/\", \"home/*/raw\", \"*.tif\", core, \"/{a,b}/c\"]")).isEmpty();
+        assertThat(advice.apply("except = [\"\", \"home//a\", \"../home\", \"~/a\", \"/Home\", \"home/no/*\", \"/link\"]")).hasSize(7);
+        assertThat(advice.apply("except = [\"/mnt/a/home/*\"]")).singleElement().asString().endsWith("mount point: write \"/home/*\"");
+        assertThat(advice.apply("size-max = 0")).hasSize(1);
     }
 
     @Test

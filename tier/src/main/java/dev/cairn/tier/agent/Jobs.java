@@ -43,6 +43,9 @@ public final class Jobs implements Core.Worker<Event, Effect> {
     private final HistorySweep history;
     private final Releaser releaser;
     private final CompletableFuture<Void> finished = new CompletableFuture<>();
+    /// Null unless the agent runs once.
+    private final SingleRun single;
+    private boolean releasing;
     /// Batches that were as long as they can be: more changes wait behind them.
     private final AtomicLong longBatches = new AtomicLong();
 
@@ -57,6 +60,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
         copier = new Copier(this.context);
         history = new HistorySweep(this.context);
         releaser = new Releaser(context);
+        single = once ? new SingleRun(context) : null;
     }
 
     CompletableFuture<Void> finished() {
@@ -80,6 +84,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
                 if (refusal != null) {
                     throw new IOException("not all files were copied: " + refusal);
                 }
+                single.requireAllDone(policy.get().copy(), releaser.lastRefusal());
                 finished.complete(null);
             }
         }
@@ -97,7 +102,7 @@ public final class Jobs implements Core.Worker<Event, Effect> {
         try {
             boolean more = switch (run.job()) {
                 case COPY -> copy(run.freeBytesMin() > 0, events);
-                case RELEASE -> releaser.round(policy.get().release(), run.freeBytesMin());
+                case RELEASE -> release(run.freeBytesMin(), events);
                 case UPKEEP -> upkeep();
                 case DAMAGE -> countDamage();
                 case VERIFY -> verify();
@@ -146,6 +151,17 @@ public final class Jobs implements Core.Worker<Event, Effect> {
                 events.accept(new Schedule.Progress(batch.nr, true));
             }
         }
+    }
+
+    private boolean release(long freeBytesMin, Consumer<Event> events) throws IOException {
+        // A single run releases when all is copied. Another agent may have a batch, and may leave it unfinished.
+        while (once && !releasing) {
+            if (!copy(false, events)) {
+                releasing = !single.othersWork();
+                pause.accept(Duration.ofSeconds(releasing ? 0 : 1));
+            }
+        }
+        return releaser.round(policy.get().release(), freeBytesMin, once);
     }
 
     private boolean upkeep() throws IOException {

@@ -9,6 +9,7 @@ import dev.cairn.text.Reason;
 import dev.cairn.tier.Batches;
 import dev.cairn.tier.MountedVolume;
 import dev.cairn.tier.Policy;
+import dev.cairn.tier.PolicyAdvice;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.TierFile;
@@ -36,6 +37,7 @@ public final class TierHealth {
     private final boolean all;
     private final LongHashSet uncopied = new LongHashSet();
     private long changes;
+    private long files;
 
     private TierHealth(MountedVolume volume, Tier tier, TierReport.Builder report, boolean all) {
         this.volume = volume;
@@ -56,12 +58,14 @@ public final class TierHealth {
             health.findUnreadable();
             var policy = dir.policy();
             report.setUrl(policy.bucket().url()).setBatches(Batches.withChanges(volume.state(dir.name())));
+            report.setExcludedIncomplete(!policy.copy().wantsAll());
             dir.requireIndex(policy, tier);
-            policy.warnings().forEach(warning -> report.addWarnings(dir.policyFile() + ": " + warning));
+            PolicyAdvice.of(dir, policy).forEach(warning -> report.addWarnings(dir.policyFile() + ": " + warning));
             health.describeHistory(policy.history());
             for (var other : dir.sharedWith()) report.addWarnings(sharedWith(dir.name(), other));
             Batches.unfinished(volume, volume.state(dir.name()), policy.copy().fingerprint(),
                     change -> health.count(change, policy.copy()));
+            report.setExcludedIncomplete(!policy.copy().wantsAll() && health.countExcluded(policy.copy()));
             report.setAllCopied(report.getUncopiedFiles() == 0 && report.getUnreadableFiles() == 0);
         } catch (EnoughSeen e) {
             report.setCountIncomplete(true);
@@ -97,12 +101,23 @@ public final class TierHealth {
     private void count(Row change, Policy.Copying wanted) throws IOException {
         if (!all && ++changes > CHANGES_MAX) throw new EnoughSeen();
         var file = uncopied.contains(change.getIno()) ? null : volume.file(change.getIno());
-        if (file == null || file.links() == 0 || !file.regular()) return;
-        var copy = tier.copy(file);
-        if ((copy != null && copy.version() == file.version()) || tier.hasLost(file, file.version())) return;
+        if (file == null || !tier.lacksCopy(file)) return;
         var path = change.getPath().isEmpty() ? volume.path(file.ino()) : change.getPath().toStringUtf8();
         if (path == null || !wanted.wants(path, file.size(), file.project())) return;
         countUncopied(file);
+    }
+
+    /// Agents leave no note in a file that they pass over, so this looks at every file. Returns whether there were too many.
+    private boolean countExcluded(Policy.Copying wanted) throws IOException {
+        return volume.files(0, 0, row -> {
+            if (!all && ++files > CHANGES_MAX) return false;
+            var file = uncopied.contains(row.getIno()) ? null : volume.file(row.getIno());
+            var path = file == null || !tier.lacksCopy(file) ? null : volume.path(file.ino());
+            if (path == null || path.startsWith(Batches.OWN_FILES)) return true;
+            if (wanted.wants(path, file.size(), file.project())) countUncopied(file);
+            else report.setExcludedFiles(report.getExcludedFiles() + 1).setExcludedBytes(report.getExcludedBytes() + file.size());
+            return true;
+        });
     }
 
     private void countUncopied(TierFile file) {

@@ -84,6 +84,7 @@ public final class Copier {
                 volume.forgetDeleted(line.getDeleted(), line.getNotesList());
             }
         }
+        new PathChanges(context, wanted).follow(batch);
         var retained = new ArrayList<Long>();
         var files = select(batch, wanted, retained);
         for (var upload : share(batch, files.get(Step.COPY))) {
@@ -233,7 +234,10 @@ public final class Copier {
     /// Trouble with one file or object postpones these files. An empty object of the catalogue shows whether the store as a whole fails.
     private void putOff(Batch batch, List<TierFile> files, IOException why) throws IOException {
         if (why instanceof StoreException trouble && trouble.mayWorkLater()) {
-            catalogue.write(List.of());
+            // A full store refuses file after file, and so many probes would use up its reserve.
+            if (trouble.kind() != StoreException.Kind.OTHER || !why.getMessage().equals(context.status().trouble(Task.UPLOADING))) {
+                catalogue.write(List.of());
+            }
             context.status().fails(Task.UPLOADING, why);
         }
         for (var file : files) {
@@ -277,7 +281,7 @@ public final class Copier {
                 return true;
             }
         }
-        batch.putOff(ino, new IOException("another agent works on it"));
+        batch.later(ino);
         return false;
     }
 

@@ -8,6 +8,7 @@ import dev.cairn.proto.CatalogueInode;
 import dev.cairn.proto.Restore;
 import dev.cairn.proto.SetRetention;
 import dev.cairn.tier.MountedVolume;
+import dev.cairn.tier.Policy;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.TierDirectory;
@@ -65,6 +66,15 @@ public final class TreeWriter implements AutoCloseable {
         volume.having(tier.lost(), ino -> {
             sink.accept(volume.path(ino));
             return true;
+        });
+    }
+
+    /// Whether contents are missing that the policy would have copied.
+    public boolean hasLost(Policy.Copying wanted) throws IOException {
+        return volume.having(tier.lost(), ino -> {
+            var file = volume.file(ino);
+            var path = volume.path(ino);
+            return file == null || path == null || !wanted.wants(path, file.size(), file.project());
         });
     }
 

@@ -12,8 +12,9 @@ import java.nio.file.Path;
 /// @param id           what a directory's marker must say; empty: any directory that holds a tier is accepted
 /// @param key          the path of a [KeyFile]; empty: objects are not encrypted
 /// @param compressed   whether new file contents are compressed
+/// @param bulkThaws    whether cold objects are thawed by the slower and cheaper retrieval
 public record Bucket(String name, String prefix, String endpoint, String region, String storageClass, String credentials, String id,
-        String key, boolean compressed) {
+        String key, boolean compressed, boolean bulkThaws) {
     public static final String DEFAULT_REGION = "us-east-1";
 
     /// Throws IllegalArgumentException.
@@ -41,23 +42,28 @@ public record Bucket(String name, String prefix, String endpoint, String region,
         }
         var place = url.substring("s3://".length()).split("/", 2);
         var prefix = place.length < 2 ? "" : place[1].replaceAll("/+$", "");
-        return new Bucket(place[0], prefix.isEmpty() ? "" : prefix + "/", endpoint, region, storageClass, credentials, "", "", false);
+        return new Bucket(place[0], prefix.isEmpty() ? "" : prefix + "/", endpoint, region, storageClass, credentials,
+                "", "", false, false);
     }
 
     public static Bucket directory(Path path) {
-        return new Bucket(path.toAbsolutePath().toString(), "", "", DEFAULT_REGION, "", "", "", "", false);
+        return new Bucket(path.toAbsolutePath().toString(), "", "", DEFAULT_REGION, "", "", "", "", false, false);
     }
 
     public Bucket withId(String newId) {
-        return new Bucket(name, prefix, endpoint, region, storageClass, credentials, newId, key, compressed);
+        return new Bucket(name, prefix, endpoint, region, storageClass, credentials, newId, key, compressed, bulkThaws);
     }
 
     public Bucket withKey(String file) {
-        return new Bucket(name, prefix, endpoint, region, storageClass, credentials, id, file, compressed);
+        return new Bucket(name, prefix, endpoint, region, storageClass, credentials, id, file, compressed, bulkThaws);
     }
 
     public Bucket withCompression(boolean on) {
-        return new Bucket(name, prefix, endpoint, region, storageClass, credentials, id, key, on);
+        return new Bucket(name, prefix, endpoint, region, storageClass, credentials, id, key, on, bulkThaws);
+    }
+
+    public Bucket withBulkThaws(boolean on) {
+        return new Bucket(name, prefix, endpoint, region, storageClass, credentials, id, key, compressed, on);
     }
 
     public boolean isDirectory() {

@@ -211,7 +211,7 @@ public final class S3Store implements StreamingStore {
         }
         try {
             call(key, () -> client.restoreObject(restore -> restore.bucket(bucket.name()).key(full(key)).versionId(version).restoreRequest(how -> {
-                how.glacierJobParameters(job -> job.tier(Tier.STANDARD));
+                how.glacierJobParameters(job -> job.tier(bucket.bulkThaws() ? Tier.BULK : Tier.STANDARD));
                 // Intelligent tiering puts it back by itself.
                 if (object.archiveStatus() == null) how.days(THAWED_DAYS);
             })));

@@ -422,6 +422,11 @@ final class ModelVolume implements Volume {
     }
 
     @Override
+    public void filesBelow(long dir, Visitor<ListChangesReply.Row> visitor) {
+        throw new UnsupportedOperationException("the model has no directories");
+    }
+
+    @Override
     public ListChangesReply changes(ListChanges question) {
         var reply = ListChangesReply.newBuilder().setManifest(seq).setNextSince(seq).setNextFrom(seq + 1);
         files.values().stream().filter(file -> file.metaSeq >= question.getFrom()).sorted(Comparator.comparing(file -> file.metaSeq))

@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.proto.CatalogueInode;
+import dev.cairn.tier.Policy;
 import dev.cairn.tier.store.ObjectStore.Contents;
 import dev.cairn.tier.store.ObjectStore.Thaw;
 import dev.cairn.tier.store.StoreException.Kind;
@@ -158,6 +159,15 @@ class AnyStoreTest {
         server.thaws.replaceAll((_, _) -> true);
         assertThat(store.thaw("files/2/1.1")).isEqualTo(Thaw.READY);
         assertThat(tail("files/2/1.1")).containsExactly(2, 3);
+    }
+
+    @Test
+    void the_policy_can_ask_for_bulk_retrieval() throws IOException {
+        server.objects.put("packs/1.1", new Stored("cold", "GLACIER"));
+        server.odd.put("POST restore", request -> request.body().contains(">Bulk<") ? server.usual(request) : Answer.error(403, "Dear"));
+        try (var bulk = Stores.open(Policy.parse(Policy.text(1, bucket) + "bucket.retrieval = bulk").bucket())) {
+            assertThat(bulk.thaw("packs/1.1")).isEqualTo(Thaw.COMING);
+        }
     }
 
     @Test

@@ -74,6 +74,7 @@ final class TierRestoreCommand extends TierCommand.OfOneTier {
                 if (done.withoutCopy() > 0) {
                     print("lost       the contents of %d files, which had not been copied yet. Reading them fails until they are overwritten:", done.withoutCopy());
                     writer.eachLost(path -> print("           %s", path));
+                    failIf(writer.hasLost(tier.policy().copy()));
                 }
             }
             tier.endRestore();

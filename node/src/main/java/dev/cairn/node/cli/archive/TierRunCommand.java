@@ -3,6 +3,7 @@ package dev.cairn.node.cli.archive;
 import dev.cairn.block.Formats;
 import dev.cairn.node.LogSetup;
 import dev.cairn.node.NodeConfig;
+import dev.cairn.tier.PolicyAdvice;
 import dev.cairn.tier.agent.Agent;
 import dev.cairn.tier.store.Stores;
 import java.io.IOException;
@@ -13,7 +14,7 @@ import picocli.CommandLine.Option;
         description = {"Runs an agent of a tier until it is stopped.", "",
             "Ctrl-C, kill and kill -9 are all safe: the next agent continues the work. Any number of agents share it, on any machines that mount the volume."})
 final class TierRunCommand extends TierCommand.OfOneTier {
-    @Option(names = "--once", description = "Exit when everything that is due has been copied and released.")
+    @Option(names = "--once", description = "Exit when everything that is due has been copied and released, and with 1 if something is left.")
     boolean once;
 
     @Override
@@ -21,7 +22,7 @@ final class TierRunCommand extends TierCommand.OfOneTier {
         var tier = tier();
         LogSetup.level(NodeConfig.LogLevel.INFO);
         var policy = tier.policy();
-        policy.warnings().forEach(warning -> environment().err().println("cairn tier run: " + tier.policyFile() + ": " + warning));
+        PolicyAdvice.of(tier, policy).forEach(warning -> environment().err().println("cairn tier run: " + tier.policyFile() + ": " + warning));
         if (!once) advise("agent      of tier %s, %s; 'cairn tier status DIR' shows its progress, Ctrl-C stops it", name, policy.bucket().url());
         boolean mayCompress = statVolume(mount(dir)).getFormat() >= Formats.V4;
         if (policy.bucket().compressed() && !mayCompress) {

@@ -25,7 +25,7 @@ import picocli.CommandLine.Option;
         description = {"Shows whether all is copied, which files cannot be read, how many calls wait, and which agents run.", "",
             "Exits with 1 when a tier or an agent has a problem, or when calls wait and no agent runs."})
 final class TierStatusCommand extends VolumeCommand.AtDir {
-    @Option(names = "--all", description = "Count every uncopied file and name every unreadable one, however many there are.")
+    @Option(names = "--all", description = "Count every file that is uncopied or left out, and name every unreadable one, however many there are.")
     boolean all;
 
     @Override
@@ -49,6 +49,8 @@ final class TierStatusCommand extends VolumeCommand.AtDir {
         print("policy     %s", tier.getPolicy());
         print("copied     %d files, %s%s", tier.getCopiedFiles(), Bytes.human(tier.getCopiedBytes()),
                 tier.getBatches() == 0 ? "" : "; %d batch%s of changed files to come".formatted(tier.getBatches(), tier.getBatches() == 1 ? "" : "es"));
+        if (excludes(tier)) print("left out   %s%s (%s) that the policy does not select%s", tier.getExcludedIncomplete() ? "at least " : "",
+                files(tier.getExcludedFiles()), Bytes.human(tier.getExcludedBytes()), tier.getExcludedIncomplete() ? ": --all counts them" : "");
         print("state      %s", state(tier));
         if (tier.getVerifiedSec() == 0) advise("verified   never: 'cairn tier verify %s DIR' does it", tier.getName());
         else print("verified   %s: looked for %s, and read %s", Instant.ofEpochSecond(tier.getVerifiedSec()), files(tier.getVerifiedFiles()),
@@ -69,7 +71,7 @@ final class TierStatusCommand extends VolumeCommand.AtDir {
     }
 
     private static String state(TierReport tier) {
-        if (tier.getAllCopied()) return "all is copied";
+        if (tier.getAllCopied()) return excludes(tier) ? "only what the policy selects is copied" : "all is copied";
         var parts = new ArrayList<String>();
         if (tier.getUncopiedFiles() > 0) parts.add("%s%s (%s) not copied yet".formatted(tier.getCountIncomplete() ? "at least " : "",
                 files(tier.getUncopiedFiles()), Bytes.human(tier.getUncopiedBytes())));
@@ -93,6 +95,10 @@ final class TierStatusCommand extends VolumeCommand.AtDir {
                         : "locked until " + Instant.ofEpochSecond(tier.getHistoryLockedUntilSec()),
                 tier.getHistoryVersions(), tier.getHistoryVersions() == 1 ? "" : "s", Bytes.human(tier.getHistoryBytes()),
                 Bytes.human(tier.getHistoryCatalogueBytes()), Instant.ofEpochSecond(tier.getHistoryCountedSec()));
+    }
+
+    private static boolean excludes(TierReport tier) {
+        return tier.getExcludedFiles() > 0 || tier.getExcludedIncomplete();
     }
 
     private static String files(long count) {
