@@ -38,7 +38,7 @@ public final class Times {
         if (time.isAfter(now.toInstant().plus(Duration.ofMinutes(15)))) {
             throw new IllegalArgumentException("'" + text + "' means " + time + ", which is in the future: give an earlier time");
         }
-        return time.getNano() == 0 && !words.contains(".") ? time.plusMillis(999) : time;
+        return words.endsWith("ago") || words.matches(".*[.,].*") ? time : time.plusMillis(999);
     }
 
     private static Instant absolute(String text, ZoneId zone) {
