@@ -21,6 +21,7 @@ import org.awaitility.Awaitility;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
 /// `cairn up --listen` and `--join` on real nodes, from nothing to machines that die with their disks.
 @Tag("slow")
@@ -110,6 +111,22 @@ class JoinTest {
         a.awaitSurvivesOneMachine();
         a.destroy();
         hasEverything(b);
+    }
+
+    @Test
+    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
+    void aNodeThatCannotCommitEndsInTheDocumentedTime() throws IOException {
+        var a = cluster.machine("a");
+        var witness = cluster.machine("witness");
+        witness.join(a.found("--data-size", "512M"), "--witness").orFail();
+        write(witness, "before");
+        Files.writeString(witness.mount.resolve("before"), "not committed");
+        a.kill();
+
+        ProcessHandle.of(witness.pid()).orElseThrow().destroy();
+
+        Scratch.await(Duration.ofSeconds(130), "the end of the node", () -> !witness.state.nodeAlive());
+        assertThat(witness.status()).contains("its last commit has not finished");
     }
 
     @Test

@@ -48,6 +48,8 @@ final class LocalMount {
     private final AtomicBoolean ending = new AtomicBoolean();
     private volatile boolean ordered;
     private final CompletableFuture<String> ended = new CompletableFuture<>();    // with null, or the reason when the last commit failed
+    /// Why an unmount has given up. The end of the node does not wait as long again.
+    private volatile IOException overdue;
 
     private LocalMount(NodeConfig.Mount mount, RegisteredMount registered, FuseSession session, Scrubber scrubber, MeterRegistry meters, Set<Meter> metersBefore,
             Consumer<LocalMount> onEnd) {
@@ -167,6 +169,7 @@ final class LocalMount {
     ///
     /// @return what has become of changes that could not be committed; empty when all is durable
     Optional<String> unmount(boolean lazy) throws IOException {
+        if (overdue != null && !ended.isDone()) throw overdue;
         if (lazy) {
             ordered = true;
             // A session that lingers gets no further changes in, and what it has brought so far is committed.
@@ -181,7 +184,12 @@ final class LocalMount {
                 throw e;
             }
         }
-        Deadline.await(ended, ENDED_WITHIN, () -> mount.dir() + " is unmounted, but its last commit has not finished");
+        try {
+            Deadline.await(ended, ENDED_WITHIN, () -> mount.dir() + " is unmounted, but its last commit has not finished");
+        } catch (IOException e) {
+            overdue = e;
+            throw e;
+        }
         return Optional.ofNullable(ended.join()).map(why -> mount.dir() + " is unmounted, but its last changes are lost: " + why);
     }
 

@@ -54,6 +54,8 @@ public final class LogSetup extends ContextAwareBase implements Configurator {
         // for as long as a slot is missing about each attempt to reach it.
         for (var chatty : new String[] {"org.apache.ratis", "org.apache.pekko.cluster", "org.apache.pekko.remote", "org.apache.pekko.stream"})
             context.getLogger(chatty).setLevel(Level.ERROR);
+        // Netty wants a hardware address only for the ids of its channels, and a container may have none.
+        context.getLogger("io.netty.util.internal.MacAddressUtil").setLevel(Level.ERROR);
         // Each failure with its stack, at every attempt to start the server; ServerEntity says it once.
         context.getLogger("dev.cairn.quorum.supervision").setLevel(Level.OFF);
         return ExecutionStatus.DO_NOT_INVOKE_NEXT_IF_ANY;
