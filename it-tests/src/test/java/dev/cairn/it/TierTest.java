@@ -1,6 +1,7 @@
 package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.block.Extent;
 import dev.cairn.fuse.admin.AdminIoctl;
@@ -183,7 +184,7 @@ class TierTest extends OnTwoMounts {
         var damaged = Files.write(b.resolve("damaged"), new byte[1000]);
         var extent = AdminIoctl.call(damaged, AdminRequest.newBuilder().setMapExtents(MapExtents.getDefaultInstance()).build()).getMapExtents().getRows(0);
         mounts.volume.data.failReads(new Extent(extent.getPhysical(), 1));
-        tier.agentRuns(true);
+        assertThatThrownBy(() -> tier.agentRuns(true)).hasMessageContainingAll("not all files were copied", "damaged");
         assertThat(cairn(b, "tier", "status").out()).contains("copied     3 files, ").contains("; 1 batch of changed files to come");
     }
 
