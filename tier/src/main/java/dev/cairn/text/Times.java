@@ -19,10 +19,14 @@ public final class Times {
     /// A time without an offset is in the zone of `now`. A date means the end of that day, and a whole second the end of that second.
     /// Throws IllegalArgumentException.
     public static Instant past(String text, ZonedDateTime now) {
-        var words = text.strip().toLowerCase(Locale.ROOT).replace("yesterday", "1d ago");
+        var words = text.strip().toLowerCase(Locale.ROOT).replaceFirst("^yesterday$", "1d ago").replaceFirst("^now$", "0s ago")
+                .replaceFirst("^yesterday ", now.toLocalDate().minusDays(1) + " ")
+                .replaceFirst("^(today +)?(?=[0-9]{1,2}:)", now.toLocalDate() + " ");
         Instant time;
         try {
-            if (words.matches("[0-9].*[a-z] +ago")) {
+            if (words.matches("[0-9]{1,4} *weeks? +ago")) {
+                time = now.toInstant().minus(Duration.ofDays(7 * Long.parseLong(words.replaceAll("[^0-9]", ""))));
+            } else if (words.matches("[0-9].*[a-z] +ago")) {
                 var age = words.replaceAll(" +ago", "").replaceAll("days?", "d").replaceAll("hours?", "h").replaceAll("minutes?", "min")
                         .replaceAll("seconds?", "s");
                 time = now.toInstant().minus(Ages.parse(age).orElseThrow(() -> new DateTimeException(age)));
@@ -43,7 +47,7 @@ public final class Times {
 
     private static Instant absolute(String text, ZoneId zone) {
         var iso = text.replaceFirst(" +", "T").replace(" ", "").replace("UTC", "Z").replace(',', '.')
-                .replaceFirst("([-+][0-9]{2})([0-9]{2})$", "$1:$2");
+                .replaceFirst("T(?=[0-9]:)", "T0").replaceFirst("([-+][0-9]{2})([0-9]{2})$", "$1:$2");
         if (!iso.contains("T")) {
             return LocalDate.parse(iso).plusDays(1).atStartOfDay(zone).minusSeconds(1).toInstant();
         }

@@ -15,13 +15,15 @@ class TimesTest {
     @ParameterizedTest
     @CsvSource({"2027-01-31 18:00, 2027-01-31T17:00:00.999Z", "2027-01-31, 2027-01-31T22:59:59.999Z", "yesterday, 2027-02-01T11:00:00.5Z",
         "2027-01-31T17:00:00.000Z, 2027-01-31T17:00:00Z", "2027-01-31 12:00:00.25 -0500, 2027-01-31T17:00:00.25Z",
+        "yesterday 18:00, 2027-02-01T17:00:00.999Z", "9:30, 2027-02-02T08:30:00.999Z", "today 09:30, 2027-02-02T08:30:00.999Z",
+        "2027-01-31 9:30, 2027-01-31T08:30:00.999Z", "2 weeks ago, 2027-01-19T11:00:00.5Z", "now, 2027-02-02T11:00:00.5Z",
         "3 hours ago, 2027-02-02T08:00:00.5Z", "@60, 1970-01-01T00:01:00.999Z"})
     void a_time_is_read(String text, Instant meant) {
         assertThat(Times.past(text, NOW)).isEqualTo(meant);
     }
 
     @ParameterizedTest
-    @ValueSource(strings = {"", "3", "3 ago", "6m ago", "2027-02-30", "2027-02-02", "01/02/2027"})
+    @ValueSource(strings = {"", "3", "3 ago", "6m ago", "2027-02-30", "2027-02-02", "01/02/2027", "18:00", "6:00 pm"})
     void a_doubtful_or_future_time_is_refused(String text) {
         assertThatThrownBy(() -> Times.past(text, NOW)).isInstanceOf(IllegalArgumentException.class);
     }
