@@ -109,6 +109,43 @@ class TierYesterdayTest {
     }
 
     @Test
+    void a_version_is_what_the_path_held_at_that_time() throws Exception {
+        try (var _ = volume(1)) {
+            cairn("tier add cold ../store").orFail();
+            policy("copy.after = 0");
+            sh("mkdir cur next; for f in log draft cur/f next/f link; do echo $f > $f; done; ln link other");
+            var first = copy();
+            sh("mv log log.1; echo new > log; echo final > final");
+            copy();
+            sh("echo late >> log.1; mv draft final; mv cur prev; mv next cur; echo changed > prev/f; rm link");
+            var last = copy();
+            for (var path : new String[] {"log", "final", "cur/f"}) {
+                cairn("tier versions cold " + path + " --to ../got --replace --restore " + last).orFail();
+                assertThat(sh("cat ../got")).as(path).isEqualTo(sh("cat " + path));
+            }
+            assertThat(cairn("tier versions cold link").orFail().out()).contains("deleted");
+            cairn("tier versions cold prev/f --replace --restore " + first).orFail();
+            assertThat(sh("cat prev/f")).as("from before the rename").isEqualTo("cur/f\n");
+        }
+    }
+
+    @Test
+    void an_extraction_does_not_take_another_version_for_its_own() throws Exception {
+        try (var _ = volume(1)) {
+            cairn("tier add cold ../store").orFail();
+            policy("copy.after = 0");
+            sh("echo good > f; touch -d @9 f; echo a > sparse; truncate -s 20M sparse hole; echo b >> sparse; seq 1200000 > large");
+            var good = copy();
+            sh("echo evil > f; touch -d @9 f");
+            copy();
+            cairn("tier extract ../store --to ../out").orFail();
+            cairn("tier extract ../store --to ../out").orFail();
+            var again = cairn("tier extract ../store --to ../out --at " + good);
+            assertThat(again.out() + again.err()).containsOnlyOnce("another version is at");
+        }
+    }
+
+    @Test
     void a_busy_directory_does_not_hide_its_copied_files() throws Exception {
         try (var _ = volume(1)) {
             cairn("tier add cold ../store").orFail();

@@ -3,8 +3,11 @@ package dev.cairn.tier;
 import dev.cairn.tier.Ranges.Range;
 import dev.cairn.tier.store.ObjectStore;
 import dev.cairn.tier.store.StoreException;
+import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
+import java.nio.ByteBuffer;
+import java.nio.channels.FileChannel;
 import java.util.ArrayDeque;
 import java.util.HexFormat;
 import java.util.function.BooleanSupplier;
@@ -91,6 +94,28 @@ public final class StoredCopy {
             }
             return Tier.Damage.of(e, part);
         }
+    }
+
+    /// Whether a file matches a copy's sum. It downloads no contents, and does not read where the copy has holes.
+    public static boolean hasDataOf(ObjectStore store, TierCopy copy, FileChannel file) throws IOException {
+        var layout = copy.hasHoles() ? new StoredCopy(store, copy).layout : Layout.dense(copy.size());
+        byte[] table = PartSums.table(layout);
+        var buffer = ByteBuffer.allocate(Math.clamp(copy.size(), 0, PartSums.PART_BYTES));
+        for (long start = 0; start < copy.size(); start += PartSums.PART_BYTES) {
+            buffer.clear();
+            for (var range : layout.data.within(start, start + PartSums.PART_BYTES)) {
+                buffer.limit(buffer.position() + Math.toIntExact(range.bytes()));
+                while (buffer.hasRemaining()) {
+                    if (file.read(buffer, range.from() + range.bytes() - buffer.remaining()) < 0) {
+                        return false;
+                    }
+                }
+            }
+            if (buffer.position() > 0) {
+                PartSums.sum(table, layout, layout.storedOffset(start), MemorySegment.ofBuffer(buffer.flip()));
+            }
+        }
+        return PartSums.whole(table).equals(copy.sum());
     }
 
     /// Asks the store to thaw every object of a copy.

@@ -321,9 +321,28 @@ public final class Extraction {
         return true;
     }
 
+    /// The earlier run may have been for another time, and two versions can have one size and one modification time.
+    private void requireContents(Path file, TierCopy copy) throws IOException {
+        // A mode can close a file to its owner.
+        if (copy == null || !Files.isRegularFile(file, NOFOLLOW_LINKS) || !Files.isReadable(file)) {
+            return;
+        }
+        try (var channel = FileChannel.open(file, NOFOLLOW_LINKS)) {
+            if (!StoredCopy.hasDataOf(store, copy, channel)) {
+                throw new IOException("another version is at " + file + ": move it away, or extract into a new directory");
+            }
+        } catch (StoreException e) {
+            if (e.kind() == StoreException.Kind.COLD) {
+                StoredCopy.thaw(store, copy);
+            }
+            throw e;
+        }
+    }
+
     /// Writes one file that is no directory, into a directory that exists.
     public void extract(Path path, CatalogueInode inode) throws IOException {
         if (isThere(path, inode)) {
+            requireContents(inTarget(path), TierCopy.of(inode));
             alreadyThere.incrementAndGet();
             return;
         }

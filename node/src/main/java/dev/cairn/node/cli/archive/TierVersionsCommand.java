@@ -2,6 +2,7 @@ package dev.cairn.node.cli.archive;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.linux.FileNames;
+import dev.cairn.linux.TrustedPath;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.CatalogueInode;
@@ -131,9 +132,25 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
     }
 
     /// Root must not set owners and modes through a name that a user can replace, so the file is made in the tier's directory.
+    /// A file for another disk is made on that disk, because the volume may be full.
+    private static Path workshopFor(TierDirectory tier, Path target) throws IOException {
+        var dir = target.getParent().toRealPath();
+        if (Files.getAttribute(dir, "unix:dev").equals(Files.getAttribute(tier.path(), "unix:dev"))) {
+            return Files.createTempDirectory(tier.path(), "version-");
+        }
+        var workshop = Files.createTempDirectory(dir, ".cairn-version-");
+        try {
+            TrustedPath.require(workshop);
+        } catch (IOException e) {
+            Files.delete(workshop);
+            throw e;
+        }
+        return workshop;
+    }
+
     private void bringBack(TierDirectory tier, ObjectStore store, CatalogueTree tree, CatalogueInode version, Path target)
             throws IOException {
-        var workshop = Files.createTempDirectory(tier.path(), "version-");
+        var workshop = workshopFor(tier, target);
         var made = workshop.resolve("file");
         try {
             progress().now("fetching " + Bytes.human(describe(version).getSize()));
