@@ -9,6 +9,7 @@ import dev.cairn.proto.CatalogueName;
 import dev.cairn.tier.Batches;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.copy.Copier;
+import dev.cairn.tier.restore.Workshop;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.Stores;
@@ -31,6 +32,7 @@ import org.junit.jupiter.api.io.TempDir;
 @Tag("slow")
 @SuppressWarnings("try") // Closing the mounts may be interrupted, which fails the test.
 class TierYesterdayTest {
+    private static final int LOCK_UN = 8;
     private static final String LOOK = "find * -printf '%p %y %m %U %l %T@\\n' | sort; find * -type f -exec cksum {} + | sort";
 
     @TempDir
@@ -126,6 +128,28 @@ class TierYesterdayTest {
             assertThat(cairn("tier versions cold link").orFail().out()).contains("deleted");
             cairn("tier versions cold prev/f --replace --restore " + first).orFail();
             assertThat(sh("cat prev/f")).as("from before the rename").isEqualTo("cur/f\n");
+        }
+    }
+
+    @Test
+    void a_version_that_does_not_arrive_keeps_no_room() throws Exception {
+        try (var _ = volume(1)) {
+            cairn("tier add cold ../store").orFail();
+            policy("copy.after = 0");
+            sh("seq 200000 > f");
+            var restore = "tier versions cold f --restore " + copy();
+            var home = TierDirectory.of(mount, "cold").path();
+            var killed = Workshop.in(home);
+            Files.createFile(killed.dir().resolve("partial"));
+            cairn(restore + " --to g").orFail();
+            assertThat(killed.dir()).as("while its command runs").exists();
+            Libc.flock(killed.lockFd(), LOCK_UN);
+            Libc.close(killed.lockFd());
+            sh("! cat /dev/urandom > fill");
+            assertThat(cairn(restore).err()).contains("cannot restore", "another disk");
+            assertThat(home).isDirectoryNotContaining("glob:**/.cairn-version-*");
+            cairn(restore + " --to ../got").orFail();
+            sh("cmp f ../got");
         }
     }
 

@@ -8,11 +8,13 @@ import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.CatalogueInode;
 import dev.cairn.proto.FileVersions;
 import dev.cairn.text.Bytes;
+import dev.cairn.text.Reason;
 import dev.cairn.text.Times;
 import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.TierDirectory;
 import dev.cairn.tier.restore.Extraction;
 import dev.cairn.tier.restore.PathVersions;
+import dev.cairn.tier.restore.Workshop;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
 import dev.cairn.tier.store.ObjectStore;
@@ -133,16 +135,17 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
 
     /// Root must not set owners and modes through a name that a user can replace, so the file is made in the tier's directory.
     /// A file for another disk is made on that disk, because the volume may be full.
-    private static Path workshopFor(TierDirectory tier, Path target) throws IOException {
+    private static Workshop workshopFor(TierDirectory tier, Path target) throws IOException {
         var dir = target.getParent().toRealPath();
         if (Files.getAttribute(dir, "unix:dev").equals(Files.getAttribute(tier.path(), "unix:dev"))) {
-            return Files.createTempDirectory(tier.path(), "version-");
+            Workshop.removeAbandoned(tier.path());
+            return Workshop.in(tier.path());
         }
-        var workshop = Files.createTempDirectory(dir, ".cairn-version-");
+        var workshop = Workshop.in(dir);
         try {
-            TrustedPath.require(workshop);
+            TrustedPath.require(workshop.dir());
         } catch (IOException e) {
-            Files.delete(workshop);
+            workshop.close();
             throw e;
         }
         return workshop;
@@ -150,20 +153,20 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
 
     private void bringBack(TierDirectory tier, ObjectStore store, CatalogueTree tree, CatalogueInode version, Path target)
             throws IOException {
-        var workshop = workshopFor(tier, target);
-        var made = workshop.resolve("file");
-        try {
+        try (var workshop = workshopFor(tier, target)) {
+            var made = workshop.dir().resolve("file");
             progress().now("fetching " + Bytes.human(describe(version).getSize()));
-            new Extraction(store, tree, workshop, this).extract(made.getFileName(), version);
+            new Extraction(store, tree, workshop.dir(), this).extract(made.getFileName(), version);
             progress().now("");
             if (replace) {
                 Files.move(made, target, StandardCopyOption.ATOMIC_MOVE);
             } else {
                 Files.move(made, target);
             }
-        } finally {
-            Files.deleteIfExists(made);
-            Files.delete(workshop);
+        } catch (IOException e) {
+            var why = Reason.of(e);
+            throw new CommandFailure("cannot restore " + target + ": " + why
+                    + (why.contains("No space left") ? "; make room, or name another disk with --to" : ""), e);
         }
         if (json) {
             json(FileVersions.newBuilder().addVersions(describe(version)).setRestoredTo(FileNames.text(target)).build());
