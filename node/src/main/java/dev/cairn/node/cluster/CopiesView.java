@@ -82,11 +82,17 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
 
     /// Shared devices belong to no machine.
     private int machines() {
-        return Math.max(0, isCluster(report) ? Math.min(report.getFewestMachines() - 1, spareSlots()) : spareSlots());
+        return Math.max(0, isCluster(report) ? Math.min(lasting(report.getFewestMachines()) - 1, spareSlots()) : spareSlots());
     }
 
     private int devices() {
-        return Math.max(0, report.getFewestDisks() - 1);
+        return Math.max(0, lasting(report.getFewestDisks()) - 1);
+    }
+
+    /// Copies beyond the policy are about to be dropped.
+    private int lasting(int copies) {
+        int wanted = report.getPolicy().getDataCopies();
+        return wanted == 0 ? copies : Math.min(copies, wanted);
     }
 
     private static String any(int count, String noun) {

@@ -29,6 +29,13 @@ class CopiesViewTest {
     }
 
     @Test
+    void copies_that_the_policy_is_about_to_drop_do_not_count() {
+        var report = report("a", "b", "c");
+        report.getPolicyBuilder().setDataCopies(1);
+        assertThat(view(report, 3, 3).copies().getSurvives()).startsWith("no loss");
+    }
+
+    @Test
     void a_machine_is_survived_only_with_copies_on_two_and_a_slot_to_spare() {
         assertThat(view(report("a", "b"), 3, 3).copies().getSurvives()).isEqualTo("any one machine");
         assertThat(view(report("a", "b", "c").setFewestMachines(3), 3, 3).copies().getSurvives()).isEqualTo("any one machine");
