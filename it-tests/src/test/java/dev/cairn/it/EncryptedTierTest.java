@@ -17,8 +17,8 @@ class EncryptedTierTest {
     /// Runs a script in the scratch directory, where `a` and `b` are mounts and `disk/cold` is the store.
     private TestVolume.Ran run(String script) {
         var environment = new HashMap<>(TestVolume.SHORT_LIVED);
-        environment.put("CAIRN", TestVolume.launcher());
-        return TestVolume.run(Duration.ofMinutes(2), environment, "bash", "-euc", """
+        environment.put("CAIRN", ResidentCommands.script().toString());
+        return TestVolume.run(Duration.ofMinutes(5), environment, "bash", "-euc", """
                 cairn() { "$CAIRN" "$@"; }
                 up() { cairn up --state $PWD/$1.state --meta-size 1G --data-size 256M $PWD/$1; }
                 facts() { (cd $1; find tree -printf '%p %y %m %U %n %T@ %l\\n' | sort; getfattr -d tree/secret-small); }

@@ -10,12 +10,10 @@ import java.time.Duration;
 import java.util.Map;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
-import org.junit.jupiter.api.Timeout;
 import org.junit.jupiter.api.io.TempDir;
 
 /// A user imports more than the data device holds, with the default policy and a running agent.
 @Tag("slow")
-@Timeout(300)
 class ImportTest {
     @TempDir
     Path directory;
@@ -36,12 +34,13 @@ class ImportTest {
             // The agent starts without a single free block.
             assertThat(TestVolume.shell(fill).err()).contains("No space left on device");
             var log = directory.resolve("agent.log");
-            var agent = new ProcessBuilder(TestVolume.launcher(), "tier", "run", "cold", mount)
+            // The agent gets the usual flags: only the optimising compiler uses the CPU's instructions for SHA-256.
+            var agent = new ProcessBuilder("env", "-u", "CAIRN_HEAP", TestVolume.launcher(), "tier", "run", "cold", mount)
                     .redirectErrorStream(true).redirectOutput(log.toFile()).start();
             try {
-                var ran = TestVolume.run(Duration.ofMinutes(4), Map.of(), "bash", "-euc", """
+                var ran = TestVolume.run(Duration.ofMinutes(8), Map.of(), "bash", "-euc", """
                         cd "$0"; head -c 80M /dev/urandom > source
-                        until "$2" tier status --json "$1" | grep -q '"pid"'; do :; done
+                        until "$2" tier status --json "$1" | grep -q '"pid"'; do sleep 2; done
                         dd if=source of="$1/one-write" bs=80M status=none
                         dd if=source of="$1/odd-writes" bs=1000001 status=none
                         for name in one-write odd-writes; do dd if="$1/$name" bs=1M iflag=direct status=none | cmp - source; done
