@@ -3,6 +3,8 @@ package dev.cairn.it.posix;
 import static dev.cairn.it.posix.Linux.*;
 import static org.assertj.core.api.Assertions.assertThat;
 
+import java.time.Duration;
+import java.util.concurrent.atomic.AtomicLong;
 import org.junit.jupiter.api.Assumptions;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
@@ -42,11 +44,11 @@ class AllocateTest extends PosixTest {
     void what_is_allocated_is_taken_from_the_free_space_and_comes_back() {
         aloneHere();
         int size = 32 << 20;
-        long before = settled();
+        long before = atRest();
         ok(root.fallocate(fd, 0, 0, size));
         assertThat(root.fstat(fd).blocks()).isGreaterThanOrEqualTo(size / 512);
         ok(root.fsync(fd));
-        assertThat(before - settled()).isGreaterThan(size * 9L / 10);
+        assertThat(before - atRest()).isGreaterThan(size * 9L / 10);
         ok(root.fallocate(fd, PUNCH_HOLE | KEEP_SIZE, 0, size));
         ok(root.fsync(fd));
         org.awaitility.Awaitility.await().until(() -> before - settled() < size / 4);
@@ -58,12 +60,12 @@ class AllocateTest extends PosixTest {
         aloneHere();
         int size = 32 << 20;
         root.pwrite(fd, bytes("content"), 0);
-        long before = settled();
+        long before = atRest();
         var ways = java.util.List.<java.util.function.LongSupplier>of(() -> root.ftruncate(fd, 7), () -> root.truncate(at("f"), 7),
                 () -> root.close(ok(root.open(at("f"), O_WRONLY | O_TRUNC, 0))), () -> root.close(ok(root.open(at("f"), O_WRONLY | O_TRUNC, 0))));
         for (var way : ways) {
             ok(root.fallocate(fd, KEEP_SIZE, 0, size));
-            assertThat(before - settled()).isGreaterThan(size * 9L / 10);
+            assertThat(before - atRest()).isGreaterThan(size * 9L / 10);
             ok(way.getAsLong());
             org.awaitility.Awaitility.await().until(() -> before - settled() < size / 4);
         }
@@ -176,12 +178,12 @@ class AllocateTest extends PosixTest {
     void the_blocks_of_an_unlinked_file_come_back_after_its_last_close() {
         aloneHere();
         int size = 32 << 20;
-        long before = settled();
+        long before = atRest();
         var part = LengthTest.filled(1 << 20, 'x');
         for (int at = 0; at < size; at += part.length) assertThat(root.pwrite(fd, part, at)).isEqualTo(part.length);
         ok(root.fsync(fd));
         ok(root.unlink(at("f")));
-        assertThat(before - settled()).as("still there while open").isGreaterThan(size * 9L / 10);
+        assertThat(before - atRest()).as("still there while open").isGreaterThan(size * 9L / 10);
         assertThat(text(root.pread(fd, 2, size - 2))).isEqualTo("xx");
         closed(fd);
         org.awaitility.Awaitility.await().until(() -> before - settled() < size / 4);
@@ -190,6 +192,15 @@ class AllocateTest extends PosixTest {
     // Free space says something only where nobody else takes or gives any.
     private void aloneHere() {
         Assumptions.assumeTrue(VolumeUnderTest.isMount(), "not a mount of its own");
+    }
+
+    /// A new cluster still grows by whole chunks, and its free space follows discards and the other mounts' shares with a delay.
+    private long atRest() {
+        if (!Boolean.getBoolean("cairn.posix.cluster")) return settled();
+        var last = new AtomicLong(-1);
+        return org.awaitility.Awaitility.await("free space that stays the same").pollInSameThread()
+                .during(Duration.ofSeconds(4)).atMost(Duration.ofMinutes(2))
+                .until(this::settled, now -> Math.abs(now - last.getAndSet(now)) < 1 << 20);
     }
 
     /// Free room after a commit. The file system's own metadata comes and goes: figures are compared with a margin.

@@ -145,8 +145,9 @@ def old_tier(endpoint):
 
     cairn('upgrade', 'm')
     found = ask('tier', 'verify', '--read', '100%', 'cold', 'm')
-    same(found['read_files'], found['files'])
-    assert int(found['files']) >= 9, found
+    # Eight files live, and the snapshot has two more. The plan may still count the record of the undeleted file, which goes by itself.
+    same(found['read_files'], found['checked_files'])
+    assert int(found['read_files']) >= 10, found
     same([int(found[key]) for key in ('damaged_files', 'catalogue_damaged_objects', 'catalogue_wrong_inodes')], [0, 0, 0])
     cairn('down', '--state', 'state')
 
