@@ -167,9 +167,7 @@ public record BootUnit(StateDirectory state, String name) {
     private String mountUnits(NodeConfig config) throws IOException {
         var paths = new ArrayList<>(List.of(state.dir().toRealPath(), Path.of(launcher())));
         config.mounts().forEach(mount -> paths.add(mount.dir().getParent()));
-        if (config.volume() instanceof NodeConfig.Devices(var meta, var data)) {
-            paths.addAll(List.of(meta, data));
-        }
+        paths.addAll(config.volume().paths());
         var member = new MemberFile(state);
         if (member.exists()) {
             member.read().getDisksList().forEach(disk -> paths.add(member.path(disk)));

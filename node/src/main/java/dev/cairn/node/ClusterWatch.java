@@ -17,6 +17,7 @@ import dev.cairn.proto.TotalCounts;
 import dev.cairn.quorum.access.NodeSummaries;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.mount.MountStatus;
+import java.nio.file.Path;
 import java.time.Duration;
 import java.time.Instant;
 import java.util.Comparator;
@@ -170,8 +171,7 @@ final class ClusterWatch implements AutoCloseable {
     }
 
     CopiesView view(CopiesReport report) {
-        var paths = volume.config.volume() instanceof NodeConfig.Devices(var meta, var data) ? List.of(meta.toString(), data.toString())
-                : List.<String>of();
+        var paths = volume.config.volume().paths().stream().map(Path::toString).toList();
         return new CopiesView(report, health.slots(), paths, Instant.now().getEpochSecond());
     }
 

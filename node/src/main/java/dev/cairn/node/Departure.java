@@ -88,7 +88,7 @@ final class Departure {
     /// @param exchange publishes this node's summary, and fetches the others'
     void awaitOthers(Runnable exchange) {
         boolean hasSlot = volume.server().slots().isPresent();
-        boolean hasDisks = volume.devices() instanceof OwnedDevices;
+        boolean hasDisks = volume.devices().servesDisks();
         if (!hasSlot && !hasDisks) {
             return;
         }

@@ -9,24 +9,31 @@ import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
 import dev.cairn.block.SlotTable;
 import dev.cairn.block.VolumeDevices;
-import dev.cairn.block.VolumeLabels;
 import dev.cairn.link.Keyring;
+import dev.cairn.link.LinkService;
+import dev.cairn.link.LinkSettings;
+import dev.cairn.proto.Resize;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.FencingCommand;
+import dev.cairn.quorum.access.NodeFencing;
+import dev.cairn.quorum.access.ServerAccess;
+import dev.cairn.quorum.access.ServerQuestion;
+import dev.cairn.quorum.access.SlotDoor;
 import dev.cairn.quorum.journal.SlotLabels;
 import dev.cairn.quorum.server.DeviceSizes;
 import dev.cairn.quorum.server.JournalDevices;
+import dev.cairn.quorum.server.ServerEntity;
+import dev.cairn.quorum.slots.QuorumNode;
 import java.io.IOException;
 import java.io.UncheckedIOException;
-import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.locks.LockSupport;
-import org.apache.pekko.actor.typed.ActorSystem;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -37,36 +44,68 @@ final class LocalDevices extends PairDevices implements DeviceSizes, SlotLabels 
 
     private final VolumeDevices files;
     private final Optional<FencingCommand> fence;
-    private Keyring keyring;
     private volatile String shutOut;    // why, in words; null: this node may write
 
-    private LocalDevices(VolumeDevices files, Optional<FencingCommand> fence) {
+    private LocalDevices(NodeContext node, VolumeDevices files, Optional<FencingCommand> fence) throws IOException {
+        super(node, SecretKeeper.of(files, node.state, node.identity.nodeId()));
         this.files = files;
         this.fence = fence;
     }
 
-    static LocalDevices open(NodeConfig.Devices volume, Path journal, Optional<FencingCommand> fence) throws IOException {
+    static LocalDevices open(NodeContext node, NodeConfig.Devices pair) throws IOException {
+        var fence = node.config.fence().map(FencingCommand::new);
         try {
             // What an earlier process of this node had begun has ended with it.
             fence.ifPresent(FencingCommand::letIn);
         } catch (QuorumException e) {
             throw new IOException("this node is fenced off from the devices: " + e.getMessage(), e);
         }
-        return new LocalDevices(VolumeDevices.open(volume.meta(), volume.data(), new ContentProof(List.of(journal))), fence);
-    }
-
-    /// Whatever has destroyed a label may have destroyed files too, and nothing else would make the operator look.
-    void reportRebuiltLabel(StateDirectory state) throws IOException {
-        var device = files.labelLost();
-        if (device.isPresent()) {
-            state.reportWarning(device.get().name() + " had lost its label, which is rebuilt; the damage may reach further, so run "
+        var files = node.opened(VolumeDevices.open(pair.meta(), pair.data(), new ContentProof(List.of(node.state.journal()))));
+        // Whatever has destroyed a label may have destroyed files too, and nothing else would make the operator look.
+        if (files.labelLost().isPresent()) {
+            node.state.reportWarning(files.labelLost().get().name() + " had lost its label, which is rebuilt; the damage may reach further, so run "
                     + "'cairn check DIR' and 'cairn scrub start DIR'");
         }
+        Format1Conversion.atStart(files, node.state.journal());
+        new PairNames(node.state).remember(pair, files.label());
+        return new LocalDevices(node, files, fence);
     }
 
-    /// See [Format1Conversion#atStart].
-    void convert(Path journal) throws IOException {
-        Format1Conversion.atStart(files, journal);
+    @Override
+    Optional<QuorumSlot> slot() {
+        return node.config.slot().stream().boxed().findFirst().flatMap(label().slots()::slot);
+    }
+
+    @Override
+    ServerAccess connect(Map<Integer, LinkService> services) throws IOException {
+        var slots = label().slots();
+        boolean shared = slots.isShared();
+        if (node.config.slot().isEmpty()) {
+            if (shared) return node.reachSlots(label(), keyring(), List.of());
+            var only = slots.all().getFirst();
+            throw new IOException(("volume %s has one quorum slot, whose node opens the devices exclusively. Take that slot (quorum_slot_nr=%d), or mount "
+                    + "over the network: 'cairn mount -o secret=FILE %s:/ DIR', where FILE has the volume's secret")
+                    .formatted(label().fsidText(), only.nr(), Advice.quote(only.hostAndPort())));
+        }
+        int nr = node.config.slot().getAsInt();
+        // It fences for a server of its own, so the slot is there by then.
+        var slot = new CompletableFuture<QuorumNode>();
+        var fencing = new NodeFencing(shared, () -> slot.join().voters(), nr, node.identity, node.neighbours, this::fence, fence);
+        var journal = forJournal(shared ? JournalDevices.DEADLINE : Duration.ZERO);
+        slot.complete(node.takeSlot(new ServerEntity.Settings(geometry(), this, journal, nr, journalBorn(), this::markJournalBorn, fencing), this, slots));
+        services.put(SecretKeeper.SERVICE, new SecretChange(secrets, files, slot.join(), node.neighbours, nr, node.identity.nodeId()));
+        return slot.join();
+    }
+
+    @Override
+    Optional<SlotDoor> listen(ServerAccess server, LinkSettings links) throws IOException {
+        return slot().isEmpty() ? Optional.empty()
+                : Optional.of(SlotDoor.open(label(), slot().get().nr(), server, metadata(), data(), links, node.neighbours, node.identity));
+    }
+
+    @Override
+    void growMetadata(ServerQuestion server, Duration within) {
+        server.resize(Resize.newBuilder().setMetadataBlocks(capacity().getMetadataBlocks()).build(), within);
     }
 
     @Override
@@ -95,8 +134,8 @@ final class LocalDevices extends PairDevices implements DeviceSizes, SlotLabels 
     }
 
     @Override
-    DeviceGate gate(ActorSystem<?> system, DeviceLabel.Role role) {
-        return DeviceGate.start(system, role == DeviceLabel.Role.METADATA ? files.metadata() : files.data());
+    DeviceGate gate(DeviceLabel.Role role) {
+        return DeviceGate.start(node.system(), role == DeviceLabel.Role.METADATA ? files.metadata() : files.data());
     }
 
     @Override
@@ -130,9 +169,8 @@ final class LocalDevices extends PairDevices implements DeviceSizes, SlotLabels 
     }
 
     /// Through the gates, so that a device that stalls or fails under the journal shows in the node's conditions.
-    JournalDevices forJournal() {
+    private JournalDevices forJournal(Duration deadline) {
         var server = new DeviceUser(0, 0);
-        var deadline = label().slots().isShared() ? JournalDevices.DEADLINE : Duration.ZERO;
         return new JournalDevices(role -> (role == DeviceLabel.Role.METADATA ? metadata() : data()).open(server, deadline),
                 () -> label().slots().all().size());
     }
@@ -165,24 +203,8 @@ final class LocalDevices extends PairDevices implements DeviceSizes, SlotLabels 
     }
 
     @Override
-    public synchronized Keyring keyring() {
-        // Not at the opening: a volume of format 1 gets its secret by the conversion.
-        if (keyring == null) keyring = new Keyring(VolumeSecret.of(label()).key());
-        return keyring;
-    }
-
-    /// With what other nodes have written.
-    DeviceLabel reread() throws DeviceException {
-        return files.reread();
-    }
-
-    /// Either label alone counts, and the metadata device's is written first.
-    void flushLabels() throws DeviceException {
-        files.metadata().flush();
-    }
-
-    VolumeLabels labels() {
-        return files;
+    public Keyring keyring() {
+        return secrets.keyring;
     }
 
     @Override

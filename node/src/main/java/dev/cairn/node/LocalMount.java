@@ -72,7 +72,7 @@ final class LocalMount {
         try {
             var made = new CompletableFuture<LocalMount>();
             // Over a ring, a program cannot be killed while its write waits for the network.
-            var transport = mount.transport() == Transport.AUTO && (volume.devices() instanceof ServedDevices || volume.devices().label().owned()) ? Transport.DEV_FUSE : mount.transport();
+            var transport = mount.transport() == Transport.AUTO && volume.devices().usesNetwork() ? Transport.DEV_FUSE : mount.transport();
             var settings = new FuseSession.Settings(mount.dir(), mountOptions(mount, source), transport, mount.cpuLatency(),
                     volume.devices().label().fsid(), () -> registered.mount().status().rid(),
                     new FuseSession.Locks(registered.listener(), registered.mount()::leaseEndNanos, volume.devices().label().exclusive()));

@@ -17,7 +17,9 @@ import java.io.IOException;
 import java.net.InetSocketAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.OptionalInt;
 import java.util.Set;
@@ -43,6 +45,19 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
     public sealed interface Volume {
         /// What the kernel's table names as the device.
         String source();
+
+        /// Its part of the configuration file.
+        Map<Setting, Object> settings();
+
+        /// The devices that the configuration itself names.
+        default List<Path> paths() {
+            return List.of();
+        }
+
+        /// The same after the state directory has moved.
+        default Volume moved(UnaryOperator<Path> move) {
+            return this;
+        }
     }
 
     /// The two devices of the volume on this machine.
@@ -57,6 +72,21 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         public String source() {
             return data.toString();
         }
+
+        @Override
+        public Map<Setting, Object> settings() {
+            return Map.of(Setting.META, meta, Setting.DATA, data);
+        }
+
+        @Override
+        public List<Path> paths() {
+            return List.of(meta, data);
+        }
+
+        @Override
+        public Volume moved(UnaryOperator<Path> move) {
+            return new Devices(move.apply(meta), move.apply(data));
+        }
     }
 
     /// The disks of a machine of a cluster. The node keeps their list, and its slot, in its state directory.
@@ -64,6 +94,11 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         @Override
         public String source() {
             return "cluster";
+        }
+
+        @Override
+        public Map<Setting, Object> settings() {
+            return Map.of(Setting.OWNED, true);
         }
     }
 
@@ -79,6 +114,13 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         @Override
         public String source() {
             return devices.source();
+        }
+
+        @Override
+        public Map<Setting, Object> settings() {
+            var all = new HashMap<>(devices.settings());
+            all.putAll(Map.of(Setting.RESCUE, true, Setting.JOURNALS, journals.stream().map(Path::toString).toList()));
+            return all;
         }
     }
 
@@ -111,6 +153,16 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         @Override
         public String source() {
             return String.join(",", hosts) + ":/";
+        }
+
+        @Override
+        public Map<Setting, Object> settings() {
+            return Map.of(Setting.HOSTS, hosts, Setting.SECRET, secret);
+        }
+
+        @Override
+        public Volume moved(UnaryOperator<Path> move) {
+            return new Served(hosts, move.apply(secret));
         }
     }
 
@@ -229,13 +281,7 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
     }
 
     private NodeConfig movedTo(Path dir) {
-        UnaryOperator<Path> moved = path -> path.startsWith(state) ? dir.resolve(state.relativize(path)) : path;
-        Volume there = switch (volume) {
-            case Devices(var meta, var data) -> new Devices(moved.apply(meta), moved.apply(data));
-            case Rescue _, Owned _ -> volume;
-            case Served(var hosts, var secret) -> new Served(hosts, moved.apply(secret));
-        };
-        return new NodeConfig(dir, slot, there, mounts, http, stopWhenUnmounted, cacheBytes, logLevel, fence);
+        return withState(dir).withVolume(volume.moved(path -> path.startsWith(state) ? dir.resolve(state.relativize(path)) : path));
     }
 
     // ---- reading

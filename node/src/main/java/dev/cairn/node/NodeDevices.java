@@ -2,20 +2,32 @@ package dev.cairn.node;
 
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.LabelFile;
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.SlotTable;
 import dev.cairn.chunks.DeviceDirectory;
+import dev.cairn.link.LinkService;
+import dev.cairn.link.LinkSettings;
+import dev.cairn.proto.Resize;
+import dev.cairn.proto.Resized;
+import dev.cairn.quorum.QuorumException;
+import dev.cairn.quorum.access.ServerAccess;
+import dev.cairn.quorum.access.ServerQuestion;
+import dev.cairn.quorum.access.SlotDoor;
 import io.micrometer.core.instrument.FunctionCounter;
-import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.TimeGauge;
+import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Map;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.TimeUnit;
-import org.apache.pekko.actor.typed.ActorSystem;
 
-/// The volume's devices as a node has them: what their label says, the one way to each, and how they are. They are the two of mkfs
-/// ([PairDevices]), or each is opened by one node of a cluster ([OwnedDevices]).
+/// The volume's devices as a node has them: what their label says, the one way to each, and how they are. The subclasses hold all that
+/// differs between the layouts, and [#open] chooses one.
 abstract class NodeDevices implements AutoCloseable {
     /// A device that has worked without a failure for this long counts as well again.
     private static final Duration ERROR_HOLDS = Duration.ofMinutes(5);
@@ -24,16 +36,80 @@ abstract class NodeDevices implements AutoCloseable {
 
     private volatile long forgottenNanos = System.nanoTime();
 
-    static void watch(String kind, DeviceGate device, MeterRegistry meters) {
-        FunctionCounter.builder("cairn.device.failures", device, one -> one.health().failures().count())
-                .description("Reads, writes, flushes and discards that the device could not carry out").tag("device", kind).register(meters);
-        TimeGauge.builder("cairn.device.waiting", device, TimeUnit.MILLISECONDS,
-                        one -> one.health().oldest().map(call -> call.lasts().toMillis()).orElse(0L))
-                .description("Age of the device's oldest unfinished call").tag("device", kind).register(meters);
+    final NodeContext node;
+    final SecretKeeper secrets;
+
+    NodeDevices(NodeContext node, SecretKeeper secrets) {
+        this.node = node;
+        this.secrets = secrets;
     }
 
+    static NodeDevices open(NodeContext node) throws IOException {
+        return switch (node.config.volume()) {
+            case NodeConfig.Owned _ -> new OwnedDevices(node, node.opened(LabelFile.open(node.state.label())));
+            case NodeConfig.Devices pair -> LocalDevices.open(node, pair);
+            case NodeConfig.Served served -> new ServedDevices(node, served);
+            case NodeConfig.Rescue rescue -> RescueDevices.open(node, rescue);
+        };
+    }
+
+    final void watch(String kind, DeviceGate device) {
+        FunctionCounter.builder("cairn.device.failures", device, one -> one.health().failures().count())
+                .description("Reads, writes, flushes and discards that the device could not carry out").tag("device", kind).register(node.meters);
+        TimeGauge.builder("cairn.device.waiting", device, TimeUnit.MILLISECONDS,
+                        one -> one.health().oldest().map(call -> call.lasts().toMillis()).orElse(0L))
+                .description("Age of the device's oldest unfinished call").tag("device", kind).register(node.meters);
+    }
+
+    /// The slot that this node starts with.
+    Optional<QuorumSlot> slot() {
+        return Optional.empty();
+    }
+
+    /// Takes the node's slot, or finds another way to the server.
+    ///
+    /// @param services gets those that other nodes may ask at this node
+    abstract ServerAccess connect(Map<Integer, LinkService> services) throws IOException;
+
     /// Before anybody reads or writes.
-    void start(ActorSystem<?> system, MeterRegistry meters) {}
+    void start() {}
+
+    /// Lets other nodes in, if this node has something to serve.
+    Optional<SlotDoor> listen(ServerAccess server, LinkSettings links) throws IOException {
+        return Optional.empty();
+    }
+
+    /// Hears of each slot table, and returns the slots that the node keeps links to.
+    List<QuorumSlot> peers(SlotTable slots) {
+        return slots.all();
+    }
+
+    /// Whether a read or a write may wait for another node.
+    boolean usesNetwork() {
+        return false;
+    }
+
+    /// Whether other nodes reach disks only through this node.
+    boolean servesDisks() {
+        return false;
+    }
+
+    /// The node is about to stop.
+    void syncJournal(ServerQuestion server) {}
+
+    /// For the orders that need a machine with disks of its own.
+    OwnedDevices member() {
+        throw new QuorumException(label().owned() ? "this node is no machine of the cluster; run the command on one that is"
+                : "the volume is no cluster yet; 'cairn up --listen ADDR DIR' makes it one");
+    }
+
+    /// Lets the volume use the room that devices have gained.
+    Resized resize(Resize sizes, ServerQuestion server, Duration within) throws IOException {
+        return server.resize(sizes, within);
+    }
+
+    /// Gives the conversion from format 1 all room that the metadata device has.
+    void growMetadata(ServerQuestion server, Duration within) {}
 
     abstract DeviceDirectory directory();
 

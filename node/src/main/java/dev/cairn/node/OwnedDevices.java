@@ -8,57 +8,127 @@ import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
 import dev.cairn.block.SlotTable;
 import dev.cairn.chunks.DeviceDirectory;
+import dev.cairn.link.DeviceService;
 import dev.cairn.link.Keyring;
+import dev.cairn.link.LinkService;
+import dev.cairn.link.LinkSettings;
+import dev.cairn.node.member.Admission;
+import dev.cairn.node.member.Inviter;
 import dev.cairn.node.member.MemberFile;
 import dev.cairn.node.member.OwnDisks;
+import dev.cairn.node.member.PortProbe;
 import dev.cairn.node.member.RemoteDisks;
-import dev.cairn.proto.VolumeDevice;
+import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.Member;
 import dev.cairn.proto.VolumeGeometry;
-import dev.cairn.quorum.access.NodeIdentity;
+import dev.cairn.quorum.QuorumException;
+import dev.cairn.quorum.access.ServerAccess;
+import dev.cairn.quorum.access.ServerQuestion;
+import dev.cairn.quorum.access.SlotDoor;
 import dev.cairn.quorum.journal.SlotLabels;
 import dev.cairn.quorum.server.DeviceSizes;
 import dev.cairn.quorum.server.JournalDisks;
 import dev.cairn.quorum.server.ServerEntity;
-import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.io.UncheckedIOException;
-import java.nio.file.Path;
+import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.stream.Stream;
-import org.apache.pekko.actor.typed.ActorSystem;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
 
 /// The devices of a cluster as one of its machines has them: its own disks, links to all others, and its own copy of the label.
 final class OwnedDevices extends NodeDevices implements DeviceSizes, SlotLabels {
-    final LabelFile labels;
+    private static final Logger LOG = LoggerFactory.getLogger(OwnedDevices.class);
+    private static final Duration SYNCED_WITHIN = Duration.ofSeconds(5);
+
     final OwnDisks disks;
+    private final LabelFile labels;
+    private final Member member;
     private final RemoteDisks remote;
     private final JournalDisks journal = new JournalDisks(directory(), () -> read().all().size());
-    private final Keyring keyring;
     private final Optional<QuorumSlot> slot;
+    private volatile Optional<Inviter> inviter = Optional.empty();
 
     /// @param labels is closed with this
-    OwnedDevices(LabelFile labels, Keyring keyring, MemberFile member, NodeIdentity identity, ActorSystem<?> system, MeterRegistry meters)
-            throws IOException {
+    OwnedDevices(NodeContext node, LabelFile labels) throws IOException {
+        super(node, SecretKeeper.of(labels, node.state));
         this.labels = labels;
-        this.keyring = keyring;
-        slot = MemberFile.slot(member.read(), labels.label().slots());
-        disks = OwnDisks.open(member, labels.label(), identity, system, gate -> watch(gate.name(), gate, meters));
-        remote = new RemoteDisks(system, labels.label().fsid(), keyring);
+        var file = new MemberFile(node.state);
+        file.requireAddress();
+        member = file.read();
+        slot = MemberFile.slot(member, read());
+        disks = OwnDisks.open(file, label(), node.identity, node.system(), gate -> watch(gate.name(), gate));
+        remote = new RemoteDisks(node.system(), label().fsid(), keyring());
     }
 
-    /// The slot that this node starts with.
+    @Override
     Optional<QuorumSlot> slot() {
         return slot;
     }
 
-    /// See [OwnDisks#add].
-    VolumeDevice add(Path disk) throws IOException {
-        return disks.add(disk);
+    @Override
+    ServerAccess connect(Map<Integer, LinkService> services) {
+        services.put(PortProbe.SERVICE, PortProbe.service(member.getAddress()));
+        if (slot.isEmpty()) {
+            return node.reachSlots(label(), keyring(), List.of());
+        }
+        var own = slot.get();
+        var settings = new ServerEntity.Settings(capacity(), this, journal, own.nr(), true, () -> {}, mount -> fence(mount.rid()));
+        var server = node.takeSlot(settings, this, read());
+        services.put(SecretKeeper.SERVICE, new SecretChange(secrets, labels, server, node.neighbours, own.nr(), node.identity.nodeId()));
+        inviter = Optional.of(new Inviter(node.state, label().fsid(), keyring(), own, new Admission(labels, keyring(), server, own)));
+        server.removed().thenRun(() -> inviter = Optional.empty());
+        return server;
+    }
+
+    @Override
+    Optional<SlotDoor> listen(ServerAccess server, LinkSettings links) throws IOException {
+        var door = SlotDoor.open(MemberFile.link(member), server, DeviceService.ofOwned(disks::gate),
+                inviter.map(one -> links.inviting(one::settings)).orElse(links), node.neighbours);
+        disks.startReporting();
+        return Optional.of(door);
+    }
+
+    @Override
+    List<QuorumSlot> peers(SlotTable slots) {
+        write(slots);
+        return slots.all();
+    }
+
+    @Override
+    boolean usesNetwork() {
+        return true;
+    }
+
+    @Override
+    boolean servesDisks() {
+        return true;
+    }
+
+    /// {@inheritDoc} It may be the last one that the majority needs, and its disks should have what the other mounts have just committed.
+    @Override
+    void syncJournal(ServerQuestion server) {
+        try {
+            server.manage(ManageCopies.newBuilder().setSyncJournal(true).build(), SYNCED_WITHIN);
+        } catch (QuorumException e) {
+            LOG.info("no server has confirmed that the journal on the disks is up to date: {}", e.getMessage());
+        }
+    }
+
+    @Override
+    OwnedDevices member() {
+        return this;
+    }
+
+    Inviter inviter() {
+        return inviter.orElseThrow(() -> new QuorumException("this node has no quorum slot: run the command on one that has"));
     }
 
     @Override
@@ -92,10 +162,6 @@ final class OwnedDevices extends NodeDevices implements DeviceSizes, SlotLabels 
                 "the node keeps trying the disk; if it is dead, 'cairn device list DIR' shows the number to replace or remove")));
         journal.trouble().ifPresent(why -> conditions.add(new Condition(Condition.Name.JOURNAL_UNPROTECTED, why)));
         return conditions;
-    }
-
-    ServerEntity.Settings forServer() {
-        return new ServerEntity.Settings(capacity(), this, journal, slot.orElseThrow().nr(), true, () -> {}, mount -> fence(mount.rid()));
     }
 
     @Override
@@ -144,7 +210,7 @@ final class OwnedDevices extends NodeDevices implements DeviceSizes, SlotLabels 
 
     @Override
     public Keyring keyring() {
-        return keyring;
+        return secrets.keyring;
     }
 
     /// Only this node's slot has marks here. The furthest one counts.

@@ -95,10 +95,7 @@ public final class Recovery {
     }
 
     private static VolumeDevices open(NodeConfig.Devices volume, LabelProof proof) throws IOException {
-        var slots = StoppedVolume.label(volume).slots();
-        if (slots.isShared()) {
-            StoppedVolume.requireSilent(slots);
-        }
+        StoppedVolume.requireSilent(StoppedVolume.label(volume).slots());
         return VolumeDevices.open(volume.meta(), volume.data(), LocalDevice.Mode.READ_WRITE, proof);
     }
 

@@ -8,7 +8,6 @@ import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.fuse.mount.KernelListener;
-import dev.cairn.proto.Resize;
 import dev.cairn.quorum.access.NodeIdentity;
 import dev.cairn.quorum.access.ServerAccess;
 import dev.cairn.quorum.access.ServerQuestion;
@@ -83,16 +82,14 @@ record RegisteredMount(MountClient mount, VolumeClient client, KernelListener li
                 return null;
             });
             var started = new RegisteredMount(mount, client, listener);
-            started.awaitRoot(root, who, unlimited, new ServerQuestion(server.system(), devices.label().fsid()), cancelled);
+            var question = new ServerQuestion(server.system(), devices.label().fsid());
+            started.awaitRoot(root, who, unlimited, question, cancelled);
             Deadline.await(root, Duration.ZERO, () -> devices.label().owned()
                     ? "the volume's root directory cannot be read from any copy; stop all nodes, then "
                     + "copy the files out with 'cairn up --rescue --state STATE DIR', or run 'cairn check --repair --state STATE'"
                     : "the volume's root directory cannot be read from " + devices.gates().getFirst().name()
                     + "; copy the files out of a mount with -o rescue, or run 'cairn check --repair --state STATE'");
-            if (old.get()) Format1Conversion.items(client, () -> {
-                if (devices instanceof LocalDevices local) new ServerQuestion(server.system(), local.label().fsid())
-                        .resize(Resize.newBuilder().setMetadataBlocks(local.capacity().getMetadataBlocks()).build(), REGISTERED_WITHIN);
-            });
+            if (old.get()) Format1Conversion.items(client, () -> devices.growMetadata(question, REGISTERED_WITHIN));
             // A new volume's root shows in the index from the start; in every other there is nothing to commit.
             client.commit(REGISTERED_WITHIN, () -> "the volume cannot be written");
             return started;

@@ -6,15 +6,19 @@ import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
 import dev.cairn.block.LabelProof;
 import dev.cairn.block.LocalDevice;
+import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.SlotTable;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.DeviceDirectory;
+import dev.cairn.link.LinkService;
 import dev.cairn.node.repair.OverlayDevice;
 import dev.cairn.node.repair.RepairText;
 import dev.cairn.node.repair.VolumeRepair;
+import dev.cairn.quorum.access.MemoryServer;
+import dev.cairn.quorum.access.ServerAccess;
 import dev.cairn.quorum.journal.Format1Journal;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.state.ServerState;
-import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.io.PrintWriter;
 import java.nio.file.Files;
@@ -26,7 +30,6 @@ import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Optional;
 import java.util.TreeMap;
-import org.apache.pekko.actor.typed.ActorSystem;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -47,11 +50,13 @@ public final class RescueDevices extends NodeDevices {
     private final Optional<OverlayDevice> replayed;
     private final NavigableMap<Integer, DeviceGate> gates = new TreeMap<>();
 
-    private RescueDevices(DiskSet files, VolumeRepair.Preview repaired, Optional<OverlayDevice> replayed) {
+    private RescueDevices(NodeContext node, DiskSet files, VolumeRepair.Preview repaired, Optional<OverlayDevice> replayed) {
+        var shown = files.label().withFormat(Math.max(files.label().format(), repaired.state().format()));
+        super(node, SecretKeeper.of(shown, node.state));
         this.files = files;
         this.repaired = repaired;
         this.replayed = replayed;
-        label = files.label().withFormat(Math.max(files.label().format(), repaired.state().format()));
+        label = shown;
     }
 
     static Optional<String> progress() {
@@ -63,7 +68,8 @@ public final class RescueDevices extends NodeDevices {
         return state.dir().resolve("rescue.txt");
     }
 
-    static RescueDevices open(NodeConfig.Rescue volume, StateDirectory state) throws IOException {
+    static RescueDevices open(NodeContext node, NodeConfig.Rescue volume) throws IOException {
+        var state = node.state;
         var files = DiskSet.open(volume.devices(), volume.journals(), LocalDevice.Mode.READ_ONLY, LabelProof.NONE_NEEDED);
         try {
             progress = "reading the journal";
@@ -79,7 +85,7 @@ public final class RescueDevices extends NodeDevices {
             noteLostCommits(files, report(state));
             Files.write(report(state), files.lacking().map(which -> "files may be missing or give EIO: " + which).stream().toList(),
                     StandardOpenOption.APPEND);
-            return new RescueDevices(files, repaired, replayed);
+            return new RescueDevices(node, files, repaired, replayed);
         } catch (IOException | RuntimeException e) {
             files.close();
             throw e;
@@ -136,15 +142,21 @@ public final class RescueDevices extends NodeDevices {
         }
     }
 
-    ServerState state() {
-        return repaired.state();
+    @Override
+    ServerAccess connect(Map<Integer, LinkService> services) {
+        return new MemoryServer(repaired.state(), node.system());
     }
 
     @Override
-    void start(ActorSystem<?> system, MeterRegistry meters) {
+    List<QuorumSlot> peers(SlotTable slots) {
+        return List.of();
+    }
+
+    @Override
+    void start() {
         repaired.devices().forEach((nr, device) -> {
-            gates.put(nr, DeviceGate.start(system, device));
-            watch(label.owned() ? device.name() : DeviceLabel.Role.values()[nr].word(), gates.get(nr), meters);
+            gates.put(nr, DeviceGate.start(node.system(), device));
+            watch(label.owned() ? device.name() : DeviceLabel.Role.values()[nr].word(), gates.get(nr));
         });
     }
 

@@ -3,6 +3,7 @@ package dev.cairn.node;
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.LabelFile;
+import dev.cairn.block.VolumeDevices;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkRequest;
 import dev.cairn.link.LinkService;
@@ -13,6 +14,7 @@ import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.locks.LockSupport;
@@ -42,7 +44,7 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
     }
 
     /// @throws IOException if a change of the secret has left this node out
-    static SecretKeeper of(LocalDevices devices, StateDirectory state, String nodeId) throws IOException {
+    static SecretKeeper of(VolumeDevices devices, StateDirectory state, String nodeId) throws IOException {
         if (devices.label().leftOut().contains(nodeId)) {
             throw new IOException("node %s was left out when the volume's secret was changed; to let this machine in again, delete %s"
                     .formatted(nodeId, state.dir().resolve("node_id")));
@@ -71,10 +73,9 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
         return keeper;
     }
 
-    /// What the operator of a node without devices has to do when the slots refuse its secret.
-    static String remedy(Path given) {
-        return "if the secret has been changed, write the new one to %s ('cairn secret MOUNT' prints it on a working node)"
-                .formatted(given);
+    /// What the operator has to do when the slots refuse the secret. A node that reads the shared labels needs no help.
+    Optional<String> remedy() {
+        return Optional.empty();
     }
 
     /// Done when the labels say that this node is left out.
@@ -158,11 +159,11 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
     }
 
     private static final class FromLabels extends SecretKeeper {
-        private final LocalDevices devices;
+        private final VolumeDevices devices;
         private final String nodeId;
 
-        FromLabels(LocalDevices devices, SecretFiles files, String nodeId) {
-            super(devices.label().fsid(), devices.keyring(), files);
+        FromLabels(VolumeDevices devices, SecretFiles files, String nodeId) {
+            super(devices.label().fsid(), new Keyring(VolumeSecret.of(devices.label()).key()), files);
             this.devices = devices;
             this.nodeId = nodeId;
         }
@@ -180,7 +181,8 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
                 leftOut.complete(null);
             } else if (!secret.equals(keyring.current())) {
                 // Its writer may not have flushed yet. A power cut must not bring back a secret that other nodes have dropped.
-                devices.flushLabels();
+                // Either label alone counts, and the metadata device's is written first.
+                devices.metadata().flush();
                 keyring.change(secret);
             }
         }
@@ -232,6 +234,12 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
         }
 
         @Override
+        Optional<String> remedy() {
+            return Optional.of("if the secret has been changed, write the new one to %s ('cairn secret MOUNT' prints it on a working node)"
+                    .formatted(given));
+        }
+
+        @Override
         void look(boolean refused) throws IOException {
             if (refused) {
                 var secret = VolumeSecret.read(given);
@@ -249,6 +257,11 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
         FromOwnLabel(LabelFile labels, VolumeSecret secret, SecretFiles files) {
             super(secret, files);
             this.labels = labels;
+        }
+
+        @Override
+        Optional<String> remedy() {
+            return Optional.of("the secret was changed while this machine was away; let it join again with a token of 'cairn invite DIR'");
         }
 
         @Override

@@ -4,32 +4,53 @@ import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.DeviceDirectory;
-import dev.cairn.link.LinkClient;
+import dev.cairn.link.LinkRefusedException;
+import dev.cairn.link.LinkService;
 import dev.cairn.link.RemoteDevice;
 import dev.cairn.node.member.RemoteDisks;
+import dev.cairn.quorum.access.RemoteQuorum;
+import dev.cairn.quorum.access.ServerAccess;
 import dev.cairn.quorum.server.ServerSettings;
+import java.io.IOException;
 import java.time.Duration;
-import org.apache.pekko.actor.typed.ActorSystem;
+import java.util.Map;
 
 /// The volume's devices through a node with a quorum slot, which has them; or, in a cluster, through the node that owns each.
 final class ServedDevices extends PairDevices {
     /// A call waits for a link for as long as the server keeps a silent mount.
     private static final Duration PATIENCE = ServerSettings.SILENCE_MAX;
+    /// Machines start in any order. Shorter than `cairn mount` waits for a node.
+    private static final Duration MET_WITHIN = Duration.ofSeconds(60);
 
     private final DeviceLabel label;
-    private final LinkClient client;
+    private final RemoteQuorum server;
     private final RemoteDisks disks;
 
-    /// @param client stays the caller's
-    ServedDevices(DeviceLabel label, LinkClient client, RemoteDisks disks) {
-        this.disks = disks;
-        this.label = label;
-        this.client = client;
+    ServedDevices(NodeContext node, NodeConfig.Served served) throws IOException {
+        super(node, SecretKeeper.of(served.secret(), node.state));
+        try {
+            label = RemoteQuorum.describe(secrets.fsid, secrets.keyring, served.links(), MET_WITHIN).label();
+        } catch (LinkRefusedException e) {
+            throw new IOException(e.getMessage() + "; " + secrets.remedy().orElseThrow(), e);
+        }
+        server = node.reachSlots(label, secrets.keyring, served.links());
+        disks = new RemoteDisks(node.system(), label.fsid(), secrets.keyring);
     }
 
     @Override
-    DeviceGate gate(ActorSystem<?> system, DeviceLabel.Role role) {
-        return DeviceGate.start(system, "served " + role.word() + " device", role.blockBytes(), caller -> new RemoteDevice(client, role, caller, PATIENCE));
+    ServerAccess connect(Map<Integer, LinkService> services) {
+        return server;
+    }
+
+    @Override
+    boolean usesNetwork() {
+        return true;
+    }
+
+    @Override
+    DeviceGate gate(DeviceLabel.Role role) {
+        return DeviceGate.start(node.system(), "served " + role.word() + " device", role.blockBytes(),
+                caller -> new RemoteDevice(server.client(), role, caller, PATIENCE));
     }
 
     @Override

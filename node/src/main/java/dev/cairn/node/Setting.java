@@ -1,14 +1,9 @@
 package dev.cairn.node;
 
 import dev.cairn.fuse.mount.MountFlag;
-import dev.cairn.node.NodeConfig.Devices;
 import dev.cairn.node.NodeConfig.Mount;
-import dev.cairn.node.NodeConfig.Rescue;
-import dev.cairn.node.NodeConfig.Served;
 import dev.cairn.text.Bytes;
-import java.nio.file.Path;
 import java.util.Locale;
-import java.util.Optional;
 import java.util.function.Function;
 
 /// Every setting of a node: its key in the configuration file, its value in a [NodeConfig], and its option of `cairn mount -o`.
@@ -17,15 +12,15 @@ import java.util.function.Function;
 /// [NodeConfig#of] reads the values.
 @SuppressWarnings("ImmutableEnumChecker")    // the functions have no state
 public enum Setting {
-    META("volume.meta", c -> devices(c).map(Devices::meta).orElse(null),
+    META("volume.meta",
             "metadev_path=META", "the metadata device; required with DATA"),
-    DATA("volume.data", c -> devices(c).map(Devices::data).orElse(null)),
-    RESCUE("volume.rescue", c -> c.volume() instanceof Rescue ? true : null,
+    DATA("volume.data", "", ""),
+    RESCUE("volume.rescue",
             "rescue", "mount what is left of a damaged volume read-only, and write nothing to its devices or its journal"),
-    JOURNALS("volume.journals", c -> c.volume() instanceof Rescue rescue ? rescue.journals().stream().map(Path::toString).toList() : null),
-    OWNED("volume.owned", c -> source(c) instanceof NodeConfig.Owned ? true : null),
-    HOSTS("volume.hosts", c -> c.volume() instanceof Served served ? served.hosts() : null),
-    SECRET("volume.secret", c -> c.volume() instanceof Served served ? served.secret() : null,
+    JOURNALS("volume.journals", "", ""),
+    OWNED("volume.owned", "", ""),
+    HOSTS("volume.hosts", "", ""),
+    SECRET("volume.secret",
             "secret=FILE", "a file with the output of 'cairn secret'; required with HOST:/"),
     SLOT("slot", c -> c.slot().isPresent() ? c.slot().getAsInt() : null,
             "quorum_slot_nr=NR", "the quorum slot that this machine takes; default: none"),
@@ -76,6 +71,14 @@ public enum Setting {
     /// Null when the setting is left out.
     final Function<NodeConfig, Object> value;
 
+    /// A setting of the volume.
+    Setting(String key, String options, String help) {
+        this.key = key;
+        this.value = config -> config.volume().settings().get(this);
+        this.options = options;
+        this.help = help;
+    }
+
     Setting(String key, Function<NodeConfig, Object> value) {
         this(key, value, "", "");
     }
@@ -85,14 +88,6 @@ public enum Setting {
         this.value = value;
         this.options = options;
         this.help = help;
-    }
-
-    private static Optional<Devices> devices(NodeConfig config) {
-        return source(config) instanceof Devices devices ? Optional.of(devices) : Optional.empty();
-    }
-
-    private static NodeConfig.Volume source(NodeConfig config) {
-        return config.volume() instanceof Rescue rescue ? rescue.devices() : config.volume();
     }
 
     private static Function<NodeConfig, Object> mount(Function<Mount, Object> value) {

@@ -53,7 +53,7 @@ public final class StoppedVolume {
         var raised = FormatRaised.newBuilder().setFormat(Formats.NEWEST);
         try (var devices = open(volume)) {
             before = devices.label();
-            if (before.slots().isShared()) requireSilent(before.slots());
+            requireSilent(before.slots());
             if (before.format() == Formats.V1) Format1Conversion.journalAndLabels(devices, state.journal());
             // Several slots need a majority for any change: their first mount converts the items.
             var recorded = before.slots().isShared() ? null
@@ -110,7 +110,7 @@ public final class StoppedVolume {
             if (slots.at(moved).all().stream().map(QuorumSlot::isLoopback).distinct().count() > 1) {
                 throw new IOException("other machines cannot reach a slot at a loopback address; move all slots in one command");
             }
-            if (slots.isShared()) requireSilent(slots);
+            requireSilent(slots);
             devices.move(moved);
             return devices.label().slots().all();
         } catch (IllegalArgumentException e) {
@@ -125,7 +125,7 @@ public final class StoppedVolume {
             if (label.format() == Formats.V1) {
                 throw new IOException("a volume of format 1 has no secret; 'cairn upgrade META DATA' gives it one");
             }
-            if (label.slots().isShared()) requireSilent(label.slots());
+            requireSilent(label.slots());
             devices.changeSecret(label.secret(), DeviceLabel.newSecret(), List.of());
         }
     }
@@ -151,6 +151,7 @@ public final class StoppedVolume {
 
     /// The locks on the devices do not show the nodes of other machines.
     static void requireSilent(SlotTable slots) throws IOException {
+        if (!slots.isShared()) return;
         for (var slot : slots.all()) {
             if (!slot.isLoopback() && listens(slot.address(), slot.journalPort())) {
                 throw new IOException("slot %d still answers at %s port %d; stop all nodes of the volume first"

@@ -77,28 +77,19 @@ record VolumeOrders(LocalVolume volume) {
         if (volume.devices().label().owned()) throw new QuorumException(why);
     }
 
-    private OwnedDevices ownedDevices() {
-        if (volume.devices() instanceof OwnedDevices owned) return owned;
-        throw new QuorumException(volume.devices().label().owned()
-                ? "this node is no machine of the cluster; run the command on one that is"
-                : "the volume is no cluster yet; 'cairn up --listen ADDR DIR' makes it one");
-    }
-
     Invited invite(Duration validFor) throws IOException {
-        ownedDevices();
-        return volume.inviter().orElseThrow(() -> new QuorumException("this node has no quorum slot: run the command on one that has"))
-                .invite(validFor);
+        return volume.devices().member().inviter().invite(validFor);
     }
 
     /// Returns the device when the volume uses it.
     VolumeDevice addDisk(Path disk) throws IOException {
         if (!disk.isAbsolute()) throw new IllegalArgumentException("want add=, an absolute path");
-        return ownedDevices().add(disk);
+        return volume.devices().member().disks.add(disk);
     }
 
     /// Returns when the volume uses all disks of this node.
     void awaitDisks() throws IOException {
-        ownedDevices().disks.awaitIn();
+        volume.devices().member().disks.awaitIn();
     }
 
     FormatRaised upgrade() throws IOException {

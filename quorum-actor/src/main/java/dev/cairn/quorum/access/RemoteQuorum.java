@@ -145,4 +145,9 @@ public final class RemoteQuorum implements ServerAccess {
         client.close();
         Termination.finish(system);
     }
+
+    @Override
+    public boolean isRefused() {
+        return client().isRefused();
+    }
 }

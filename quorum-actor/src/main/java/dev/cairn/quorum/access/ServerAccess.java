@@ -8,6 +8,8 @@ import dev.cairn.quorum.server.ServerStatus;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionStage;
 import java.util.function.Consumer;
 import org.apache.pekko.actor.typed.ActorSystem;
 
@@ -40,6 +42,16 @@ public interface ServerAccess {
     ///
     /// @throws QuorumException saying why not, or that nobody knows whether it has been done
     SlotsChanged change(SlotChange change, Duration within);
+
+    /// Whether the slots refuse this node's secret.
+    default boolean isRefused() {
+        return false;
+    }
+
+    /// Done when this node has lost its slot. What is at [#system] lives on, and needs another way to the server.
+    default CompletionStage<Void> removed() {
+        return new CompletableFuture<>();
+    }
 
     /// Unmount first.
     void stop();

@@ -235,8 +235,7 @@ public final class QuorumNode implements ServerAccess {
         journal.join().close();
     }
 
-    /// Done when the volume has this slot no more. Then its part in journal and cluster ends; what is at [#system] lives on, and needs
-    /// another way to the server.
+    @Override
     public CompletionStage<Void> removed() {
         return removed;
     }

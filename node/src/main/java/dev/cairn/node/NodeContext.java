@@ -1,0 +1,75 @@
+package dev.cairn.node;
+
+import com.typesafe.config.ConfigFactory;
+import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.SlotTable;
+import dev.cairn.link.Keyring;
+import dev.cairn.quorum.access.Neighbours;
+import dev.cairn.quorum.access.NodeIdentity;
+import dev.cairn.quorum.access.RemoteQuorum;
+import dev.cairn.quorum.journal.SlotLabels;
+import dev.cairn.quorum.server.ServerEntity;
+import dev.cairn.quorum.slots.QuorumNode;
+import io.micrometer.core.instrument.MeterRegistry;
+import java.io.IOException;
+import java.net.InetSocketAddress;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
+import org.apache.pekko.actor.typed.ActorSystem;
+
+/// What every node has before it opens the volume, whatever the volume's layout is.
+final class NodeContext {
+    final NodeConfig config;
+    final StateDirectory state;
+    final MeterRegistry meters;
+    final NodeIdentity identity;
+    final Neighbours neighbours = new Neighbours();
+    /// The actor system starts while the devices are opened, because both take their time.
+    private final CompletableFuture<ActorSystem<?>> system;
+    private final Deque<AutoCloseable> opened = new ArrayDeque<>();
+
+    NodeContext(NodeConfig config, StateDirectory state, MeterRegistry meters) throws IOException {
+        this.config = config;
+        this.state = state;
+        this.meters = meters;
+        identity = opened(NodeIdentity.take(state.dir()));
+        system = CompletableFuture.supplyAsync(() -> QuorumNode.startMounts(ConfigFactory.empty()),
+                task -> Thread.ofPlatform().daemon().name("cairn-actors").start(task));
+        opened.addLast(() -> system().terminate());
+    }
+
+    ActorSystem<?> system() {
+        return system.join();
+    }
+
+    /// Notes a part for [#abandon].
+    <T extends AutoCloseable> T opened(T part) {
+        opened.push(part);
+        return part;
+    }
+
+    /// The start has failed: closes all parts, the latest first.
+    void abandon(Exception why) {
+        for (var part : opened) {
+            try {
+                part.close();
+            } catch (Exception second) {
+                why.addSuppressed(second);
+            }
+        }
+    }
+
+    QuorumNode takeSlot(ServerEntity.Settings server, SlotLabels labels, SlotTable slots) {
+        var node = QuorumNode.start(new QuorumNode.Settings(server, slots, labels, state.journal(), ConfigFactory.empty()), system());
+        node.believe(neighbours);
+        node.watchSlots(identity, neighbours);
+        return node;
+    }
+
+    /// @param hosts see [RemoteQuorum#start]
+    RemoteQuorum reachSlots(DeviceLabel label, Keyring keyring, List<InetSocketAddress> hosts) {
+        return RemoteQuorum.start(label.fsid(), keyring, hosts, label.slots(), system());
+    }
+}
