@@ -6,12 +6,15 @@ import dev.cairn.block.Extent;
 import dev.cairn.chunks.Route.Target;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyBlocks;
+import dev.cairn.proto.Verification;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.WriteReport;
 import java.util.ArrayList;
+import java.util.HashSet;
 import java.util.IdentityHashMap;
 import java.util.List;
 import java.util.NavigableMap;
+import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Function;
 
@@ -37,6 +40,9 @@ public final class MountChunks {
     /// The writes and discards that are under way, each with the version that it holds back.
     private final IdentityHashMap<Route, Long> calls = new IdentityHashMap<>();
     private final NavigableMap<Copy, ExtentSet> damaged = new TreeMap<>();
+    /// The devices with more damage than `damaged` could take.
+    private final Set<Integer> overflowed = new HashSet<>();
+    private final NavigableMap<Integer, Verification> verified = new TreeMap<>();
     /// Nothing is routed before the server has named a version.
     private long requiredVersion = -1;
     private long term;
@@ -100,7 +106,22 @@ public final class MountChunks {
         var set = damaged.computeIfAbsent(copy, _ -> new ExtentSet());
         if (set.extents() < DAMAGE_EXTENTS_MAX) {
             set.include(blocks);
+        } else {
+            overflowed.add(copy.device());
         }
+    }
+
+    /// A pass that began when the device's record had this `verifyVersion` has ended, and has skipped nothing.
+    public synchronized void verified(int deviceNr, long verifyVersion) {
+        verified.putIfAbsent(deviceNr, Verification.newBuilder().setDevice(deviceNr).setVersion(verifyVersion)
+                .setIncomplete(overflowed.remove(deviceNr)).build());
+    }
+
+    /// To be called before [#takeDamage], so that the server hears of a pass only with all that it has found.
+    public synchronized List<Verification> takeVerified() {
+        var taken = List.copyOf(verified.values());
+        verified.clear();
+        return taken;
     }
 
     public synchronized List<CopyBlocks> takeDamage() {

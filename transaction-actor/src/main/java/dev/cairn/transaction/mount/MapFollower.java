@@ -109,7 +109,8 @@ final class MapFollower {
         }
         boolean mayClaim = onTick || (endedJob != null && endedJob.getCopiedCount() > 0);
         var follow = FollowMap.newBuilder().setWantsMap(chunks.isBehind()).addAllSlowDevices(slowDevices())
-                .addAllDamaged(chunks.takeDamage()).setClaimsJob(mayClaim && !copying && chunks.look(MapFollower::hasWork))
+                .addAllVerified(chunks.takeVerified()).addAllDamaged(chunks.takeDamage())
+                .setClaimsJob(mayClaim && !copying && chunks.look(MapFollower::hasWork))
                 .setInUse(chunks.takeInUse() && chunks.look(MapFollower::hasWork));
         if (endedJob != null) {
             follow.setEnded(endedJob);
