@@ -1,6 +1,7 @@
 package dev.cairn.node;
 
 import dev.cairn.block.Formats;
+import dev.cairn.block.Worker;
 import dev.cairn.node.cluster.ClusterView;
 import dev.cairn.node.cluster.ClusterView.ServerAnswer;
 import dev.cairn.node.cluster.CommittedTiers;
@@ -22,6 +23,7 @@ import java.time.Duration;
 import java.time.Instant;
 import java.util.Comparator;
 import java.util.List;
+import java.util.Locale;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -184,6 +186,9 @@ final class ClusterWatch implements AutoCloseable {
         var answer = server.map(heard ->
                 new ServerAnswer(heard.seen, Duration.ofNanos(System.nanoTime() - heard.atNanos), heard.atNanos - currentNanos >= 0));
         var report = own.toBuilder().addAllSlots(health.slots());
+        Worker.all().forEach(worker -> report.addWorkersBuilder().setName(worker.name())
+                .setState(worker.state().name().toLowerCase(Locale.ROOT))
+                .setStateSeconds((int) Duration.ofNanos(System.nanoTime() - worker.sinceNanos()).toSeconds()));
         answer.filter(ServerAnswer::current).ifPresent(current -> health.describe(report, current.seen()));
         advice.get().complete(report);
         var view = new ClusterView(summaries.nodeId(), report.build(), volume.slotTable().all(), summaries.all(), answer);

@@ -64,6 +64,7 @@ public record Condition(Name name, String what, String action) {
         SNAPSHOT_MISSED(Severity.WARNING, "do what the message says; the server keeps trying"),
         TIER_TROUBLE(Severity.WARNING, "'cairn tier status DIR' says what is not copied yet, which files cannot be read, and what to do"),
         NO_AGENT(Severity.WARNING, "'cairn tier status DIR' says how to start an agent; 'cairn data-waiting DIR' lists the waiting calls"),
+        TASK_FAILED(Severity.WARNING, "remove the cause, which the node's log names; the task then continues by itself"),
         MERGE_BEHIND(Severity.WARNING, "writers are slowed down until merging has caught up");
 
         public final Severity severity;

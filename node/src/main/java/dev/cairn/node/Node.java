@@ -1,8 +1,10 @@
 package dev.cairn.node;
 
 import dev.cairn.block.Formats;
+import dev.cairn.block.Worker;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.text.Reason;
+import dev.cairn.text.Redaction;
 import io.micrometer.prometheusmetrics.PrometheusConfig;
 import io.micrometer.prometheusmetrics.PrometheusMeterRegistry;
 import java.io.IOException;
@@ -207,6 +209,8 @@ final class Node implements AutoCloseable {
         health.addFacts(report);
         var conditions = new ArrayList<>(health.conditions());
         Optional.ofNullable(cluster).flatMap(ClusterWatch::copies).ifPresent(copies -> conditions.addAll(copies.conditions()));
+        Worker.all().stream().filter(worker -> worker.state() == Worker.State.FAILED).forEach(worker -> conditions.add(new Condition(
+                Condition.Name.TASK_FAILED, Redaction.withDetails("the task " + worker.name() + " keeps failing", worker.failure().orElseThrow()))));
         var dir = wanted;
         if (dir != null && report.getMountsCount() == 0)
             conditions.add(lost ? new Condition(Condition.Name.MOUNT_ENDED, dir + " is not mounted any more") : starting(dir + " is being mounted"));
