@@ -8,10 +8,12 @@ import dev.cairn.proto.JournalReply;
 import java.util.ArrayList;
 import java.util.Collections;
 import java.util.LinkedHashMap;
+import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.function.Consumer;
+import java.util.function.Supplier;
 import org.apache.pekko.persistence.AtomicWrite;
 import org.apache.pekko.persistence.PersistentRepr;
 import org.apache.pekko.persistence.journal.japi.AsyncWriteJournal;
@@ -24,6 +26,13 @@ import scala.jdk.javaapi.FutureConverters;
 /// Reading the highest sequence number is what every persistent actor starts with: it claims the stream for this plugin, so
 /// that an older writer on another node is refused from then on. Replays are read from this slot's memory afterwards.
 public final class JournalPlugin extends AsyncWriteJournal {
+    /// Stands for all events of an atomic write, and decides where they go.
+    public interface Batch {
+        /// Writes to the volume's devices, and gives the latest events that the slots must store now. Those are none if the devices
+        /// will do, and may begin before this batch.
+        Supplier<? extends List<?>> write();
+    }
+
     private final JournalExtension extension = JournalExtension.of(context().system());
     private final Persisted persisted = new Persisted(context().system());
 
@@ -37,11 +46,8 @@ public final class JournalPlugin extends AsyncWriteJournal {
         int count = 0;
         for (var write : writes) {
             count++;
-            var append = entries.computeIfAbsent(write.persistenceId(), _ -> JournalAppend.newBuilder());
-            for (var event : CollectionConverters.asJava(write.payload()))
-                append.addEvents(JournalEvent.newBuilder().setSequenceNr(event.sequenceNr())
-                        .setWriterUuid(event.writerUuid()).setTimestamp(event.timestamp())
-                        .setObject(persisted.toBytes(event.payload(), event.manifest())));
+            for (var event : forSlots(CollectionConverters.asJava(write.payload())))
+                entries.computeIfAbsent(write.persistenceId(), _ -> JournalAppend.newBuilder()).addEvents(event);
         }
         int answers = count;
         return future(extension.journal().thenCompose(journal -> {
@@ -50,6 +56,21 @@ public final class JournalPlugin extends AsyncWriteJournal {
                     .setAppend(append.setEpoch(journal.claimed(id))).build()).thenAccept(reply -> accepted(id, append, reply))));
             return CompletableFuture.allOf(submitted.toArray(CompletableFuture[]::new));
         }).thenApply(_ -> Collections.nCopies(answers, Optional.empty())));
+    }
+
+    private List<JournalEvent> forSlots(List<PersistentRepr> events) {
+        var last = events.getLast();
+        if (!(last.payload() instanceof Batch batch))
+            return events.stream().map(event -> stored(event, event.sequenceNr(), event.payload())).toList();
+        var due = batch.write().get();
+        var stored = new ArrayList<JournalEvent>();
+        for (var event : due) stored.add(stored(last, last.sequenceNr() - due.size() + 1 + stored.size(), event));
+        return stored;
+    }
+
+    private JournalEvent stored(PersistentRepr envelope, long sequenceNr, Object event) {
+        return JournalEvent.newBuilder().setSequenceNr(sequenceNr).setWriterUuid(envelope.writerUuid()).setTimestamp(envelope.timestamp())
+                .setObject(persisted.toBytes(event, envelope.manifest())).build();
     }
 
     /// A refusal fails the whole write, which stops the actor: its view of the world is not the journal's.

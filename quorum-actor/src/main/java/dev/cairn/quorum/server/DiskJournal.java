@@ -55,6 +55,8 @@ final class DiskJournal implements TermJournal {
     private boolean syncRequested;
     /// Shared by the replicas during one batch; null until one needs it.
     private ByteString image;
+    /// The thread that has waited for a barrier last.
+    private volatile Thread waiter;
     private volatile long mapVersion;
     private volatile Optional<String> trouble = Optional.empty();
     private volatile boolean closed;
@@ -68,7 +70,7 @@ final class DiskJournal implements TermJournal {
     }
 
     @Override
-    public ServerState newest(ServerState recovered, int labelledFormat, boolean born) {
+    public ServerState recover(ServerState recovered, int labelledFormat, boolean born) {
         if (!recovered.initialized()) {
             throw new JournalException.Incomplete("the slots have lost the volume's journal; stop all nodes, and take it from the disks "
                     + "with 'cairn recover --state STATE'");
@@ -95,14 +97,22 @@ final class DiskJournal implements TermJournal {
     }
 
     @Override
-    public void write(ServerState state, List<ServerEvent> batch, boolean tick) {
+    public Append append(ServerState state, List<ServerEvent> batch, boolean tick) {
         if (batch.isEmpty() && !tick && !syncRequested) {
-            return;
+            return Append.toSlots(batch, () -> {});
         }
         replicas.values().forEach(replica -> replica.add(batch));
         if (syncRequested || node.slotCount.getAsInt() == 1 || batch.stream().anyMatch(DiskJournal::allowsReuse)) {
             barrierEventNr = state.eventNr();
         }
+        // The replicas flush while the slots do. A new map has to count first, because it says which disks may be written.
+        if (mapVersion == state.chunks().version()) {
+            behind().forEach(replica -> catchUp(replica, state));
+        }
+        return Append.toSlots(batch, () -> finish(state, batch, tick));
+    }
+
+    private void finish(ServerState state, List<ServerEvent> batch, boolean tick) {
         if (dropFailed(state.chunks()) || tick || mapVersion != state.chunks().version()) {
             choose(state.chunks(), node.nanos.getAsLong());
         }
@@ -121,7 +131,6 @@ final class DiskJournal implements TermJournal {
     }
 
     private void catchUp(JournalReplica replica, ServerState state) {
-        var waiter = Thread.currentThread();
         replica.catchUp(state.eventNr(), () -> imageOf(state), () -> LockSupport.unpark(waiter));
     }
 
@@ -140,6 +149,7 @@ final class DiskJournal implements TermJournal {
         // A disk that fails slowly must not get a second turn, or the wait would never end.
         long beganNanos = node.nanos.getAsLong();
         long leasedNanos = beganNanos;
+        waiter = Thread.currentThread();
         while (true) {
             behind().forEach(replica -> catchUp(replica, state));
             int lacking = behind().size();

@@ -33,14 +33,14 @@ public final class JournalDevices implements JournalStore {
 
     @Override
     public TermJournal beginTerm(long fsid, AnswerLease lease) {
-        return new PairJournal(this, fsid, lease);
+        failing = false;
+        return lease != AnswerLease.ALWAYS ? new SharedJournal(this, fsid, lease)
+                : new ExclusiveJournal(this, new OfTerm(devices.apply(Role.METADATA), devices.apply(Role.DATA)), fsid);
     }
 
     OfTerm beginTerm(AnswerLease lease) {
         long term = terms.incrementAndGet();
-        failing = false;
-        Function<Role, BlockDevice> guarded = lease == AnswerLease.ALWAYS ? devices
-                : devices.andThen(device -> new LeasedDevice(device, lease, () -> terms.get() == term));
+        var guarded = devices.andThen(device -> new LeasedDevice(device, lease, () -> terms.get() == term));
         return new OfTerm(guarded.apply(Role.METADATA), guarded.apply(Role.DATA));
     }
 

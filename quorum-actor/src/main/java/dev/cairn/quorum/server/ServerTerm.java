@@ -26,6 +26,8 @@ import org.apache.pekko.actor.typed.Behavior;
 import org.apache.pekko.actor.typed.PostStop;
 import org.apache.pekko.actor.typed.javadsl.ActorContext;
 import org.apache.pekko.actor.typed.javadsl.Behaviors;
+import org.apache.pekko.persistence.typed.EventAdapter;
+import org.apache.pekko.persistence.typed.EventSeq;
 import org.apache.pekko.persistence.typed.PersistenceId;
 import org.apache.pekko.persistence.typed.RecoveryCompleted;
 import org.apache.pekko.persistence.typed.SnapshotAdapter;
@@ -43,8 +45,7 @@ import org.slf4j.LoggerFactory;
 /// [ServerCore] decides: persist, send, in that order. It ends when persisting fails, since its state then holds
 /// decisions that the journal may lack; the next term begins with what the journal has.
 ///
-/// [TermJournal] says which batches go to the slots' files, and writes them to the devices. If it begins with another state
-/// than the files have, the term adopts that first: it persists an event that says nothing, and Pekko's snapshot of it is the new state.
+/// Every batch is persisted, and [TermJournal] decides behind the plugin where it goes.
 ///
 /// [ServerEntity] gives it one piece of work at a time.
 final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEvent, ServerState> {
@@ -54,8 +55,6 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     /// Replaying as much takes less than starting a JVM.
     private static final long SNAPSHOT_AFTER_BYTES_MIN = 4 << 20;
     private static final int EVENT_OVERHEAD_BYTES = 100;
-    /// It has the number 0, so a replay passes over it.
-    private static final ServerEvent ADOPTION = ServerEvent.getDefaultInstance();
 
     sealed interface Command extends NoSerializationVerificationNeeded {}
 
@@ -77,6 +76,8 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     private final Map<Long, ActorRef<ToMount>> mounts = new HashMap<>();
     private final Set<Long> beingFenced = new HashSet<>();
     private TermJournal journal;
+    /// What is being persisted.
+    private TermJournal.Append appending;
     /// The state from the device, until this term has made it its own.
     private ServerState adopted;
     private ServerCore core;
@@ -132,8 +133,27 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
 
     @Override
     public boolean shouldSnapshot(ServerState state, ServerEvent event, long sequenceNr) {
-        if (adopted != null) return !journal.isOnDevicesOnly();
-        return bytesSinceSnapshot > Math.max(SNAPSHOT_AFTER_BYTES_MIN, snapshotBytes);
+        return appending.reachesSlots() && (adopted != null || bytesSinceSnapshot > Math.max(SNAPSHOT_AFTER_BYTES_MIN, snapshotBytes));
+    }
+
+    @Override
+    public EventAdapter<ServerEvent, Object> eventAdapter() {
+        return new EventAdapter<>() {
+            @Override
+            public Object toJournal(ServerEvent event) {
+                return appending;
+            }
+
+            @Override
+            public String manifest(ServerEvent event) {
+                return "";
+            }
+
+            @Override
+            public EventSeq<ServerEvent> fromJournal(Object stored, String manifest) {
+                return EventSeq.single((ServerEvent) stored);
+            }
+        };
     }
 
     @Override
@@ -190,15 +210,16 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         journal = settings.journalDevices().beginTerm(settings.fsid(), lease);
         ServerState newest;
         try {
-            newest = journal.newest(state, settings.devices().capacity().getFormat(), journalBorn);
+            newest = journal.recover(state, settings.devices().capacity().getFormat(), journalBorn);
         } catch (JournalException.Incomplete e) {
             front.tell(new ServerEntity.TermRefused(e.getMessage()));
             return Effect().stop();
         }
         if (newest == state) return startTerm(state);
         adopted = newest;
-        if (journal.isOnDevicesOnly()) return Effect().persist(ADOPTION).thenRun(_ -> context.getSelf().tell(Begin.BEGIN));
-        return Effect().persist(ADOPTION);
+        appending = journal.adopt();
+        var persisted = Effect().persist(appending.events());
+        return appending.reachesSlots() ? persisted : persisted.thenRun(_ -> context.getSelf().tell(Begin.BEGIN));
     }
 
     private Effect<ServerEvent, ServerState> startTerm(ServerState state) {
@@ -227,11 +248,10 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
     private Effect<ServerEvent, ServerState> record(ServerState state, Decision decision, boolean tick, ServerCore.Renewer meanwhile,
                                                     Runnable then) {
         outbox.beginWait(meanwhile);
-        var batch = journal.prepare(state, decision.events(), tick);
-        var forSlots = journal.forSlots(state, batch, tick);
-        var persisted = forSlots.isEmpty() ? Effect().none() : Effect().persist(forSlots);
+        appending = journal.append(state, decision.events(), tick);
+        var persisted = appending.events().isEmpty() ? Effect().none() : Effect().persist(appending.events());
         return persisted.thenRun(_ -> {
-            journal.write(state, batch, tick);
+            appending.finish().run();
             core.waitedForJournal(outbox.endWait());
             then.run();
         });

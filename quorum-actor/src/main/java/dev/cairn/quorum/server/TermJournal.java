@@ -1,24 +1,41 @@
 package dev.cairn.quorum.server;
 
 import dev.cairn.proto.ServerEvent;
+import dev.cairn.quorum.journal.JournalPlugin;
 import dev.cairn.quorum.state.ServerState;
 import java.util.List;
+import java.util.function.Supplier;
 
-/// What one term of the server keeps on the volume's devices, beside the events that it persists in the slots' files. A batch passes
-///
-///     prepare --> forSlots --> (Pekko persists) --> write --> (the answers are sent)
-///
-/// The defaults are those of a journal whose authority is the slots' files.
+/// The journal behind Pekko Persistence, for one term of the server. It decides what the volume's devices and the slots' files get.
 public interface TermJournal {
+    /// An event that changes nothing. It has the number 0, so a replay passes over it.
+    ServerEvent NO_OP = ServerEvent.getDefaultInstance();
+
+    /// One batch on its way into the journal.
+    ///
+    /// @param events       what the server persists
+    /// @param reachesSlots the slots' files have every event afterwards, so a snapshot may follow
+    /// @param write        see [JournalPlugin.Batch]; it does not run without events
+    /// @param finish       runs when the events are persisted, and before anybody hears of them
+    record Append(List<ServerEvent> events, boolean reachesSlots, Supplier<List<ServerEvent>> write, Runnable finish)
+            implements JournalPlugin.Batch {
+        static Append toSlots(List<ServerEvent> events, Runnable finish) {
+            return new Append(events, true, () -> events, finish);
+        }
+    }
+
     /// The state to begin with.
     ///
     /// @param recovered from the slots' files
     /// @throws JournalException.Incomplete if the volume has come further than any journal
-    ServerState newest(ServerState recovered, int labelledFormat, boolean born);
+    ServerState recover(ServerState recovered, int labelledFormat, boolean born);
 
-    /// Whether the slots' files need not have the events.
-    default boolean isOnDevicesOnly() {
-        return false;
+    /// @param events that the state has just applied
+    Append append(ServerState state, List<ServerEvent> events, boolean tick);
+
+    /// Persisted first when [#recover] has found another state than the slots have. The snapshot that follows is the new state.
+    default Append adopt() {
+        return Append.toSlots(List.of(NO_OP), () -> {});
     }
 
     /// Whether every mount that has opened the devices itself belongs to a process that has ended.
@@ -29,20 +46,7 @@ public interface TermJournal {
     /// To be called when the labels have followed the state.
     default void labelsFollowed(ServerState state) {}
 
-    /// The batch to persist: the events that the state has just applied, and perhaps one more that resizes the journal.
-    default List<ServerEvent> prepare(ServerState state, List<ServerEvent> events, boolean tick) {
-        return events;
-    }
-
-    /// The events that the slots must have before anybody hears of the batch. If the devices alone will do, they have the batch now.
-    default List<ServerEvent> forSlots(ServerState state, List<ServerEvent> batch, boolean tick) {
-        return batch;
-    }
-
-    /// To be called when the slots have what [#forSlots] has returned, and before anybody hears of the batch.
-    void write(ServerState state, List<ServerEvent> batch, boolean tick);
-
-    /// Has the next [#write] leave no device behind.
+    /// Has the next [#append] leave no device behind.
     default void requestSync() {}
 
     /// The term has ended.

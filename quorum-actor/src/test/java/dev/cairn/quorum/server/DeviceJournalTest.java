@@ -84,12 +84,12 @@ class DeviceJournalTest {
     /// Begins a term as the only slot does.
     private static ServerState start(SimulatedDevice metadata, SimulatedDevice data) {
         var node = new JournalDevices(role -> role == Role.METADATA ? metadata : data, () -> 1);
-        var journal = new PairJournal(node, FSID, AnswerLease.ALWAYS);
-        var state = journal.newest(new ServerState(), Formats.V4, true);
+        var journal = node.beginTerm(FSID, AnswerLease.ALWAYS);
+        var state = journal.recover(new ServerState(), Formats.V4, true);
         var started = ServerEvent.newBuilder().setNr(state.eventNr() + 1)
                 .setTermStarted(ServerEvent.TermStarted.newBuilder().setTerm(state.term() + 1)).build();
         state.apply(started);
-        journal.write(state, journal.prepare(state, List.of(started), false), false);
+        JournalledHistory.persist(journal.append(state, List.of(started), false));
         return state;
     }
 

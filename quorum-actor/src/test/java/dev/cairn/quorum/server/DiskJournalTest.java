@@ -191,7 +191,7 @@ class DiskJournalTest {
         var journal = node.beginTerm(FSID, lease);
         history.mergeAll();
         long before = history.metadata.recording().now();
-        assertThatThrownBy(() -> journal.write(history.state, List.of(history.takeLastEvent()), false))
+        assertThatThrownBy(() -> JournalledHistory.persist(journal.append(history.state, List.of(history.takeLastEvent()), false)))
                 .isInstanceOf(JournalException.Superseded.class);
         journal.close();
         assertThat(history.metadata.recording().now()).isEqualTo(before);

@@ -221,9 +221,7 @@ final class JournalledHistory {
 
     /// As [ServerTerm] does it.
     void endBatch(boolean tick) {
-        var events = journal.prepare(state, List.copyOf(batch), tick);
-        replicated.addAll(journal.forSlots(state, events, tick));
-        journal.write(state, events, tick);
+        replicated.addAll(persist(journal.append(state, List.copyOf(batch), tick)));
         journal.labelsFollowed(state);
         states.computeIfAbsent(state.eventNr(), _ -> state.snapshot());
         answered.put(metadata.recording().now(), state.eventNr());
@@ -244,5 +242,12 @@ final class JournalledHistory {
                 }
             }
         }
+    }
+
+    /// Returns what the slots get.
+    static List<ServerEvent> persist(TermJournal.Append append) {
+        List<ServerEvent> forSlots = append.events().isEmpty() ? List.of() : append.write().get();
+        append.finish().run();
+        return forSlots;
     }
 }

@@ -31,7 +31,7 @@ class SharedJournalTest {
     /// A server on another node, which has begun its term.
     private final class Server {
         final ServerState state;
-        private final PairJournal journal;
+        private final SharedJournal journal;
         /// Runs before each call at the metadata device.
         private Runnable pause = () -> {};
 
@@ -44,12 +44,11 @@ class SharedJournalTest {
                 }
             };
             var node = new JournalDevices(role -> role == Role.METADATA ? metadata : history.data, () -> 3);
-            journal = new PairJournal(node, FSID, new TestLease());
-            state = journal.newest(ServerState.restore(fromSlots.snapshot()), Formats.V4, true);
+            journal = new SharedJournal(node, FSID, new TestLease());
+            state = journal.recover(ServerState.restore(fromSlots.snapshot()), Formats.V4, true);
             var started = next(ServerEvent.newBuilder().setTermStarted(ServerEvent.TermStarted.newBuilder().setTerm(state.term() + 1)));
-            var batch = journal.prepare(state, List.of(started), false);
-            assertThat(journal.forSlots(state, batch, false)).as("a term begins at the slots").isEqualTo(batch);
-            journal.write(state, batch, false);
+            var append = journal.append(state, List.of(started), false);
+            assertThat(JournalledHistory.persist(append)).as("a term begins at the slots").isEqualTo(append.events());
         }
 
         private ServerEvent next(ServerEvent.Builder event) {
@@ -65,7 +64,7 @@ class SharedJournalTest {
                 history.commitInline(10);
                 events.add(next(history.takeLastEvent().toBuilder()));
             }
-            return journal.forSlots(state, journal.prepare(state, events, false), false).isEmpty();
+            return journal.append(state, events, false).write().get().isEmpty();
         }
     }
 
@@ -132,5 +131,15 @@ class SharedJournalTest {
         commit();
         assertThat(ofSlots().snapshot()).isEqualTo(history.state.snapshot());
         assertThat(RecordedState.read(history.metadata, history.data, FSID).snapshot()).isEqualTo(history.state.snapshot());
+    }
+
+    @Test
+    void an_idle_tick_brings_the_slots_up_to_date_once() {
+        commit();
+        history.endBatch(true);
+        assertThat(ofSlots().snapshot()).isEqualTo(history.state.snapshot());
+        int stored = history.replicated.size();
+        history.endBatch(true);
+        assertThat(history.replicated).hasSize(stored);
     }
 }
