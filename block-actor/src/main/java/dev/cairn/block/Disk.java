@@ -11,7 +11,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// A file or block device that one node owns or is about to own, open for this process alone. Its label is the volume's without the
-/// secret, and names the disk in its data part. The label never changes; only the [LabelNote#GENERATION] and a [SlotMark] do.
+/// secret, and names the disk in its data part. The label changes only when the disk grows.
 public final class Disk implements AutoCloseable {
     /// Copies of chunks begin behind the label.
     public static final long FIRST_BYTE = LabelArea.BYTES;
@@ -74,7 +74,7 @@ public final class Disk implements AutoCloseable {
         if (label.fsid() != fsid || !label.owned()) {
             throw ofAnotherVolume(label);
         }
-        if (file.bytes() < label.data().bytes()) {
+        if (file.blocks() < label.data().blocks()) {
             throw new DeviceException("%s: has %d bytes, and its label says %d; it was cut short, bring it back to its full size"
                     .formatted(file.name(), file.bytes(), label.data().bytes()));
         }
@@ -120,6 +120,20 @@ public final class Disk implements AutoCloseable {
             LabelArea.write(file, volume.forDisk(part));
         }
         return part;
+    }
+
+    /// Lets calls reach what the device has gained since it was opened, and returns its size in bytes.
+    public long extend() throws DeviceException {
+        file.grow(Math.max(file.blocks(), file.capacityBlocks()));
+        return file.blocks() * file.blockBytes();
+    }
+
+    /// Has the label say that the volume uses at least so much of the disk.
+    public void growLabel(long bytes) throws DeviceException {
+        var label = LabelArea.read(file);
+        if (label.data().bytes() < bytes) {
+            LabelArea.write(file, label.withBlocks(label.metadata().blocks(), bytes / file.blockBytes()));
+        }
     }
 
     /// Whether the device has the label of a disk of this volume.

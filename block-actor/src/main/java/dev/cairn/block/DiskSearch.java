@@ -106,7 +106,7 @@ public final class DiskSearch {
         return result.completeOnTimeout(Optional.empty(), READ_WITHIN.toMillis(), TimeUnit.MILLISECONDS);
     }
 
-    static Optional<DeviceLabel> read(Path device) {
+    public static Optional<DeviceLabel> read(Path device) {
         // A blocking open would close the tray of an optical drive.
         int fd = Libc.open(device.toString(), Libc.O_RDONLY | Libc.O_NONBLOCK | Libc.O_CLOEXEC);
         if (fd < 0) {

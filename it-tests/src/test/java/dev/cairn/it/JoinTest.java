@@ -88,7 +88,6 @@ class JoinTest {
         write(c, "without the second");
         hasEverything(d);
         d.cairn("check", d.mount).orFail();
-        refused(d.cairn("resize", d.mount), "cairn device --help");
     }
 
     @Test

@@ -57,8 +57,10 @@ public record Condition(Name name, String what, String action) {
                 + "or run 'cairn device replace NR PATH DIR' on the machine of one that fails. That one is rebuilt without a command only "
                 + "if other machines have room for its copies"),
         BAD_BLOCKS(Severity.WARNING, "nothing is lost: run 'cairn scrub start DIR', and replace the disk if the number grows"),
-        METADATA_LOW(Severity.WARNING, "creating files fails with ENOSPC: delete something, or enlarge the device and run 'cairn resize DIR'"),
-        DATA_LOW(Severity.WARNING, "writing new data fails with ENOSPC: delete something, or enlarge the device and run 'cairn resize DIR'"),
+        METADATA_LOW(Severity.WARNING, "creating files fails with ENOSPC: delete something, add a disk with "
+                + "'cairn device add PATH DIR', or enlarge the device and run 'cairn resize DIR'"),
+        DATA_LOW(Severity.WARNING, "writing new data fails with ENOSPC: delete something, add a disk with "
+                + "'cairn device add PATH DIR', or enlarge the device and run 'cairn resize DIR'"),
         WRITE_BACK_FAILED(Severity.WARNING, "remove the cause, then check or restore the files; the log names each of them"),
         LIMIT_EXCEEDED(Severity.WARNING, "nothing is refused yet: delete something, or raise the limit; 'cairn quota list DIR' shows all limits"),
         SNAPSHOT_MISSED(Severity.WARNING, "do what the message says; the server keeps trying"),

@@ -18,6 +18,7 @@ import java.net.InetSocketAddress;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.HashMap;
+import java.util.LinkedHashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -195,10 +196,6 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         Mount forRescue() {
             var more = Stream.concat(flags.stream(), Stream.of(MountFlag.NORECALL)).collect(Collectors.toSet());
             return new Mount(dir, true, allowOther, acl, parallelDirectWrites, localLocks, transport, cpuLatency, preallocation, more);
-        }
-
-        public Mount over(Transport other) {
-            return new Mount(dir, readOnly, allowOther, acl, parallelDirectWrites, localLocks, other, cpuLatency, preallocation, flags);
         }
     }
 
@@ -423,17 +420,25 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
 
     // ---- writing
 
+    /// By [Setting#key], as [#of] reads them.
+    public Map<String, Object> values() {
+        var values = new LinkedHashMap<String, Object>();
+        for (var setting : Setting.values()) {
+            var value = setting.value.apply(this);
+            if (value != null) values.put(setting.key, value instanceof Path ? value.toString() : value);
+        }
+        return values;
+    }
+
     /// The text of a configuration file that reads back as this.
     String toHocon() {
         var node = new StringBuilder();
         var mount = new StringBuilder();
-        for (var setting : Setting.values()) {
-            var value = setting.value.apply(this);
-            if (value == null) continue;
-            var text = ConfigValueFactory.fromAnyRef(value instanceof Path ? value.toString() : value).render(ConfigRenderOptions.concise());
-            if (setting.key.startsWith(Setting.MOUNTS)) mount.append("    " + setting.key.substring(Setting.MOUNTS.length() + 1) + " = " + text + "\n");
-            else node.append("  " + setting.key + " = " + text + "\n");
-        }
+        values().forEach((key, value) -> {
+            var text = ConfigValueFactory.fromAnyRef(value).render(ConfigRenderOptions.concise());
+            if (key.startsWith(Setting.MOUNTS)) mount.append("    " + key.substring(Setting.MOUNTS.length() + 1) + " = " + text + "\n");
+            else node.append("  " + key + " = " + text + "\n");
+        });
         return "cairn {\n" + node + (mounts.isEmpty() ? "" : "  mounts = [{\n" + mount + "  }]\n") + "}\n";
     }
 }

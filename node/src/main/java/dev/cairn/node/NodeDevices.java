@@ -8,8 +8,6 @@ import dev.cairn.block.SlotTable;
 import dev.cairn.chunks.DeviceDirectory;
 import dev.cairn.link.LinkService;
 import dev.cairn.link.LinkSettings;
-import dev.cairn.proto.Resize;
-import dev.cairn.proto.Resized;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.ServerAccess;
 import dev.cairn.quorum.access.ServerQuestion;
@@ -101,11 +99,6 @@ abstract class NodeDevices implements AutoCloseable {
     OwnedDevices member() {
         throw new QuorumException(label().owned() ? "this node is no machine of the cluster; run the command on one that is"
                 : "the volume is no cluster yet; 'cairn up --listen ADDR DIR' makes it one");
-    }
-
-    /// Lets the volume use the room that devices have gained.
-    Resized resize(Resize sizes, ServerQuestion server, Duration within) throws IOException {
-        return server.resize(sizes, within);
     }
 
     /// Gives the conversion from format 1 all room that the metadata device has.

@@ -50,13 +50,13 @@ public final class RescueDevices extends NodeDevices {
     private final Optional<OverlayDevice> replayed;
     private final NavigableMap<Integer, DeviceGate> gates = new TreeMap<>();
 
-    private RescueDevices(NodeContext node, DiskSet files, VolumeRepair.Preview repaired, Optional<OverlayDevice> replayed) {
-        var shown = files.label().withFormat(Math.max(files.label().format(), repaired.state().format()));
-        super(node, SecretKeeper.of(shown, node.state));
+    private RescueDevices(NodeContext node, DiskSet files, DeviceLabel label, VolumeRepair.Preview repaired,
+            Optional<OverlayDevice> replayed) {
+        super(node, SecretKeeper.of(label, node.state));
         this.files = files;
         this.repaired = repaired;
         this.replayed = replayed;
-        label = shown;
+        this.label = label;
     }
 
     static Optional<String> progress() {
@@ -85,7 +85,8 @@ public final class RescueDevices extends NodeDevices {
             noteLostCommits(files, report(state));
             Files.write(report(state), files.lacking().map(which -> "files may be missing or give EIO: " + which).stream().toList(),
                     StandardOpenOption.APPEND);
-            return new RescueDevices(node, files, repaired, replayed);
+            var label = files.label().withFormat(Math.max(files.label().format(), repaired.state().format()));
+            return new RescueDevices(node, files, label, repaired, replayed);
         } catch (IOException | RuntimeException e) {
             files.close();
             throw e;

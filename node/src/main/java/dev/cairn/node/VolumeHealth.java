@@ -138,12 +138,12 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
     private void addOfServer(ServerStatus server, List<Condition> found) {
         server.problem().ifPresent(problem -> found.add(new Condition(Name.SERVER_TROUBLE, problem)));
         if (server.metadataLow()) {
-            found.add(lowOnSpace(Name.METADATA_LOW, "the metadata device has only its reserve left"
+            found.add(new Condition(Name.METADATA_LOW, "the metadata device has only its reserve left"
                     + heldBySnapshots(server.space().getMetadata())));
         }
         if (!server.scheduleTrouble().isEmpty()) found.add(new Condition(Name.SNAPSHOT_MISSED, server.scheduleTrouble()));
         if (server.dataLow()) {
-            found.add(lowOnSpace(Name.DATA_LOW, "the data device is full" + heldBySnapshots(server.space().getData())
+            found.add(new Condition(Name.DATA_LOW, "the data device is full" + heldBySnapshots(server.space().getData())
                     + (server.dataComes() ? "; a tier agent is freeing blocks, and writers wait for them" : "")));
         }
         if (!server.exceeded().isEmpty()) {
@@ -151,11 +151,6 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
                     + (server.exceeded().size() == 1 ? "" : ", and %d more".formatted(server.exceeded().size() - 1))));
         }
         found.addAll(ofArchive(server.archive().agents(), server.archive().longestWait()));
-    }
-
-    private Condition lowOnSpace(Name name, String what) {
-        return !volume.devices().label().owned() ? new Condition(name, what)
-                : new Condition(name, what, "calls fail with ENOSPC: delete something, or add disks with 'cairn device add PATH DIR'");
     }
 
     private static String heldBySnapshots(Space space) {

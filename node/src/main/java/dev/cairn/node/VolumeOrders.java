@@ -33,9 +33,14 @@ record VolumeOrders(LocalVolume volume) {
             "a cluster with disks of its own needs no confirmation: it shuts out a silent machine by itself";
 
     /// Grows the volume to these sizes, rounded down to blocks. Without any size, both parts grow to the size of their devices.
-    Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes) {
+    Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes) throws IOException {
         requireWritable();
-        refuseInCluster("a cluster grows by more disks or larger ones: see 'cairn device --help'");
+        if (volume.devices().label().owned()) {
+            if (metadataBytes.isPresent() || dataBytes.isPresent()) {
+                throw new QuorumException("the volume divides its disks between metadata and data by itself; leave out -m and -d");
+            }
+            return volume.devices().member().disks.grow();
+        }
         var sizes = Resize.newBuilder();
         metadataBytes.ifPresent(bytes -> sizes.setMetadataBlocks(bytes / DeviceLabel.METADATA_BLOCK_BYTES));
         dataBytes.ifPresent(bytes -> sizes.setDataBlocks(bytes / DeviceLabel.DATA_BLOCK_BYTES));

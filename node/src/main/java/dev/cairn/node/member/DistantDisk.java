@@ -9,6 +9,7 @@ import dev.cairn.chunks.ChunkIo;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.RemoteDisk;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.journal.JournalArea;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.Optional;
@@ -37,7 +38,7 @@ final class DistantDisk extends DeviceLayer {
 
     @Override
     public long blocks() {
-        return (recorded.getEndByte() + recorded.getJournalBytes()) / blockBytes();
+        return JournalArea.endByte(recorded) / blockBytes();
     }
 
     @Override

@@ -39,7 +39,7 @@ public record Founding(StateDirectory state) {
     private static final long METADATA_BYTES_MAX = 64L << 30;
 
     /// @param metadataBytes with which the volume begins
-    public void create(QuorumSlot address, List<Path> disks, OptionalLong metadataBytes) throws IOException {
+    public void create(QuorumSlot address, List<Path> disks, OptionalLong metadataBytes, boolean compliance) throws IOException {
         // An interrupted attempt may have labelled some disks.
         long fsid = Files.exists(state.label()) ? unusedFsid() : VolumeFormat.randomFsid();
         try (var given = GivenDisks.open(disks, fsid); var identity = NodeIdentity.take(state.dir())) {
@@ -51,7 +51,7 @@ public record Founding(StateDirectory state) {
                         .formatted(VolumeFormat.META_BYTES_MIN >> 20, disks.getFirst()));
             }
             var label = DeviceLabel.ofCluster(fsid, metadata / Role.METADATA.blockBytes(), bytes / DATA_PART / Role.DATA.blockBytes(),
-                    address);
+                    address, compliance);
             LabelFile.create(state.label(), label);
             var member = Member.newBuilder().addAllDisks(given.label(label, new MemberFile(state)));
             var devices = new ArrayList<VolumeDevice>();

@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.SequencedMap;
+import java.util.stream.LongStream;
 
 /// The disks that an operator has named. All are locked and checked before the first write to any of them.
 final class GivenDisks implements AutoCloseable {
@@ -94,9 +95,11 @@ final class GivenDisks implements AutoCloseable {
         return disks.get(known.get(uuid));
     }
 
+    /// While a disk grows, its replica is at the new end before the label says so.
     Optional<StoredReplica> replica(ByteString uuid, long fsid) throws DeviceException {
         var disk = disk(uuid);
-        return StoredReplica.read(disk.device(), JournalArea.ofDisk(disk.identify().orElseThrow().bytes()), fsid);
+        return LongStream.of(disk.extend(), disk.identify().orElseThrow().bytes()).mapToObj(JournalArea::ofDisk).distinct()
+                .flatMap(area -> StoredReplica.read(disk.device(), area, fsid).stream()).findFirst();
     }
 
     /// How far the replicas of the journal reach.

@@ -1,6 +1,7 @@
 package dev.cairn.node.member;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Disk;
@@ -12,10 +13,12 @@ import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.GatesWanted;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.Member;
+import dev.cairn.proto.Resized;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.NodeIdentity;
 import dev.cairn.quorum.access.ServerQuestion;
+import dev.cairn.quorum.journal.JournalArea;
 import dev.cairn.quorum.server.StoredReplica;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -70,6 +73,8 @@ public final class OwnDisks implements AutoCloseable {
     private volatile Set<ByteString> listed = Set.of();
     private volatile String trouble;
     private volatile boolean reporting;
+    /// The first comparison finishes a growth that was interrupted.
+    private boolean compared;
 
     private OwnDisks(MemberFile file, DeviceLabel label, NodeIdentity identity, ActorSystem<?> system, Consumer<DeviceGate> onGate)
             throws IOException {
@@ -165,11 +170,12 @@ public final class OwnDisks implements AutoCloseable {
     }
 
     private void compareIfDue() {
-        boolean due = member.getReplacedDevicesCount() > 0 || member.getDisksList().stream()
+        boolean due = !compared || member.getReplacedDevicesCount() > 0 || member.getDisksList().stream()
                 .anyMatch(disk -> !disk.getAdded() || !listed.contains(key(disk)) || !withPresentPath(disk).equals(disk));
         try {
             if (due) {
                 compare();
+                compared = true;
             }
             trouble = null;
         } catch (IOException | RuntimeException e) {
@@ -194,6 +200,7 @@ public final class OwnDisks implements AutoCloseable {
                     .ifPresent(heard -> order.addAdd(heard.getDevice().toBuilder().clearOpening().clearGeneration()));
         }
         var devices = devices(server.manage(order.build(), ANSWER_WITHIN));
+        growLabels(devices);
         var next = member.toBuilder().clearDisks().clearReplacedDevices();
         for (var disk : member.getDisksList()) {
             if (devices.containsKey(key(disk)) || !disk.getAdded()) {
@@ -215,6 +222,46 @@ public final class OwnDisks implements AutoCloseable {
         if (member.getReplacedDevicesCount() > 0 && keepers.keySet().stream().allMatch(own -> isIn(devices.get(own)))) {
             server.manage(ManageCopies.newBuilder().addAllReplaced(member.getReplacedDevicesList()).build(), ANSWER_WITHIN);
             LOG.warn("devices {} of the machine that this one replaces count as lost until they return", member.getReplacedDevicesList());
+        }
+    }
+
+    /// Has the volume use what this node's disks have gained. The server moves the journal's replicas first, and the labels follow.
+    public synchronized Resized grow() throws IOException {
+        var before = devices();
+        var order = ManageCopies.newBuilder().setSyncJournal(true);
+        var resized = Resized.newBuilder();
+        for (var disk : member.getDisksList()) {
+            var device = before.get(key(disk));
+            var open = keepers.get(key(disk)).opening();
+            if (open == null || !isIn(device)) {
+                continue;
+            }
+            var grown = JournalArea.ofDisk(open.disk.extend()).reserve(device.toBuilder()).build();
+            // The new area must not overlap the present one.
+            boolean grows = grown.getEndByte() >= JournalArea.endByte(device);
+            if (grows) {
+                order.addAdd(grown);
+            }
+            resized.addDisksBuilder().setPath(open.path.toString()).setBytesBefore(JournalArea.endByte(device))
+                    .setBytes(JournalArea.endByte(grows ? grown : device));
+        }
+        if (resized.getDisksCount() == 0) {
+            throw new IOException("this machine has no disk that is in; run the command on the machine whose disk has grown");
+        }
+        var after = devices(server.manage(order.build(), ANSWER_WITHIN));
+        if (order.getAddList().stream().anyMatch(grown -> after.getOrDefault(grown.getUuid(), grown).getEndByte() < grown.getEndByte())) {
+            throw new IOException("the server's version cannot grow a disk; upgrade all machines, and repeat this command");
+        }
+        growLabels(after);
+        return resized.build();
+    }
+
+    private void growLabels(Map<ByteString, VolumeDevice> devices) throws DeviceException {
+        for (var device : devices.values()) {
+            var open = Optional.ofNullable(keepers.get(device.getUuid())).map(DiskKeeper::opening).orElse(null);
+            if (open != null && open.endByte < JournalArea.endByte(device)) {
+                open.disk.growLabel(JournalArea.endByte(device));
+            }
         }
     }
 

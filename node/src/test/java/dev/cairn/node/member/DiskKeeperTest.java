@@ -45,7 +45,7 @@ class DiskKeeperTest {
             file.setLength(Disk.BYTES_MIN);
         }
         var state = new StateDirectory(Files.createDirectory(dir.resolve("state")));
-        new Founding(state).create(new QuorumSlot(0, "127.0.0.1", 12345), List.of(disk), OptionalLong.empty());
+        new Founding(state).create(new QuorumSlot(0, "127.0.0.1", 12345), List.of(disk), OptionalLong.empty(), false);
         var member = new MemberFile(state).read();
         keeper = new DiskKeeper(MemberFile.uuid(member.getDisks(0)), disk, "",
                 new DiskKeeper.Surroundings(member.getFsid(), Optional.empty(), otherPaths::join, Optional::empty, () -> {}), system);

@@ -47,7 +47,7 @@ class FoundingTest {
 
     private MemberFile found(String name, Path... disks) throws IOException {
         var state = new StateDirectory(Files.createDirectories(dir.resolve(name)));
-        new Founding(state).create(new QuorumSlot(0, "127.0.0.1", 12345), List.of(disks), OptionalLong.empty());
+        new Founding(state).create(new QuorumSlot(0, "127.0.0.1", 12345), List.of(disks), OptionalLong.empty(), false);
         return new MemberFile(state);
     }
 

@@ -41,6 +41,11 @@ public record JournalArea(long firstBlock, long quarterBlocks) {
                 .setJournalReady(true);
     }
 
+    /// Where the area ends, and with it the part of the disk that the volume uses.
+    public static long endByte(VolumeDevice device) {
+        return device.getEndByte() + device.getJournalBytes();
+    }
+
     private BlockPair pair(int half, long index) {
         long first = firstBlock + 2L * half * quarterBlocks + index;
         return new BlockPair(first, first + quarterBlocks);

@@ -113,6 +113,13 @@ final class DiskJournal implements TermJournal {
     }
 
     private void finish(ServerState state, List<ServerEvent> batch, boolean tick) {
+        // Chunks will take the former area of a disk that has grown, so no write may be left running there.
+        if (mapVersion != state.chunks().version() && state.chunks().devices().stream().anyMatch(this::hasMoved)) {
+            syncRequested = true;
+            barrierEventNr = state.eventNr();
+            awaitBarrier(state, batch);
+            choose(state.chunks(), node.nanos.getAsLong());
+        }
         if (dropFailed(state.chunks()) || tick || mapVersion != state.chunks().version()) {
             choose(state.chunks(), node.nanos.getAsLong());
         }
@@ -224,15 +231,19 @@ final class DiskJournal implements TermJournal {
 
     private boolean hasReplica(VolumeDevice device) {
         var replica = replicas.get(device.getNr());
-        return replica != null && replica.device.getSinceVersion() == device.getSinceVersion();
+        return replica != null && replica.device.getSinceVersion() == device.getSinceVersion() && !hasMoved(device);
+    }
+
+    private boolean hasMoved(VolumeDevice device) {
+        var replica = replicas.get(device.getNr());
+        return replica != null && replica.device.getEndByte() != device.getEndByte();
     }
 
     private boolean isCandidate(VolumeDevice device, long nowNanos) {
         var failure = failures.get(device.getNr());
-        var write = node.writes.get(device.getNr());
         boolean rests = failure != null && failure.sinceVersion == device.getSinceVersion()
                 && nowNanos - failure.atNanos < RETRY_AFTER.toNanos();
-        return device.getJournalReady() && !device.getOut() && (hasReplica(device) || (!rests && (write == null || write.isDone())));
+        return device.getJournalReady() && !device.getOut() && (hasReplica(device) || (!rests && !node.writing.contains(device.getNr())));
     }
 
     /// Disks that are out have a condition of their own, and those of version 0.3 must not hold up a rolling upgrade.

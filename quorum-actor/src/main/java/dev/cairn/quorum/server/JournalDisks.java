@@ -1,9 +1,8 @@
 package dev.cairn.quorum.server;
 
 import dev.cairn.chunks.DeviceDirectory;
-import java.util.Map;
 import java.util.Optional;
-import java.util.concurrent.CompletableFuture;
+import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.Executors;
@@ -16,8 +15,8 @@ public final class JournalDisks implements JournalStore {
     final IntSupplier slotCount;
     final Executor threads;
     final LongSupplier nanos;
-    /// By device number, the latest write of any term. A disk gets no new replica while a write hangs there.
-    final Map<Integer, CompletableFuture<Void>> writes = new ConcurrentHashMap<>();
+    /// The devices to which any term is writing. A disk gets no new replica while a write hangs there.
+    final Set<Integer> writing = ConcurrentHashMap.newKeySet();
     private volatile Optional<DiskJournal> latest = Optional.empty();
 
     /// @param slotCount of the volume, as the label has it now

@@ -89,15 +89,17 @@ final class JournalReplica {
     private void start(long eventNr, Runnable ended, Write write) {
         pending.clear();
         progressNanos = node.nanos.getAsLong();
+        node.writing.add(device.getNr());
         writing = CompletableFuture.runAsync(() -> {
             try {
                 write.run();
-                durableEventNr = eventNr;
             } catch (DeviceException e) {
                 throw new CompletionException(e);
+            } finally {
+                node.writing.remove(device.getNr());
             }
+            durableEventNr = eventNr;
         }, node.threads);
-        node.writes.put(device.getNr(), writing);
         var _ = writing.whenComplete((_, _) -> ended.run());
     }
 

@@ -12,6 +12,7 @@ import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.journal.JournalArea;
 import dev.cairn.quorum.state.ServerState;
 import java.util.List;
 import java.util.Map;
@@ -108,8 +109,8 @@ final class OperatorDesk {
         var policy = checked(order.getPolicy());
         if (order.getAddCount() > 0 || order.getRemoveCount() > 0 || policy.getDataCopies() > 1
                 || policy.getMetadataCopies() != Spread.METADATA_COPIES_MIN) {
-            throw new Refusal("the volume has only the two devices that it was made with; 'cairn up --listen ADDR DIR' makes it "
-                    + "a cluster, which can have more devices and copies");
+            throw new Refusal("the volume has only the two devices that it was made with; give it a disk with 'cairn device add PATH DIR', "
+                    + "or further machines with 'cairn up --listen ADDR DIR'");
         }
         var refusal = mirror.addSecondCopy(draft, order.getDryRun());
         if (refusal.isPresent()) {
@@ -118,7 +119,12 @@ final class OperatorDesk {
     }
 
     private void add(NavigableMap<Integer, VolumeDevice> devices, VolumeDevice device) throws Refusal {
-        if (devices.values().stream().anyMatch(known -> known.getUuid().equals(device.getUuid()))) {
+        var known = devices.values().stream().filter(other -> other.getUuid().equals(device.getUuid())).findFirst().orElse(null);
+        if (known != null) {
+            // A disk that has grown comes with a journal area behind its former end.
+            if (device.getJournalReady() && device.getEndByte() >= JournalArea.endByte(known) && device.getEndByte() <= DEVICE_BYTES_MAX) {
+                devices.put(known.getNr(), JournalArea.of(device).reserve(known.toBuilder()).build());
+            }
             return;
         }
         if (device.getUuid().isEmpty() || !ChunkMap.isOwned(device) || device.getFirstByte() < 0 || device.getEndByte() < 0

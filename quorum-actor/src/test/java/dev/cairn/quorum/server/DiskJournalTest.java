@@ -182,6 +182,22 @@ class DiskJournalTest {
     }
 
     @Test
+    void theReplicaOfADiskThatGrowsIsAtTheNewEndBeforeTheAnswer() {
+        var small = JournalArea.ofDisk(DISK_BYTES / 2);
+        begin(1, 3, "ab");
+        for (var area : List.of(small, AREA)) {
+            history.changeMap(ChunkMapDelta.newBuilder().addDevices(area.reserve(history.state.chunks().device(FIRST_NR).toBuilder())));
+            history.endBatch(false);
+        }
+        long grown = history.state.eventNr();
+        assertThat(eventNrOn(0)).isEqualTo(grown);
+        history.commitInline(100);
+        history.sync();
+        assertThat(StoredReplica.read(disks.getFirst(), small, FSID).orElseThrow().state().eventNr()).as("the former area")
+                .isEqualTo(grown);
+    }
+
+    @Test
     void aDeposedServerWritesAndAnswersNothing() {
         begin(1, 3, "ab");
         var lease = new TestLease();

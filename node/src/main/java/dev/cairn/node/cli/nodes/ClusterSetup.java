@@ -93,7 +93,7 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
             return;
         }
         new Founding(state).create(listen.get(), own,
-                up.metaSize == null ? OptionalLong.empty() : OptionalLong.of(NewVolume.parse("--meta-size", up.metaSize)));
+                up.metaSize == null ? OptionalLong.empty() : OptionalLong.of(NewVolume.parse("--meta-size", up.metaSize)), up.compliance);
         say("made a volume on " + String.join(", ", own.stream().map(Path::toString).toList()));
     }
 
@@ -205,6 +205,6 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
     }
 
     private void say(String what) {
-        up.environment().err().printf("cairn up: %s%n", what);
+        up.environment().err().printf("%s: %s%n", up.spec.qualifiedName(), what);
     }
 }

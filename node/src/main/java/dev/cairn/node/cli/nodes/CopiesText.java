@@ -31,7 +31,7 @@ final class CopiesText {
             line.accept("", "'cairn copies --metadata 2 DIR' keeps the metadata twice on its device");
         }
         if (!copies.getOwnDisks()) {
-            line.accept("", "'cairn up --listen ADDR DIR' makes the volume a cluster, which can have more devices and machines");
+            line.accept("", "'cairn device add PATH DIR' gives the volume a disk, and 'cairn up --listen ADDR DIR' lets machines join");
         }
     }
 

@@ -1,6 +1,9 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.block.Disk;
 import dev.cairn.node.Advice;
+import dev.cairn.node.NodeConfig;
+import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.proto.ClusterCopies;
@@ -23,7 +26,7 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "device",
-        description = {"Lists, adds, removes and replaces the devices of a cluster, while it is mounted.", "", "See docs/copies.md."},
+        description = {"Lists, adds, removes and replaces the devices of a volume, while it is mounted.", "", "See docs/copies.md."},
         synopsisSubcommandLabel = "ACTION",
         subcommands = {DeviceCommand.ListAll.class, DeviceCommand.Add.class, DeviceCommand.Remove.class, DeviceCommand.Replace.class})
 final class DeviceCommand extends Cairn.Group {
@@ -47,9 +50,28 @@ final class DeviceCommand extends Cairn.Group {
         }
 
         /// @return the device's number
-        int add(NodeClient node, Path disk) throws IOException {
+        int add(Path disk) throws IOException {
+            var node = node();
+            if (!CopiesCommand.order(node, "do=list").getOwnDisks()) {
+                return addToPair(node, disk);
+            }
             var path = URLEncoder.encode(environment().absolute(disk).toString(), StandardCharsets.UTF_8);
             return node.order("/disks?add=" + path, Duration.ofMinutes(2), VolumeDevice.newBuilder()).getNr();
+        }
+
+        private int addToPair(NodeClient node, Path disk) throws IOException {
+            var state = new StateDirectory(Path.of(node.status().report().getState()));
+            // A line in fstab or a service would not start the volume any more.
+            if (!state.exists() || state.origin().isPresent() || NodeConfig.load(state.config()).stopWhenUnmounted()) {
+                throw new CommandFailure("with a further disk, only the command up can start this volume; if that suits you, run "
+                        + "'cairn up --device %s DIR' on the machine that has the devices".formatted(Advice.quote(disk)));
+            }
+            var path = environment().absolute(disk);
+            if (NodeConfig.load(state.config()).volume().paths().stream().anyMatch(own -> Disk.areSame(own, path))) {
+                throw new CommandFailure(path + ": is a disk of this node already");
+            }
+            return CopiesCommand.order(UpCommand.restartWith(this, state, node.servedMounts().getFirst(), path), "do=list").getDevicesList()
+                    .getLast().getNr();
         }
 
         void summary(ClusterCopies copies) {
@@ -94,7 +116,8 @@ final class DeviceCommand extends Cairn.Group {
         }
     }
 
-    @Command(name = "add", description = "Gives the volume another disk of this machine. It gets its part in the background.")
+    @Command(name = "add", description = {"Gives the volume another disk of this machine. It gets its part in the background.", "",
+            "A volume with only its first two devices restarts its node for that, so its mount must not be in use."})
     static final class Add extends Action {
         @Parameters(index = "0", paramLabel = "PATH", description = DISK)
         Path disk;
@@ -109,9 +132,8 @@ final class DeviceCommand extends Cairn.Group {
 
         @Override
         public void run() throws IOException {
-            var node = node();
-            int nr = add(node, disk);
-            var added = CopiesCommand.order(node, "do=list").getDevicesList().stream().filter(device -> device.getNr() == nr).findFirst()
+            int nr = add(disk);
+            var added = CopiesCommand.order(node(), "do=list").getDevicesList().stream().filter(device -> device.getNr() == nr).findFirst()
                     .orElseThrow(() -> new CommandFailure("device %d has been added, and somebody has removed it again".formatted(nr)));
             if (json) {
                 json(added);
@@ -243,16 +265,15 @@ final class DeviceCommand extends Cairn.Group {
 
         @Override
         public void run() throws IOException {
-            var node = node();
-            var numbers = numbers(node, devices);
-            int nr = add(node, disk);
+            var numbers = numbers(node(), devices);
+            int nr = add(disk);
             if (numbers.contains(nr)) {
                 throw new CommandFailure("%s is device %d itself; name another disk".formatted(disk, nr));
             }
             if (!json) {
                 print("%s is device %d.", disk, nr);
             }
-            remove(node, numbers, false);
+            remove(node(), numbers, false);
         }
     }
 }

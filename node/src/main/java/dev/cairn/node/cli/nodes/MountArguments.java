@@ -38,25 +38,48 @@ final class MountArguments {
     private final Set<String> given = new HashSet<>();
     private final Map<String, Object> values = new HashMap<>();
 
-    private MountArguments(Environment environment) {
+    private MountArguments(List<String> texts, Environment environment) {
         this.environment = environment;
+        options(texts).filter(option -> !option.isBlank() && !FOR_MOUNT.matcher(option).matches() && !OF_SCOUTFS.matcher(option).matches())
+                .forEach(this::add);
+    }
+
+    private static Stream<String> options(List<String> texts) {
+        return texts.stream().flatMap(text -> Stream.of(text.split(",")));
     }
 
     /// Throws IllegalArgumentException that names the option and what is wrong with it.
     ///
     /// @param source the data device, or HOST[,HOST…]:/ for devices of other nodes
     static NodeConfig parse(String source, List<String> texts, Path dir, Environment environment) {
-        var arguments = new MountArguments(environment);
-        for (var text : texts)
-            for (var option : text.split(","))
-                if (OF_SCOUTFS.matcher(option).matches()) environment.err().println("cairn mount: option " + option + " is ignored: it tunes scoutfs");
-                else if (!option.isBlank() && !FOR_MOUNT.matcher(option).matches()) arguments.add(option);
+        options(texts).filter(OF_SCOUTFS.asMatchPredicate())
+                .forEach(option -> environment.err().println("cairn mount: option " + option + " is ignored: it tunes scoutfs"));
+        var arguments = new MountArguments(texts, environment);
         arguments.addSource(source);
         var values = arguments.values;
-        values.put(Setting.FLAGS.key, arguments.given.stream().filter(name -> MountFlag.of(name).isPresent()).toList());
         values.put(Setting.DIR.key, dir.toString());
         values.put(Setting.STOP_WHEN_UNMOUNTED.key, true);
         values.putIfAbsent(Setting.STATE.key, NO_STATE.toString());
+        return arguments.toConfig(Set.of());
+    }
+
+    /// For `up`, whose state directory knows the devices and the slot. What the options do not name stays as it is.
+    ///
+    /// @param config has a mount
+    static NodeConfig amend(NodeConfig config, List<String> texts, Environment environment) {
+        var arguments = new MountArguments(texts, environment);
+        for (var setting : List.of(Setting.META, Setting.SECRET, Setting.SLOT, Setting.STATE, Setting.RESCUE))
+            if (arguments.values.containsKey(setting.key))
+                throw new IllegalArgumentException("option " + names(setting).getFirst() + " is only for the command mount");
+        var last = config.mounts().getFirst();
+        var mount = options(texts).anyMatch("defaults"::equals) ? new NodeConfig.Mount(last.dir(), false, NodeConfig.ROOT) : last;
+        config.withMounts(List.of(mount)).values().forEach(arguments.values::putIfAbsent);
+        return arguments.toConfig(mount.flags());
+    }
+
+    private NodeConfig toConfig(Set<MountFlag> earlier) {
+        var kept = earlier.stream().map(MountFlag::text).filter(flag -> given.stream().noneMatch(name -> undoes(name, flag)));
+        values.put(Setting.FLAGS.key, Stream.concat(kept, given.stream().filter(name -> MountFlag.of(name).isPresent())).toList());
         return NodeConfig.of(ConfigFactory.parseMap(values), setting -> "option " + String.join(", ", names(setting)));
     }
 

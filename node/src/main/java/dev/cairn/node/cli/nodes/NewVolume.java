@@ -35,7 +35,7 @@ record NewVolume(Environment environment, StateDirectory state) {
     private static final int METADATA_COPIES = 2;
     private static final long GIB = 1L << 30, META_BYTES_MAX = 64 * GIB, META_BYTES_MIN = 256L << 20, DATA_BYTES_MIN = 256L << 20;
 
-    void make(String metaSize, String dataSize, Path mount) throws IOException {
+    void make(String metaSize, String dataSize, boolean compliance, Path mount) throws IOException {
         if (Files.exists(state.metaImage())) {
             if (!Files.exists(state.dataImage()))
                 throw new CommandFailure(state.metaImage() + " is there but not " + state.dataImage() + ": restore it, or move the other file away to make a new volume");
@@ -43,7 +43,7 @@ record NewVolume(Environment environment, StateDirectory state) {
         } else if (Files.exists(state.dataImage()) && !Files.exists(state.dir().resolve("meta.img.new"))) {
             throw new CommandFailure(state.dataImage() + " is there but not " + state.metaImage() + ": restore it, or move the other file away to make a new volume");
         } else {
-            format(metaSize, dataSize);
+            format(metaSize, dataSize, compliance);
         }
         state.configure(configuration(state, mount));
     }
@@ -64,7 +64,7 @@ record NewVolume(Environment environment, StateDirectory state) {
         return state.diskImage();
     }
 
-    private void format(String metaSize, String dataSize) throws IOException {
+    private void format(String metaSize, String dataSize, boolean compliance) throws IOException {
         // Files.getFileStore looks for the mount point, which a chroot may not have.
         long free = state.dir().toFile().getUsableSpace();
         long metaBytes = metaSize == null ? Math.clamp(roundDown(free / 8 / METADATA_COPIES), META_BYTES_MIN, META_BYTES_MAX) : parse("--meta-size", metaSize);
@@ -75,7 +75,7 @@ record NewVolume(Environment environment, StateDirectory state) {
         sparse(data, dataBytes);
         try {
             VolumeFormat.format(new FormatRequest(meta, data, OptionalLong.empty(), OptionalLong.empty(),
-                    List.of(new QuorumSlot(0, LOOPBACK, freePort())), 0, 0, 0, true, true, true, false, Formats.NEWEST, METADATA_COPIES));
+                    List.of(new QuorumSlot(0, LOOPBACK, freePort())), 0, 0, 0, true, true, true, compliance, Formats.NEWEST, METADATA_COPIES));
         } catch (IOException e) {
             Files.deleteIfExists(meta);
             Files.deleteIfExists(data);

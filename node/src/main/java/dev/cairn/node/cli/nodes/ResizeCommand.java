@@ -17,8 +17,9 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "resize",
         description = {"Grows a mounted volume after its devices have been enlarged.", "",
-            "Without options, metadata and data grow to the size of their devices. With only -m or -d, the other stays as it",
-            "is. A volume never shrinks. Sizes take the suffixes K, M, G, T and P, all binary, and are rounded down to blocks."})
+            "Without options, the volume grows to the size of the devices on this machine. -m and -d are for the two devices of",
+            "mkfs or of a plain 'up'; with only one of them, the other device stays as it is.",
+            "A volume never shrinks. Sizes take the suffixes K, M, G, T and P, all binary, and are rounded down to blocks."})
 final class ResizeCommand extends Cairn.Subcommand {
     private static final Duration WITHIN = Duration.ofSeconds(60);
 
@@ -50,6 +51,9 @@ final class ResizeCommand extends Cairn.Subcommand {
             json(resized);
             return;
         }
+        resized.getDisksList().forEach(disk -> print("%s  %s, %s", disk.getPath(), Bytes.human(disk.getBytes()),
+                disk.getBytes() == disk.getBytesBefore() ? "as before" : "before " + Bytes.human(disk.getBytesBefore())));
+        if (!resized.hasDataBlocks()) return;
         say("metadata", "64KB", DeviceLabel.METADATA_BLOCK_BYTES, resized.getMetadataBlocksBefore(), resized.getMetadataBlocks());
         say("data", "4KB", DeviceLabel.DATA_BLOCK_BYTES, resized.getDataBlocksBefore(), resized.getDataBlocks());
     }

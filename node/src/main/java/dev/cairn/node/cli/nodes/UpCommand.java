@@ -1,5 +1,7 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.DiskSearch;
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.Advice;
@@ -7,7 +9,9 @@ import dev.cairn.node.BootUnit;
 import dev.cairn.node.Condition;
 import dev.cairn.node.MountPoints;
 import dev.cairn.node.NodeConfig;
+import dev.cairn.node.PairNames;
 import dev.cairn.node.StateDirectory;
+import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.member.JoinToken;
 import dev.cairn.node.member.MemberFile;
@@ -21,6 +25,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.atomic.AtomicReference;
+import java.util.stream.Stream;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -62,6 +67,13 @@ final class UpCommand extends StateCommand {
             description = "auto, dev-fuse or io-uring: how requests travel between kernel and node. Later starts keep it. Default: auto.")
     String transportName;
 
+    @Option(names = "-o", paramLabel = "OPTIONS",
+            description = "Options as in 'cairn mount --help'. Later starts keep them; 'defaults' drops the earlier ones of the mount.")
+    List<String> options = List.of();
+
+    @Option(names = "--compliance", description = "On a new volume, not even root can end or shorten a retention: see 'cairn retain --help'.")
+    boolean compliance;
+
     @Option(names = "--at-boot", description = "Let systemd run the node and an agent of each tier, now and at every boot. Needs root.")
     boolean atBoot;
 
@@ -86,7 +98,12 @@ final class UpCommand extends StateCommand {
         });
         var dir = environment().absolute(dirArgument);
         var state = state();
-        var transport = transportName == null ? null : parsed(() -> Transport.of(transportName), why -> "--" + why);
+        if (transportName != null) options = Stream.concat(options.stream(),
+                Stream.of("transport=" + parsed(() -> Transport.of(transportName), why -> "--" + why).label())).toList();
+        // A wrong option is refused before anything is made.
+        wanted(NewVolume.configuration(state, dir), dir);
+        if (compliance && (token != null || state.exists()) && !label(state).map(DeviceLabel::compliance).orElse(false))
+            throw usage("--compliance is for the command that makes a volume, and cannot be added later");
         if (dir.startsWith(state.dir()) || state.dir().startsWith(dir))
             throw usage("DIR and STATE lie within each other (" + dir + " and " + state.dir() + ")");
         var cluster = cluster(state);
@@ -99,22 +116,44 @@ final class UpCommand extends StateCommand {
             return;
         }
         if (!state.exists()) former.checkNewVolume(dir, state);
+        start(state, dir, cluster);
+        report(state, dir);
+        boot.hint().ifPresent(hint -> print("at boot    %s", hint));
+        if (listen != null) reportCluster(state, dir);
+    }
+
+    /// For `device add` on a volume with two devices, whose node has to start again.
+    static NodeClient restartWith(Cairn.Subcommand caller, StateDirectory state, Path dir, Path disk) throws IOException {
+        var up = new UpCommand();
+        up.spec = caller.spec;
+        up.stateOption = state.dir();
+        up.devices = List.of(disk);
+        up.start(state, dir, up.cluster(state));
+        up.reportCluster(state, dir);
+        return NodeClient.mountedAt(caller.environment(), dir);
+    }
+
+    private void start(StateDirectory state, Path dir, ClusterSetup cluster) throws IOException {
         state.create();
         // Two of these commands at once would both make the volume.
         try (var turnstile = FileChannel.open(state.dir().resolve("up.lock"), StandardOpenOption.CREATE, StandardOpenOption.WRITE);
                 var _ = turnstile.lock()) {
-            if (notAtBoot) boot.disable();
+            if (notAtBoot) new BootSetup(this).disable();
             if (!state.nodeAlive()) BootUnit.settle(state);
             cluster.run(dir);
-            if (!state.exists()) new NewVolume(environment(), state).make(metaSize, dataSize, dir);
+            if (!state.exists()) new NewVolume(environment(), state).make(metaSize, dataSize, compliance, dir);
             else if (listen == null && (metaSize != null || dataSize != null))
                 throw usage("there is a volume in " + state.dir() + " already: --meta-size and --data-size are for new ones");
-            if (atBoot) boot.enable(dir);
-            bringUp(state, dir, transport);
+            if (atBoot) new BootSetup(this).enable(dir);
+            bringUp(state, dir);
         }
-        report(state, dir);
-        boot.hint().ifPresent(hint -> print("at boot    %s", hint));
-        if (listen != null) reportCluster(state, dir);
+    }
+
+    /// Can be read while the node runs.
+    private static Optional<DeviceLabel> label(StateDirectory state) throws IOException {
+        return !state.exists() ? Optional.empty()
+                : Stream.concat(PairNames.locate(NodeConfig.load(state.config())).volume().paths().stream(), Stream.of(state.label()))
+                        .flatMap(path -> DiskSearch.read(path).stream()).findFirst();
     }
 
     private ClusterSetup cluster(StateDirectory state) throws IOException {
@@ -138,8 +177,8 @@ final class UpCommand extends StateCommand {
     private String presentAddress(StateDirectory state) throws IOException {
         var file = new MemberFile(state);
         if (file.exists()) return MemberFile.address(file.read()).hostAndPort();
-        if (state.exists()) throw usage("the volume in " + state.dir() + " takes a --device only with --listen, which makes it a cluster");
-        return NewVolume.LOOPBACK + ":" + NewVolume.freePort();
+        var label = label(state);
+        return label.isPresent() ? label.get().slots().all().getFirst().hostAndPort() : NewVolume.LOOPBACK + ":" + NewVolume.freePort();
     }
 
     private void reportCluster(StateDirectory state, Path dir) throws IOException {
@@ -158,15 +197,14 @@ final class UpCommand extends StateCommand {
     private void rescue(StateDirectory state, Path dir) throws IOException {
         var devices = devicesToRead();
         prepare(dir);
-        var config = RescueMount.configure(this, NodeConfig.load(state.config()), new NodeConfig.Rescue(devices, List.of(state.journal())), fsid(devices), dir);
+        var config = RescueMount.configure(this, wanted(NodeConfig.load(state.config()), dir), new NodeConfig.Rescue(devices, List.of(state.journal())), fsid(devices), dir);
         RescueMount.start(this, config);
         print("mounted at %s, read-only", dir);
         print("stop       %s", advice().command("umount DIR"));
         print("files      %s", config.state());
     }
 
-    /// @param transport null: as it was
-    private void bringUp(StateDirectory state, Path dir, Transport transport) throws IOException {
+    private void bringUp(StateDirectory state, Path dir) throws IOException {
         var process = new NodeProcess(environment(), state, progress());
         boolean copy = Relocation.isCopy(state.config());
         var config = Relocation.settle(state.config(), progress());
@@ -179,12 +217,12 @@ final class UpCommand extends StateCommand {
             for (var mount : config.mounts())
                 if (!copy && !mount.dir().equals(dir)) StaleMounts.detach(mount.dir(), progress());
             prepare(dir);
-            remember(state, config, dir, transport);
+            remember(state, config, dir);
             process.start();
             return;
         }
-        if (transport != null && config.mounts().stream().anyMatch(mount -> mount.transport() != transport))
-            throw new CommandFailure("the node runs with another transport; run '" + commandLine("down") + "' first");
+        if (!wanted(config, dir).equals(config.withMounts(List.of(config.mountAt(dir)))))
+            throw new CommandFailure("the node runs with " + (transportName == null ? "other options" : "another transport") + "; run '" + commandLine("down") + "' first");
         process.awaitAnswering();
         if (!state.heap(environment().variables()).equals(state.heap(Map.of())))
             progress().warn("the running node keeps its heap; for another one, run '" + commandLine("down") + "' first");
@@ -198,7 +236,7 @@ final class UpCommand extends StateCommand {
         if (!served.isEmpty()) throw new CommandFailure("the volume of " + state.dir() + " is mounted at " + served.getFirst()
                 + "; '" + commandLine("down") + "' first, or give another volume a --state of its own");
         prepare(dir);
-        remember(state, config, dir, null);
+        remember(state, config, dir);
         new BootSetup(this).refresh();
         port.mount(dir, NodeProcess.USABLE_WITHIN);
         process.awaitUsable();
@@ -228,9 +266,14 @@ final class UpCommand extends StateCommand {
         Files.createDirectories(dir);
     }
 
-    private static void remember(StateDirectory state, NodeConfig config, Path dir, Transport transport) throws IOException {
-        var mounts = List.of(transport == null ? config.mountAt(dir) : config.mountAt(dir).over(transport));
-        if (!config.mounts().equals(mounts)) state.configure(config.withMounts(mounts));
+    private NodeConfig wanted(NodeConfig config, Path dir) {
+        var moved = config.withMounts(List.of(config.mountAt(dir)));
+        return options.isEmpty() ? moved : parsed(() -> MountArguments.amend(moved, options, environment()));
+    }
+
+    private void remember(StateDirectory state, NodeConfig config, Path dir) throws IOException {
+        var wanted = wanted(config, dir);
+        if (!config.equals(wanted)) state.configure(wanted);
     }
 
     private void report(StateDirectory state, Path dir) {

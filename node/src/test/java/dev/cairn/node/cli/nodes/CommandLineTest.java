@@ -131,7 +131,7 @@ class CommandLineTest {
         state.create();
         Files.writeString(state.dir().resolve("meta.img.new"), "left over");
         var environment = new Environment(System.out, System.err, java.util.Map.of(), dir, (_, _) -> null);
-        new NewVolume(environment, state).make("64M", "64M", dir.resolve("mnt"));
+        new NewVolume(environment, state).make("64M", "64M", false, dir.resolve("mnt"));
         var config = NodeConfig.load(state.config());
         assertThat(config.volume()).isEqualTo(new NodeConfig.Devices(state.metaImage(), state.dataImage()));
         String fsid;
@@ -140,7 +140,7 @@ class CommandLineTest {
             assertThat(devices.label().slots().all()).hasSize(1);
         }
         Files.delete(state.config());
-        new NewVolume(environment, state).make("64M", "64M", dir.resolve("mnt"));
+        new NewVolume(environment, state).make("64M", "64M", false, dir.resolve("mnt"));
         try (var devices = VolumeDevices.open(state.metaImage(), state.dataImage())) {
             assertThat(devices.label().fsidText()).isEqualTo(fsid);
         }
@@ -185,7 +185,7 @@ class CommandLineTest {
         assertThat(CommandRun.of(dir, "up", "--state", "x", "--meta-size", "many", "mnt").err()).contains("'many'");
         var state = new StateDirectory(dir.resolve("y"));
         state.create();
-        new NewVolume(new Environment(System.out, System.err, java.util.Map.of(), dir, (_, _) -> null), state).make("64M", "64M", dir.resolve("mnt"));
+        new NewVolume(new Environment(System.out, System.err, java.util.Map.of(), dir, (_, _) -> null), state).make("64M", "64M", false, dir.resolve("mnt"));
         assertThat(CommandRun.of(dir, "up", "--state", "y", "--meta-size", "64M", "mnt").err()).contains("already");
         Files.writeString(dir.resolve("file"), "x");
         assertThat(CommandRun.of(dir, "up", "--state", "y", "file").err()).contains("not a directory");

@@ -1,0 +1,91 @@
+package dev.cairn.node.cli.nodes;
+
+import dev.cairn.node.BootUnit;
+import dev.cairn.node.StateDirectory;
+import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.proto.ClusterCopies;
+import dev.cairn.proto.ClusterDevice;
+import dev.cairn.proto.ClusterSlot;
+import dev.cairn.proto.SlotsChanged;
+import java.io.IOException;
+import java.nio.file.Path;
+import java.time.Duration;
+import picocli.CommandLine.Command;
+import picocli.CommandLine.Option;
+import picocli.CommandLine.Parameters;
+
+@Command(name = "retire", description = {"Takes a machine out of its cluster, with its disks and its slot.", "",
+        "The copies move to the other machines first. Then this machine's node stops, and no longer starts at boot. Repeat the command",
+        "after an interruption or after --no-wait."})
+final class RetireCommand extends DeviceCommand.Removal {
+    private static final Duration WITHIN = Duration.ofSeconds(90);
+
+    @Option(names = "--node", paramLabel = "NODE",
+            description = "Another machine, running or dead, by its name in 'cairn status'. Default: this machine.")
+    String name;
+
+    @Parameters(paramLabel = "DIR", description = "The mount point.")
+    Path dir;
+
+    @Override
+    Path dirArgument() {
+        return dir;
+    }
+
+    @Override
+    public void run() throws IOException {
+        var node = node();
+        var report = node.status().report();
+        var cluster = report.getCluster();
+        var retired = name == null ? cluster.getNode() : name;
+        boolean isHere = retired.equals(cluster.getNode());
+        var copies = CopiesCommand.order(node, "do=list");
+        var devices = copies.getDevicesList().stream().filter(device -> !retired.isEmpty() && device.getNode().equals(retired))
+                .map(ClusterDevice::getNr).toList();
+        var slot = cluster.getSlotsList().stream().filter(one -> isHere ? report.hasSlot() && one.getNr() == report.getSlot()
+                : !retired.isEmpty() && one.getNode().equals(retired)).map(ClusterSlot::getNr).findFirst();
+        if (!isHere && devices.isEmpty() && slot.isEmpty()) {
+            throw new CommandFailure("no node %s has a disk or a slot; 'cairn status' shows the nodes".formatted(retired));
+        }
+        if (slot.isPresent() && cluster.getSlotsCount() == 1) {
+            throw new CommandFailure("%s has the only slot; let another machine join first".formatted(retired));
+        }
+        if (!isHere && !report.hasSlot()) {
+            throw new CommandFailure("this node has no quorum slot; run the command on one that has");
+        }
+        if (!devices.isEmpty()) {
+            remove(node, devices, false);
+            if (noWait) {
+                return;
+            }
+        } else if (json) {
+            json(copies);
+        }
+        if (slot.isPresent()) {
+            var left = node.order("/slots?do=remove&slot=" + slot.get(), WITHIN, SlotsChanged.newBuilder()).getSlotsCount();
+            say("Slot %d is removed. %d of the remaining %d must run.".formatted(slot.get(), left / 2 + 1, left));
+        }
+        if (isHere) {
+            stop(new StateDirectory(Path.of(report.getState())));
+        }
+        say(retired + " is retired." + (isHere ? "" : " If its node still runs, the same command without --node stops it there."));
+    }
+
+    /// The slots are about to change, so what the volume survives now would mislead.
+    @Override
+    void summary(ClusterCopies copies) {}
+
+    private void stop(StateDirectory state) throws IOException {
+        var unit = BootUnit.of(state);
+        if (unit.isPresent()) {
+            unit.get().setEnabled(false);
+        }
+        DownCommand.stop(state, false, WITHIN, progress());
+    }
+
+    private void say(String line) {
+        if (!json) {
+            print("%s", line);
+        }
+    }
+}
