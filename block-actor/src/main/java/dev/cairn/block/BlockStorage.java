@@ -43,12 +43,16 @@ final class BlockStorage {
 
     record Worked(long atNanos) implements Command {}
 
+    record Close() implements Command {}
+
     private record Ended(Transfer transfer, Throwable failureOrNull) implements Command {}
 
     private enum Timer implements Command { DEADLINES, FENCES }
 
     /// What the actor shows to other threads, so that a look at a device's health needs no message.
     static final class Status {
+        /// Done when the actor has stopped, also with its system.
+        final CompletableFuture<Void> stopped = new CompletableFuture<>();
         private volatile DeviceHealth.Failures failures = DeviceHealth.Failures.NONE;
         private volatile Optional<DeviceQueue.Entry> oldest = Optional.empty();
         private volatile DeviceHealth.Progress progress = DeviceHealth.Progress.NONE;
@@ -66,6 +70,7 @@ final class BlockStorage {
     private final Function<DeviceUser, BlockDevice> media;
     private final Status status;
     private final Executor writeBackThreads;
+    private boolean closing;
 
     private BlockStorage(ActorRef<Command> self, TimerScheduler<Command> timers, DeviceQueue queue, Discards discards,
             Function<DeviceUser, BlockDevice> media, Status status, Executor writeBackThreads) {
@@ -84,8 +89,12 @@ final class BlockStorage {
             Executor writeBackThreads) {
         return Behaviors.setup(context -> Behaviors.withTimers(timers -> {
             var storage = new BlockStorage(context.getSelf(), timers, queue, discards, media, status, writeBackThreads);
-            return Behaviors.receiveMessage(command -> {
+            return Behaviors.receive((_, command) -> {
                 storage.on(command);
+                return storage.closing && queue.isEmpty() ? Behaviors.stopped() : Behaviors.same();
+            }, (_, _) -> {
+                // The only signal is PostStop.
+                status.stopped.complete(null);
                 return Behaviors.same();
             });
         }));
@@ -111,6 +120,7 @@ final class BlockStorage {
                 queue.fence(rid, epoch, then);
                 keepRunning(Timer.FENCES, STUCK);
             }
+            case Close _ -> closing = true;
             case Worked(long atNanos) -> queue.worked(atNanos);
             case RequireMap(long version, var then) -> queue.requireMap(version, then);
             case Drain(var which, var then) -> queue.drain(which, then);

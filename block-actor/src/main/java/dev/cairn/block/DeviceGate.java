@@ -9,7 +9,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.Executors;
 import java.util.function.Function;
 import java.util.function.Predicate;
 import org.apache.pekko.actor.typed.ActorRef;
@@ -33,9 +32,9 @@ public final class DeviceGate implements DeviceAccess {
     private final Map<Long, Long> fencesLogged = new ConcurrentHashMap<>();
     private final Executor threads;
     private final BlockStorage.Status status = new BlockStorage.Status();
-    private final CompletableFuture<?> stopped;
     private final DiscardPace pace;
     private final ActorRef<BlockStorage.Command> storage;
+    private volatile boolean closed;
 
     private DeviceGate(ActorSystem<?> system, String name, int blockBytes, boolean isLocal, Function<DeviceUser, BlockDevice> media,
             Executor threads) {
@@ -48,14 +47,13 @@ public final class DeviceGate implements DeviceAccess {
         var queue = new DeviceQueue(name, blockBytes, isLocal ? Long.MAX_VALUE : REMOTE_BYTES_MAX, isLocal);
         storage = system.systemActorOf(BlockStorage.create(queue, discards, media, status, threads),
                 "storage-" + UUID.randomUUID(), DispatcherSelector.fromConfig("cairn.calling-thread-dispatcher"));
-        stopped = system.getWhenTerminated().toCompletableFuture();
     }
 
     /// Starts the actor of a device of this node.
     ///
     /// @param device stays the caller's, who closes it when the system has ended
     public static DeviceGate start(ActorSystem<?> system, BlockDevice device) {
-        return start(system, device, newThreads());
+        return start(system, device, Threads.pool("cairn-device"));
     }
 
     /// @param threads run the transfers of [#ask]
@@ -66,17 +64,16 @@ public final class DeviceGate implements DeviceAccess {
     /// Starts the actor of a device of another node, which has to know who calls: `opener` is asked once for each user.
     public static DeviceGate start(ActorSystem<?> system, String name, int blockBytes, Function<DeviceUser, BlockDevice> opener) {
         var opened = new ConcurrentHashMap<DeviceUser, BlockDevice>();
-        return new DeviceGate(system, name, blockBytes, false, user -> opened.computeIfAbsent(user, opener), newThreads());
-    }
-
-    private static Executor newThreads() {
-        return Executors.newCachedThreadPool(Thread.ofPlatform().name("cairn-device-", 0).daemon(true).factory());
+        return new DeviceGate(system, name, blockBytes, false, user -> opened.computeIfAbsent(user, opener), Threads.pool("cairn-device"));
     }
 
     @Override
     public CompletableFuture<Void> ask(DeviceCall call) {
         var reply = new CompletableFuture<Void>();
         tell(new BlockStorage.Ask(call, threads, reply));
+        if (closed) {
+            var _ = status.stopped.thenRun(() -> reply.completeExceptionally(closedFailure()));
+        }
         return reply;
     }
 
@@ -87,13 +84,13 @@ public final class DeviceGate implements DeviceAccess {
         var reply = new CompletableFuture<Void>();
         tell(new BlockStorage.Ask(call, call.deadline().isZero() ? transfer::complete : threads, reply));
         if (!transfer.isDone()) {
-            CompletableFuture.anyOf(transfer, reply, stopped).exceptionally(_ -> null).join();
+            CompletableFuture.anyOf(transfer, reply, status.stopped).exceptionally(_ -> null).join();
         }
         if (transfer.isDone()) {
             transfer.join().run();
         }
         if (!reply.isDone()) {
-            throw new DeviceException(name + ": is closed");
+            throw closedFailure();
         }
         if (reply.isCompletedExceptionally()) {
             switch (reply.exceptionNow()) {
@@ -139,24 +136,18 @@ public final class DeviceGate implements DeviceAccess {
         if (!Long.valueOf(epoch).equals(fencesLogged.put(rid, epoch))) {
             LOG.info("{}: mount {} is fenced", name, "%016x".formatted(rid));
         }
-        var holds = new CompletableFuture<Void>();
-        tell(new BlockStorage.Fence(rid, epoch, () -> holds.complete(null)));
-        return holds;
+        return whenEnded(then -> new BlockStorage.Fence(rid, epoch, then));
     }
 
     /// Refuses calls that were routed under an earlier version of the chunk map. Done when all such calls have ended. The version only
     /// rises, but for [DeviceCall#ANY_MAP]: that closes a device which has just been opened, until the server has named a version.
     public CompletionStage<Void> requireMap(long version) {
-        var holds = new CompletableFuture<Void>();
-        tell(new BlockStorage.RequireMap(version, () -> holds.complete(null)));
-        return holds;
+        return whenEnded(then -> new BlockStorage.RequireMap(version, then));
     }
 
     /// Done when the matching calls that the actor has now have ended.
     public CompletionStage<Void> drain(Predicate<DeviceCall> which) {
-        var ended = new CompletableFuture<Void>();
-        tell(new BlockStorage.Drain(which, () -> ended.complete(null)));
-        return ended;
+        return whenEnded(then -> new BlockStorage.Drain(which, then));
     }
 
     /// Gives freed blocks back to the device, when there is time. They may be written only after `then`, which comes also when
@@ -195,6 +186,25 @@ public final class DeviceGate implements DeviceAccess {
     /// Of the device, for messages.
     public String name() {
         return name;
+    }
+
+    /// Ends the actor when the calls that it has have ended. Later calls fail.
+    public void close() {
+        // First the flag: a sender that finds it unset afterwards knows that its message comes before this one.
+        closed = true;
+        tell(new BlockStorage.Close());
+    }
+
+    /// A caller with an old chunk map has to try again with a newer one.
+    private DeviceException closedFailure() {
+        return closed ? new UnreachableException(name + ": is closed", null) : new DeviceException(name + ": is closed");
+    }
+
+    /// An actor that has been closed and has stopped runs no call, which is all that these messages wait for.
+    private CompletionStage<Void> whenEnded(Function<Runnable, BlockStorage.Command> message) {
+        var ended = new CompletableFuture<Void>();
+        tell(message.apply(() -> ended.complete(null)));
+        return closed ? ended.acceptEither(status.stopped, _ -> {}) : ended;
     }
 
     void tell(BlockStorage.Command command) {

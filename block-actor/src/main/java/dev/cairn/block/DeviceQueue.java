@@ -231,6 +231,10 @@ final class DeviceQueue {
         }
     }
 
+    boolean isEmpty() {
+        return running.isEmpty() && waiting.isEmpty();
+    }
+
     private Stream<Entry> calls() {
         return Stream.concat(running.stream(), waiting.stream());
     }

@@ -36,6 +36,7 @@ public final class Worker implements AutoCloseable {
     private final Duration retryFor;
     private final Step step;
     private final Semaphore wakeUps = new Semaphore(0);
+    private Runnable lastStep = () -> {};
     private volatile Status status;
     private volatile Thread thread;
     private volatile boolean closed;
@@ -61,6 +62,12 @@ public final class Worker implements AutoCloseable {
         return status;
     }
 
+    /// Before the start: gives the worker's thread something to do when it has been closed.
+    public Worker endingWith(Runnable last) {
+        lastStep = last;
+        return this;
+    }
+
     /// The first step runs at once.
     public void start() {
         startAfter(Duration.ZERO);
@@ -75,13 +82,11 @@ public final class Worker implements AutoCloseable {
                 pause(status.state == State.FAILED && interval.compareTo(FAILED_INTERVAL) < 0 ? FAILED_INTERVAL : interval);
             }
             RUNNING.remove(this);
+            lastStep.run();
         });
     }
 
     private void runStep() {
-        if (status.failure.isEmpty()) {
-            status = new Status(status.name, State.BUSY, System.nanoTime(), Optional.empty());
-        }
         try {
             step.run();
             status = new Status(status.name, State.IDLE, System.nanoTime(), Optional.empty());
@@ -99,12 +104,20 @@ public final class Worker implements AutoCloseable {
 
     /// For the step: waits until the time is over, or the worker is woken or closed.
     public void pause(Duration time) {
+        enter(State.IDLE);
         try {
             if (!closed && wakeUps.tryAcquire(time.toNanos(), TimeUnit.NANOSECONDS)) {
                 wakeUps.drainPermits();
             }
         } catch (InterruptedException e) {
             LOG.debug("an interrupt has woken the background task '{}'", status.name, e);
+        }
+        enter(State.BUSY);
+    }
+
+    private void enter(State state) {
+        if (status.failure.isEmpty()) {
+            status = new Status(status.name, state, System.nanoTime(), Optional.empty());
         }
     }
 

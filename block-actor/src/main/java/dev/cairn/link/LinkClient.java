@@ -19,6 +19,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
+import java.util.concurrent.Future;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import java.util.stream.Collectors;
@@ -72,11 +73,15 @@ public final class LinkClient implements AutoCloseable {
         return current;
     }
 
+    public Optional<Link> linkNow() {
+        return Optional.of(current).filter(link -> link.state() == Future.State.SUCCESS).map(CompletableFuture::join);
+    }
+
     /// Gives `then` the link that there is and each one that follows. On the thread that also serves the link: it must not block.
     public void eachLink(Consumer<Link> then) {
         threads.execute(() -> {
             wanting.add(then);
-            if (current.isDone() && !current.isCompletedExceptionally()) then.accept(current.join());
+            linkNow().ifPresent(then);
         });
     }
 

@@ -175,6 +175,26 @@ class DeviceGateTest {
     }
 
     @Test
+    void a_closed_gate_finishes_its_calls_and_then_has_no_actor() {
+        var held = new CompletableFuture<Runnable>();
+        var gate = DeviceGate.start(KIT.system(), device, held::complete);
+        var flush = new DeviceCall(new DeviceUser(1, 1), new DeviceOperation.Flush(), Duration.ZERO);
+        var running = gate.ask(flush);
+        var transfer = held.join();
+        gate.close();
+        var fence = gate.fence(1, 1).toCompletableFuture();
+        assertThat(fence).isNotDone();
+
+        transfer.run();
+
+        running.join();
+        fence.join();
+        assertThatThrownBy(gate.ask(flush)::join).hasCauseInstanceOf(UnreachableException.class);
+        assertThatThrownBy(() -> gate.call(flush)).hasMessage("sim: is closed");
+        gate.drain(_ -> true).toCompletableFuture().join();
+    }
+
+    @Test
     void a_call_fails_when_the_actor_has_ended() {
         var kit = ActorTestKit.create();
         var opened = DeviceGate.start(kit.system(), device).open(new DeviceUser(1, 1));

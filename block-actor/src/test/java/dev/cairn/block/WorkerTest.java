@@ -46,9 +46,13 @@ class WorkerTest {
     @Test
     void aClosedWorkerIsListedUntilItsStepHasEnded() {
         var release = new CountDownLatch(1);
-        var worker = new Worker("hanging", Duration.ofDays(1), release::await);
+        var worker = new Worker("hanging", Duration.ofDays(1), () -> {
+            steps.incrementAndGet();
+            release.await();
+        });
         worker.start();
-        assertThat(SOON.until(() -> worker.status().state() == Worker.State.BUSY)).isTrue();
+        assertThat(SOON.until(() -> steps.get() > 0)).isTrue();
+        assertThat(worker.status().state()).isEqualTo(Worker.State.BUSY);
         assertThat(worker.close(Duration.ofMillis(5))).isFalse();
         assertThat(Worker.all()).extracting(Worker.Status::name).contains("hanging");
         release.countDown();

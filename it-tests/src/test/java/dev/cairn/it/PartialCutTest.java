@@ -17,6 +17,7 @@ import java.util.concurrent.CopyOnWriteArrayList;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.api.condition.EnabledIfSystemProperty;
 
 /// Two of three machines with disks cannot reach each other, while the third reaches both.
 @Tag("slow")
@@ -65,6 +66,28 @@ class PartialCutTest {
             machines.forEach(this::hasEverything);
         }
         machines.getFirst().cairn("check", machines.getFirst().mount).orFail();
+    }
+
+    /// The simulation of liveness has the rules, so only a long run pays for the nodes.
+    @Test
+    @EnabledIfSystemProperty(named = "cairn.long", matches = "true")
+    void aCutFromAMachineWithoutASlotExpelsOneOfTheTwo() throws IOException {
+        assumeTrue(Networks.arePossible(), "needs network namespaces");
+        start();
+        var third = machines.getFirst();
+        third.awaitSurvivesOneMachine();
+        Scratch.await(WITHIN, "the removal of a slot", () -> third.cairn("quorum", "remove", 2, third.mount).code() == 0);
+        machines.forEach(machine -> write(machine, "before").join());
+
+        List.of(1, 2).forEach(machine -> networks.isolate(machine, true));
+        Scratch.await(WITHIN, "an expulsion", () -> third.status().matches("(?s).*slots-cut: nodes .* is expelled.*"));
+        var late = machines.stream().map(machine -> write(machine, "late")).toList();
+        Scratch.await(WITHIN, "writes on two machines", () -> late.stream().filter(write -> write.getNow(false)).count() >= 2);
+
+        List.of(1, 2).forEach(machine -> networks.isolate(machine, false));
+        late.forEach(CompletableFuture::join);
+        machines.forEach(this::hasEverything);
+        Scratch.await(WITHIN, "a whole cluster", () -> !third.status().matches("(?s).*(slots-cut|device-out).*"));
     }
 
     private void start() throws IOException {

@@ -7,7 +7,9 @@ import dev.cairn.node.cluster.ClusterView.ServerAnswer;
 import dev.cairn.node.cluster.CommittedTiers;
 import dev.cairn.node.cluster.CopiesView;
 import dev.cairn.node.cluster.LastScrub;
+import dev.cairn.node.member.RemoteDisks;
 import dev.cairn.proto.CopiesReport;
+import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.MountWait;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NodeReport;
@@ -15,6 +17,7 @@ import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.TierSummary;
 import dev.cairn.proto.TotalCounts;
+import dev.cairn.quorum.access.NodeService;
 import dev.cairn.quorum.access.NodeSummaries;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.mount.MountStatus;
@@ -29,7 +32,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
-import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
@@ -64,8 +66,11 @@ final class ClusterWatch implements AutoCloseable {
     private final String howToStart;
     private final NodeSummaries summaries;
     private final LastScrub lastScrub;
-    private final ScheduledExecutorService clock =
-            Executors.newSingleThreadScheduledExecutor(Thread.ofPlatform().name("cairn-summary").daemon().factory());
+    private final Worker heartbeat = new Worker("heartbeat", INTERVAL, this::beat);
+    private final Worker refresher = new Worker("status", REFRESH_INTERVAL, () -> {
+        forgetGoneDisks();
+        var _ = refresh();
+    });
     /// A disk that hangs must not stop the summaries that say so.
     private final ExecutorService disk = Executors.newSingleThreadExecutor(Thread.ofPlatform().name("cairn-summary-io").daemon().factory());
     private volatile Optional<Heard> server = Optional.empty();
@@ -83,17 +88,16 @@ final class ClusterWatch implements AutoCloseable {
         departure = new Departure(volume, health);
         howToStart = new StateDirectory(volume.config.state()).howToStartService()
                 .orElse("'cairn up --state STATE DIR' starts slot " + volume.config.slot().orElse(0));
-        summaries = volume.exchange().summaries();
+        summaries = volume.summaries;
         lastScrub = new LastScrub(volume.config.state().resolve("last-scrub-" + volume.devices().label().fsidText() + ".json"), disk);
     }
 
     void start() {
-        clock.scheduleWithFixedDelay(this::announce, 0, INTERVAL.toMillis(), TimeUnit.MILLISECONDS);
-        clock.scheduleWithFixedDelay(() -> guarded(this::refresh), REFRESH_INTERVAL.toMillis(), REFRESH_INTERVAL.toMillis(),
-                TimeUnit.MILLISECONDS);
+        heartbeat.start();
+        refresher.startAfter(REFRESH_INTERVAL);
     }
 
-    /// An exception would end a schedule, or keep the node from unmounting.
+    /// An exception would keep the node from unmounting.
     private static void guarded(Runnable task) {
         try {
             task.run();
@@ -104,22 +108,30 @@ final class ClusterWatch implements AutoCloseable {
 
     /// Sends this node's summary now, and does not wait.
     void announce() {
-        guarded(() -> {
-            if (mayBeCluster()) {
-                askCopies().thenRun(this::scrubIfRebuilt);
-            }
-            if (isJournalSlow()) {
-                var _ = askMounts();
-            }
-            departure.serveOthers(copies.map(Copies::report).orElse(CopiesReport.getDefaultInstance()),
-                    () -> guarded(() -> exchange(false)));
-            exchange(false);
-        });
+        guarded(this::beat);
+    }
+
+    private void beat() {
+        if (mayBeCluster()) {
+            askCopies().thenRun(this::scrubIfRebuilt);
+        }
+        if (isJournalSlow()) {
+            var _ = askMounts();
+        }
+        departure.serveOthers(copies.map(Copies::report).orElse(CopiesReport.getDefaultInstance()),
+                () -> guarded(() -> exchange(false)));
+        exchange(false);
+        volume.devices().remoteDisks().map(RemoteDisks::unreached).filter(nodes -> !nodes.isEmpty()).ifPresent(nodes -> volume.question()
+                .report(DevicesHeard.newBuilder().setNodeId(summaries.nodeId()).addAllUnreached(nodes).build(), ANSWER_WITHIN));
     }
 
     private CompletableFuture<Void> exchange(boolean wantsAll) {
         publish(status.get().report());
-        return volume.exchange().exchange(volume.server(), wantsAll);
+        return send(wantsAll);
+    }
+
+    private CompletableFuture<Void> send(boolean wantsAll) {
+        return NodeService.exchange(volume.server().heartbeatLinks(), summaries, wantsAll || volume.server().slots().isPresent());
     }
 
     /// See [Departure#awaitOthers].
@@ -131,7 +143,12 @@ final class ClusterWatch implements AutoCloseable {
     CompletableFuture<Void> refresh() {
         var asked = CompletableFuture.allOf(askCopies(), askMounts());
         return volume.server().slots().isPresent() ? CompletableFuture.allOf(asked, readTiers())
-                : CompletableFuture.allOf(asked, readTiers(), volume.exchange().exchange(volume.server(), true));
+                : CompletableFuture.allOf(asked, readTiers(), send(true));
+    }
+
+    private void forgetGoneDisks() {
+        copies.filter(last -> System.nanoTime() - last.atNanos < SLOW_ANSWER_WITHIN.toNanos())
+                .ifPresent(last -> volume.devices().remoteDisks().ifPresent(disks -> disks.sweep(last.report)));
     }
 
     private boolean isJournalSlow() {
@@ -272,12 +289,13 @@ final class ClusterWatch implements AutoCloseable {
     /// Tells the others that this node ends, so that they show neither its last conditions nor its silence as trouble.
     @Override
     public void close() {
-        clock.shutdownNow();
+        heartbeat.close();
+        refresher.close();
         synchronized (this) {
             guarded(() -> summaries.publish(summary(status.get().report()).setStopped(true).clearConditions()));
             closed = true;
         }
         var saved = CompletableFuture.runAsync(disk::shutdown, disk);
-        await(CompletableFuture.allOf(saved, volume.exchange().exchange(volume.server(), false)), FAREWELL_WITHIN);
+        await(CompletableFuture.allOf(saved, send(false)), FAREWELL_WITHIN);
     }
 }

@@ -41,7 +41,7 @@ final class Departure {
     }
 
     private DepartureRules rules() {
-        return new DepartureRules(volume.exchange().summaries().all(), health.slots());
+        return new DepartureRules(volume.summaries.all(), health.slots());
     }
 
     /// From now on the other stopping nodes wait until this one has unmounted.

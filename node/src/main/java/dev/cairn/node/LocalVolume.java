@@ -13,7 +13,6 @@ import dev.cairn.quorum.access.Presence;
 import dev.cairn.quorum.access.ServerAccess;
 import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.access.SlotDoor;
-import dev.cairn.quorum.access.SummaryExchange;
 import dev.cairn.quorum.journal.JournalException;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
@@ -42,7 +41,7 @@ final class LocalVolume {
     private final Optional<SlotDoor> door;
     private volatile boolean slotLost;
     private final Presence presence;
-    private final SummaryExchange exchange;
+    final NodeSummaries summaries;
     private volatile SlotTable slotTable;
     private final SecretKeeper secrets;
     private final Consumer<Path> unmounted;
@@ -63,12 +62,11 @@ final class LocalVolume {
         question = new ServerQuestion(server.system(), secrets.fsid);
         devices.start();
         secrets.start(server::isRefused);
-        var summaries = new NodeSummaries(node.identity.nodeId(), node.identity.incarnation(), System::nanoTime);
+        summaries = new NodeSummaries(node.identity.nodeId(), node.identity.incarnation(), System::nanoTime);
         var service = new NodeService(() -> new NodeService.Description(devices.label(), server), node.neighbours, devices::fence, summaries);
         services.put(NodeService.NUMBER, service);
         door = devices.listen(server, new LinkSettings(secrets.fsid, secrets.keyring, services)).map(node::opened);
         presence = presence(service);
-        exchange = new SummaryExchange(secrets.fsid, secrets.keyring, summaries);
         followSlots();
         server.removed().thenRun(this::goOnWithoutSlot);
     }
@@ -102,7 +100,6 @@ final class LocalVolume {
         slotTable = slots;
         var others = devices.peers(slots).stream().filter(other -> !slot.equals(Optional.of(other))).map(QuorumSlot::link).toList();
         presence.keep(others);
-        exchange.keep(server.slots().isEmpty() ? List.of() : others);
     }
 
     /// What is mounted here reaches the server through the others' slots from now on.
@@ -138,10 +135,6 @@ final class LocalVolume {
 
     ServerQuestion question() {
         return question;
-    }
-
-    SummaryExchange exchange() {
-        return exchange;
     }
 
     /// The newest that this node has heard of.
@@ -212,7 +205,6 @@ final class LocalVolume {
     void close() throws IOException {
         try {
             if (server.waitsFor().isEmpty()) devices.syncJournal(question);
-            exchange.close();
             secrets.close();
             door.ifPresent(SlotDoor::close);
             server.stop();

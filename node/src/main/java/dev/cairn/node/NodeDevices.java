@@ -8,6 +8,7 @@ import dev.cairn.block.SlotTable;
 import dev.cairn.chunks.DeviceDirectory;
 import dev.cairn.link.LinkService;
 import dev.cairn.link.LinkSettings;
+import dev.cairn.node.member.RemoteDisks;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.ServerAccess;
 import dev.cairn.quorum.access.ServerQuestion;
@@ -105,6 +106,10 @@ abstract class NodeDevices implements AutoCloseable {
     void growMetadata(ServerQuestion server, Duration within) {}
 
     abstract DeviceDirectory directory();
+
+    Optional<RemoteDisks> remoteDisks() {
+        return Optional.empty();
+    }
 
     /// The devices whose health this node answers for.
     abstract List<DeviceGate> gates();

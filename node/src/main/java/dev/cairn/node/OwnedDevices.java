@@ -132,6 +132,11 @@ final class OwnedDevices extends NodeDevices implements DeviceSizes, SlotLabels 
     }
 
     @Override
+    Optional<RemoteDisks> remoteDisks() {
+        return Optional.of(remote);
+    }
+
+    @Override
     DeviceDirectory directory() {
         return device -> {
             var own = disks.gate(device);

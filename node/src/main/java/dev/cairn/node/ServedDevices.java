@@ -14,6 +14,7 @@ import dev.cairn.quorum.server.ServerSettings;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Map;
+import java.util.Optional;
 
 /// The volume's devices through a node with a quorum slot, which has them; or, in a cluster, through the node that owns each.
 final class ServedDevices extends PairDevices {
@@ -56,6 +57,11 @@ final class ServedDevices extends PairDevices {
     @Override
     DeviceLabel label() {
         return label;
+    }
+
+    @Override
+    Optional<RemoteDisks> remoteDisks() {
+        return Optional.of(disks);
     }
 
     @Override

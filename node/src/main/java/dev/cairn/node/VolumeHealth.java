@@ -63,7 +63,7 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
     }
 
     private Optional<NodeSummary> linkedSlot() {
-        return volume.exchange().summaries().ofLinkedSlot();
+        return volume.summaries.ofLinkedSlot();
     }
 
     /// Adds what the server says of the mounts and agents of the whole volume.
@@ -71,6 +71,8 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         report.addAllAgents(seen.getAgentsList()).addAllVolumeMounts(seen.getMountsList()).setFormat(Formats.ofField(seen.getFormat()));
         long longestWait = seen.getMountsList().stream().mapToLong(MountsSeen.Mount::getContentsWaitsMillis).max().orElse(0);
         for (var condition : ofArchive(seen.getAgentsList(), Duration.ofMillis(longestWait))) addOnce(report, condition);
+        seen.getExpulsionsList().forEach(what -> new Condition(Name.SLOTS_CUT, what,
+                "repair the network or the firewall between the two; the expelled node then continues by itself").addTo(report));
         for (var mount : seen.getMountsList()) {
             if (!mount.getInTheWay().isEmpty()) addOnce(report, new Condition(Name.SERVER_TROUBLE, mount.getInTheWay()));
         }

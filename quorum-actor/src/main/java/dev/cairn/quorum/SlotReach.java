@@ -1,5 +1,7 @@
 package dev.cairn.quorum;
 
+import dev.cairn.proto.SlotNode;
+import dev.cairn.proto.SlotsHeard;
 import java.util.Comparator;
 import java.util.HashMap;
 import java.util.HashSet;
@@ -7,6 +9,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
+import java.util.stream.Collectors;
 
 /// Which slots run and which of them cannot reach each other, as one slot has found by asking the others once a round.
 ///
@@ -48,6 +51,13 @@ public record SlotReach(Set<Integer> answering, Set<Integer> running, Map<Cut, I
             }
         });
         return new SlotReach(Set.copyOf(answers.keySet()), Set.copyOf(runningNow), Map.copyOf(suspectedNow));
+    }
+
+    /// What the server's table of nodes gets from this slot.
+    public SlotsHeard report(SlotNode self, List<SlotNode> others) {
+        var byRunning = others.stream().collect(Collectors.partitioningBy(other -> running.contains(other.getSlot())));
+        return SlotsHeard.newBuilder().setSelf(self).addAllRunning(byRunning.get(true)).addAllSilent(byRunning.get(false))
+                .addAllCutFrom(others.stream().filter(other -> isCutFrom(self.getSlot(), other.getSlot())).toList()).build();
     }
 
     public List<Cut> cuts() {

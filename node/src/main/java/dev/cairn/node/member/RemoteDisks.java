@@ -11,21 +11,16 @@ import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.link.RemoteDisk;
+import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.VolumeDevice;
 import java.net.InetSocketAddress;
-import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Executors;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
 import org.apache.pekko.actor.typed.ActorSystem;
 
 /// The disks of other nodes, reached at the addresses that the chunk map has for them.
 public final class RemoteDisks implements DeviceDirectory, AutoCloseable {
-    /// A node without a link at two sweeps in a row is forgotten until somebody calls it again.
-    private static final Duration SWEEP_EVERY = Duration.ofMinutes(1);
 
     /// A mount asks what its devices are like before it has the map. No call is routed there.
     private static final DeviceAccess UNKNOWN = DeviceAccess.direct(new ForwardingDevice(new ReopenedDevice("the cluster", () -> null)) {
@@ -39,7 +34,7 @@ public final class RemoteDisks implements DeviceDirectory, AutoCloseable {
     private final class Peer {
         private final LinkClient client;
         private final Map<ByteString, DeviceGate> gates = new ConcurrentHashMap<>();
-        private boolean wasLost;
+        private List<ByteString> unlisted = List.of();
 
         Peer(VolumeDevice device) {
             client = LinkClient.start(links, List.of(InetSocketAddress.createUnresolved(device.getLinkAddress(), device.getLinkPort())));
@@ -51,19 +46,21 @@ public final class RemoteDisks implements DeviceDirectory, AutoCloseable {
                 return DeviceGate.start(system, name, DeviceLabel.DATA_BLOCK_BYTES, caller -> new RemoteDisk(client, uuid, name, caller));
             });
         }
+
+        void close() {
+            gates.values().forEach(DeviceGate::close);
+            client.close();
+        }
     }
 
     private final ActorSystem<?> system;
     private final LinkSettings links;
     /// By incarnation.
     private final Map<Long, Peer> peers = new ConcurrentHashMap<>();
-    private final ScheduledExecutorService sweeper =
-            Executors.newSingleThreadScheduledExecutor(Thread.ofPlatform().daemon().name("cairn-remote-disks").factory());
 
     public RemoteDisks(ActorSystem<?> system, long fsid, Keyring keyring) {
         this.system = system;
         links = new LinkSettings(fsid, keyring, Map.of());
-        var _ = sweeper.scheduleWithFixedDelay(this::sweep, SWEEP_EVERY.toMillis(), SWEEP_EVERY.toMillis(), TimeUnit.MILLISECONDS);
     }
 
     @Override
@@ -75,20 +72,27 @@ public final class RemoteDisks implements DeviceDirectory, AutoCloseable {
         return (peer != null ? peer : peers.computeIfAbsent(device.getNodeIncarnation(), _ -> new Peer(device))).gate(device);
     }
 
-    private void sweep() {
+    /// The incarnations of the nodes that have been called, and have no link now.
+    public List<Long> unreached() {
+        return peers.entrySet().stream().filter(peer -> peer.getValue().client.trouble().isPresent()).map(Map.Entry::getKey).toList();
+    }
+
+    /// Ends the actors and links of disks that two sweeps in a row have not found in the map. One report may be older than a new disk.
+    public void sweep(CopiesReport report) {
         peers.forEach((incarnation, peer) -> {
-            boolean lost = peer.client.trouble().isPresent();
-            if (lost && peer.wasLost) {
-                peers.remove(incarnation);
-                peer.client.close();
+            var listed = report.getDevicesList().stream().map(CopiesReport.Device::getDevice)
+                    .filter(device -> device.getNodeIncarnation() == incarnation).map(VolumeDevice::getUuid).toList();
+            var gone = peer.unlisted.stream().filter(uuid -> !listed.contains(uuid)).toList();
+            gone.forEach(uuid -> peer.gates.remove(uuid).close());
+            peer.unlisted = peer.gates.keySet().stream().filter(uuid -> !listed.contains(uuid)).toList();
+            if (!gone.isEmpty() && listed.isEmpty()) {
+                peers.remove(incarnation).close();
             }
-            peer.wasLost = lost;
         });
     }
 
     @Override
     public void close() {
-        sweeper.shutdownNow();
-        peers.values().forEach(peer -> peer.client.close());
+        peers.values().forEach(Peer::close);
     }
 }

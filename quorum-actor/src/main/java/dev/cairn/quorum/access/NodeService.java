@@ -5,6 +5,7 @@ import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
 import dev.cairn.link.Link;
+import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkRequest;
 import dev.cairn.link.LinkService;
 import dev.cairn.proto.DescribeVolume;
@@ -12,9 +13,12 @@ import dev.cairn.proto.Introduced;
 import dev.cairn.proto.MountRefused;
 import dev.cairn.proto.NodeRequest;
 import dev.cairn.proto.RefuseMount;
+import dev.cairn.proto.SummariesExchanged;
 import dev.cairn.proto.VolumeDescribed;
+import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.function.LongFunction;
 import java.util.function.Supplier;
@@ -55,6 +59,17 @@ public final class NodeService implements LinkService {
                         Optional.of(said.getWaitsFor()).filter(why -> !why.isEmpty()),
                         said.hasReaches() ? Optional.of(Set.copyOf(said.getReaches().getSlotsList())) : Optional.empty(),
                         Formats.versionOfField(said.getVersion()), Formats.ofField(said.getFormatMax())));
+    }
+
+    /// Exchanges summaries over each link that is up. That needs no server, because an operator looks most when there is none. A failure
+    /// leaves the summaries to grow stale, which the reader is told.
+    ///
+    /// @param wantsAll asks for the summaries of all nodes, and not only for those of the slots
+    public static CompletableFuture<Void> exchange(List<LinkClient> links, NodeSummaries summaries, boolean wantsAll) {
+        var request = NodeRequest.newBuilder().setExchangeSummaries(summaries.question(wantsAll)).build();
+        return CompletableFuture.allOf(links.stream().flatMap(client -> client.linkNow().stream())
+                .map(link -> link.ask(NUMBER, request, SummariesExchanged.parser()).thenAccept(summaries::heard).exceptionally(_ -> null))
+                .map(CompletionStage::toCompletableFuture).toArray(CompletableFuture<?>[]::new));
     }
 
     /// Asks the other side to refuse the mount's I/O. Done when it does, and all that had begun has ended.

@@ -10,7 +10,7 @@ import java.util.Optional;
 import java.util.TreeMap;
 import java.util.function.LongSupplier;
 
-/// The newest summary of each node that this node has heard of, its own included. [SummaryExchange] carries them between nodes.
+/// The newest summary of each node that this node has heard of, its own included. [NodeService#exchange] carries them.
 ///
 /// A summary travels with its age and not with a time, so the machines' clocks need not agree.
 public final class NodeSummaries {

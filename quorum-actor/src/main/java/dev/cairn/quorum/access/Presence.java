@@ -40,9 +40,7 @@ public final class Presence implements AutoCloseable {
     // A slot that has been removed may not know it yet. If this node closed the link, that slot would say that this process has ended, and
     // its mount would be fenced.
     private static void endWithPeer(LinkClient client) {
-        var link = client.link().toCompletableFuture();
-        if (link.isDone() && !link.isCompletedExceptionally()) link.join().ended().thenRun(client::close);
-        else client.close();
+        client.linkNow().ifPresentOrElse(link -> link.ended().thenRun(client::close), client::close);
     }
 
     @Override

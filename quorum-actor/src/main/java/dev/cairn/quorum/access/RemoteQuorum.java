@@ -2,6 +2,7 @@ package dev.cairn.quorum.access;
 
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
+import dev.cairn.block.Worker;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkException;
@@ -25,7 +26,6 @@ import java.util.concurrent.TimeUnit;
 import java.util.concurrent.TimeoutException;
 import java.util.function.Consumer;
 import java.util.stream.Stream;
-import org.apache.pekko.actor.Cancellable;
 import org.apache.pekko.actor.typed.ActorSystem;
 
 /// The volume's slots for a node that takes none of them: links to any of them carry what its mounts and the server say, and
@@ -35,7 +35,7 @@ public final class RemoteQuorum implements ServerAccess {
 
     private final ActorSystem<?> system;
     private final LinkClient client;
-    private final Cancellable looking;
+    private final Worker looking = new Worker("slot-watch", LOOK_AGAIN, this::see);
     private final List<InetSocketAddress> hosts;
     private final List<Consumer<SlotTable>> followers = new CopyOnWriteArrayList<>();
     private volatile Optional<String> waitsFor = Optional.empty();
@@ -48,7 +48,7 @@ public final class RemoteQuorum implements ServerAccess {
         var server = new RemoteServer(system, fsid, !hosts.isEmpty());
         client = LinkClient.start(new LinkSettings(fsid, keyring, Map.of(ServerService.NUMBER, server)), links());
         server.connect(client);
-        looking = system.scheduler().scheduleWithFixedDelay(Duration.ZERO, LOOK_AGAIN, this::see, system.executionContext());
+        looking.start();
     }
 
     /// The first slot that lets this node in is used.
@@ -103,6 +103,11 @@ public final class RemoteQuorum implements ServerAccess {
         followers.add(then);
     }
 
+    @Override
+    public List<LinkClient> heartbeatLinks() {
+        return List.of(client);
+    }
+
     /// For blocks.
     public LinkClient client() {
         return client;
@@ -125,8 +130,7 @@ public final class RemoteQuorum implements ServerAccess {
 
     @Override
     public String where() {
-        var link = client.link().toCompletableFuture();
-        return link.isDone() && !link.isCompletedExceptionally() ? "server reached through " + link.join().peer() : "no link to a slot";
+        return client.linkNow().map(link -> "server reached through " + link.peer()).orElse("no link to a slot");
     }
 
     @Override
@@ -141,7 +145,7 @@ public final class RemoteQuorum implements ServerAccess {
 
     @Override
     public void stop() {
-        looking.cancel();
+        looking.close();
         client.close();
         Termination.finish(system);
     }

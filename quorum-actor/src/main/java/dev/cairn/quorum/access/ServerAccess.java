@@ -1,6 +1,7 @@
 package dev.cairn.quorum.access;
 
 import dev.cairn.block.SlotTable;
+import dev.cairn.link.LinkClient;
 import dev.cairn.proto.SlotsChanged;
 import dev.cairn.quorum.QuorumStatus;
 import dev.cairn.quorum.SlotChange;
@@ -29,6 +30,11 @@ public interface ServerAccess {
 
     /// The disks of this node on which the journal is slow, each in a sentence.
     default List<String> slowJournalDisks() {
+        return List.of();
+    }
+
+    /// The links that carry this node's heartbeat: from a slot to each other slot, and from any other node to one slot.
+    default List<LinkClient> heartbeatLinks() {
         return List.of();
     }
 

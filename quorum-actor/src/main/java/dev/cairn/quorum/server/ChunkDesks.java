@@ -21,12 +21,12 @@ final class ChunkDesks {
     private final ProtectionDesk protection;
 
     /// @param timeOfDay in milliseconds since 1970
-    ChunkDesks(ServerState state, ServerSettings settings, LeaseDesk leases, LongSupplier timeOfDay) {
+    ChunkDesks(ServerState state, ServerSettings settings, LeaseDesk leases, NodeTable nodes, LongSupplier timeOfDay) {
         LongSupplier unixSeconds = () -> timeOfDay.getAsLong() / 1000;
         maps = new MapDesk(state, leases::lives);
         mirror = new MirrorDesk(state, maps);
         healing = new HealingDesk(state, maps, unixSeconds);
-        devices = new DeviceDesk(state, maps, settings, unixSeconds);
+        devices = new DeviceDesk(state, maps, nodes, settings, unixSeconds);
         copies = new CopyDesk(state, maps, devices, rid -> leases.lives(rid) && leases.isHeard(rid));
         placement = new PlacementDesk(state, maps, unixSeconds);
         protection = new ProtectionDesk(state, copies, placement, settings, unixSeconds);
@@ -36,7 +36,6 @@ final class ChunkDesks {
     void startTerm(DecisionDraft draft, long nowNanos) {
         mirror.startTerm(draft);
         maps.startTerm(draft);
-        devices.startTerm();
         copies.startTerm(nowNanos);
     }
 

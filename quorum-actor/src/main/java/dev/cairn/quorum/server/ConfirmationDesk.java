@@ -15,14 +15,14 @@ import java.util.Objects;
 ///
 /// The operator names the machine by one of its mounts, by a session that it served, or by its slot. The confirmation settles all
 /// three, whether or not anybody waits for them. It is refused while the machine is heard, so naming a working machine does no harm.
-record ConfirmationDesk(ServerState state, LeaseDesk leases, HandoverDesk handovers, SlotDesk slots, MountDesk mounts) {
+record ConfirmationDesk(ServerState state, LeaseDesk leases, HandoverDesk handovers, NodeTable nodes, MountDesk mounts) {
     void confirm(DecisionDraft draft, ServerRequest request) {
         var named = request.getFenceMount();
         long id = named.getRid();
         var mount = state.mounts().get(id);
         var session = handovers.session(id);
         if (named.hasSlot()) {
-            var node = slots.known(named.getSlot());
+            var node = nodes.known(named.getSlot());
             confirm(draft, request, node.getNodeId(), node.getIncarnation(), List.of(node));
         } else if (leases.waitsForSlot(id)) {
             // The mount's own machine is not the one that may be writing, and the operator may know nothing about the other one.
@@ -39,19 +39,19 @@ record ConfirmationDesk(ServerState state, LeaseDesk leases, HandoverDesk handov
     }
 
     private void confirm(DecisionDraft draft, ServerRequest request, String nodeId, long incarnation) {
-        confirm(draft, request, nodeId, incarnation, slots.takenBy(nodeId, incarnation));
+        confirm(draft, request, nodeId, incarnation, nodes.takenBy(nodeId, incarnation));
     }
 
     /// @param nodeId empty for a slot whose node nobody has met
     private void confirm(DecisionDraft draft, ServerRequest request, String nodeId, long incarnation, List<SlotNode> taken) {
         var own = state.mounts().values().stream()
                 .filter(mount -> mount.nodeId.equals(nodeId) && mount.nodeIncarnation == incarnation).toList();
-        if (own.stream().anyMatch(mount -> leases.isHeard(mount.rid)) || taken.stream().anyMatch(slots::isHeard)) {
+        if (own.stream().anyMatch(mount -> leases.isHeard(mount.rid)) || !taken.stream().allMatch(nodes::isDead)) {
             var who = nodeId.isEmpty() ? "the node of slot " + taken.getFirst().getSlot() : "node " + nodeId;
             draft.refuse(request, Refused.Kind.IN_USE, who + " still answers, so its machine is not off; switch it off first");
             return;
         }
-        taken.forEach(node -> slots.confirmOff(draft, node));
+        taken.forEach(node -> nodes.confirmOff(draft, node));
         handovers.nodeIsOff(incarnation);
         own.forEach(mount -> settle(draft, mount));
         done(draft, request);

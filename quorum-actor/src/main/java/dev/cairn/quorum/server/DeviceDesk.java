@@ -28,8 +28,6 @@ import org.slf4j.LoggerFactory;
 /// of no newer version, so it is fenced when each device has confirmed one or is out.
 final class DeviceDesk {
     private static final Logger LOG = LoggerFactory.getLogger(DeviceDesk.class);
-    /// Six reports of its node.
-    static final Duration SILENCE = Duration.ofMillis(1500);
     /// A device that mounts wait for stays out for so long, and twice as long each time that this happens again soon.
     private static final Duration HOLD_MIN = Duration.ofSeconds(5);
     private static final Duration HOLD_MAX = Duration.ofMinutes(5);
@@ -40,7 +38,6 @@ final class DeviceDesk {
 
     /// Times are counted in ticks, so that a pause of the server is nobody's silence.
     private static final class Watch {
-        long heardAtTick;
         long gateVersion;
         boolean busy;
         long heldUntilTick;
@@ -54,7 +51,7 @@ final class DeviceDesk {
     /// @param version the first one that the mount cannot know
     private record Fence(long version, long sinceTick) {}
 
-    final ExpulsionDesk expulsions;
+    private final NodeTable nodes;
     private final MapDesk maps;
     private final DeviceFaults faults;
     private final Duration tick;
@@ -67,28 +64,20 @@ final class DeviceDesk {
     /// Begins at 1, for the last commits of the former term.
     private long writes = 1;
 
-    DeviceDesk(ServerState state, MapDesk maps, ServerSettings settings, LongSupplier unixSeconds) {
+    DeviceDesk(ServerState state, MapDesk maps, NodeTable nodes, ServerSettings settings, LongSupplier unixSeconds) {
         this.maps = maps;
         this.unixSeconds = unixSeconds;
         tick = settings.tick();
         faults = new DeviceFaults(state, tick);
-        expulsions = new ExpulsionDesk(maps, tick);
+        this.nodes = nodes;
     }
 
     private Watch watch(VolumeDevice device) {
-        return watches.computeIfAbsent(device.getNr(), _ -> {
-            var watch = new Watch();
-            watch.heardAtTick = ticks;
-            return watch;
-        });
+        return watches.computeIfAbsent(device.getNr(), _ -> new Watch());
     }
 
     private List<VolumeDevice> ownedAndIn() {
         return maps.map().devices().stream().filter(device -> ChunkMap.isOwned(device) && !device.getOut()).toList();
-    }
-
-    void startTerm() {
-        ownedAndIn().forEach(this::watch);
     }
 
     /// A commit, a merge or a copy job relies on something that it has written.
@@ -99,9 +88,8 @@ final class DeviceDesk {
     void tick(DecisionDraft draft) {
         ticks++;
         faults.tick(unixSeconds.getAsLong());
-        expulsions.tick();
         for (var device : ownedAndIn()) {
-            if (ticks - watch(device).heardAtTick > SILENCE.dividedBy(tick)) {
+            if (nodes.isOut(device)) {
                 putOut(draft, device.toBuilder(), "its node is silent");
             } else if (fences.values().stream().anyMatch(
                     fence -> watch(device).gateVersion < fence.version && ticks - fence.sinceTick > FENCE_MAX.dividedBy(tick))) {
@@ -110,9 +98,9 @@ final class DeviceDesk {
         }
     }
 
-    void processEnded(DecisionDraft draft, List<ProcessEnded.Node> nodes) {
+    void processEnded(DecisionDraft draft, List<ProcessEnded.Node> ended) {
         for (var device : ownedAndIn()) {
-            if (nodes.stream().anyMatch(node -> node.getId().equals(device.getNodeId())
+            if (ended.stream().anyMatch(node -> node.getId().equals(device.getNodeId())
                     && node.getIncarnation() == device.getNodeIncarnation())) {
                 putOut(draft, device.toBuilder(), "its node has ended");
             }
@@ -159,6 +147,7 @@ final class DeviceDesk {
     }
 
     GatesWanted heard(DecisionDraft draft, DevicesHeard report) {
+        nodes.misses(report.getNodeId(), report.getUnreachedList());
         var wanted = GatesWanted.newBuilder();
         for (var heard : report.getDevicesList()) {
             known(heard.getDevice()).ifPresent(device -> {
@@ -195,7 +184,7 @@ final class DeviceDesk {
     private void follow(DecisionDraft draft, VolumeDevice device, DevicesHeard.Device heard) {
         var reported = heard.getDevice();
         var watch = watch(device);
-        watch.heardAtTick = ticks;
+        nodes.heardDisk(device.getNr(), reported.getNodeId());
         watch.busy = heard.getBusy();
         if (reported.getOpening() != device.getOpening()) {
             watch.gateVersion = 0;
@@ -207,8 +196,8 @@ final class DeviceDesk {
             if (!device.getOut()) {
                 failed(draft, device, heard.getFailure());
             }
-        } else if (expulsions.isExpelled(device.getNodeId())) {
-            var why = expulsions.reason(device.getNodeId());
+        } else if (nodes.isExpelled(device.getNodeId())) {
+            var why = nodes.reason(device.getNodeId());
             if (!why.equals(device.getWhyOut())) {
                 putOut(draft, device.toBuilder(), why);
             }

@@ -27,7 +27,7 @@ final class LeaseDesk {
     private final ServerState state;
     private final ServerSettings settings;
     private final LockTable locks;
-    private final SlotDesk slots;
+    private final NodeTable nodes;
     private final Map<Long, Long> heardNanos = new HashMap<>();     // asked by rid only, never walked
     /// Mounts whose I/O is not refused yet, for all that is known.
     private final TreeMap<Long, Cause> givenUp = new TreeMap<>();
@@ -45,8 +45,8 @@ final class LeaseDesk {
     /// When a network returns, its mounts return one by one. The first must not cost the others their locks.
     private long reprieveEnds;
 
-    LeaseDesk(ServerState state, ServerSettings settings, LockTable locks, SlotDesk slots) {
-        this.slots = slots;
+    LeaseDesk(ServerState state, ServerSettings settings, LockTable locks, NodeTable nodes) {
+        this.nodes = nodes;
         this.state = state;
         this.settings = settings;
         this.locks = locks;
@@ -146,7 +146,7 @@ final class LeaseDesk {
         fenced.add(rid);
         var mount = state.mounts().get(rid);
         draft.fence(new Fencing.Mount(rid, mount.nodeId, mount.nodeIncarnation, mount.served, givenUp.get(rid) != Cause.LEASE_ENDED, false,
-                slots.off().stream().map(SlotId::of).collect(Collectors.toSet())));
+                nodes.off().stream().map(SlotId::of).collect(Collectors.toSet())));
     }
 
     /// Nobody can tell whether the mount still writes. What it holds stays shut until that is known, by whatever means.

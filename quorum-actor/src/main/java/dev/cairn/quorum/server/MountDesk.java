@@ -20,7 +20,7 @@ import java.util.List;
 
 /// Registers mounts, and frees all that a mount has held when it is gone. [LeaseDesk] decides when a mount is given up.
 record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, FormatDesk formats, LeaseDesk leases,
-        HandoverDesk handovers, SlotDesk slots, ManifestNews manifest, LockDesk locks, HorizonDesk horizon, FileLockDesk fileLocks,
+        HandoverDesk handovers, NodeTable alive, ManifestNews manifest, LockDesk locks, HorizonDesk horizon, FileLockDesk fileLocks,
         OpenFilesDesk openFiles, ArchiveDesk archive, FreeingDesk freeing, ChunkDesks chunks) {
     // ---- coming
 
@@ -127,10 +127,10 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
     }
 
     MountFound.Builder find(DecisionDraft draft, FindMount find, long nowNanos) {
-        slots.serves(draft, find);
+        alive.serves(draft, find);
         boolean known = leases.lives(find.getRid());
         var former = find.getUnsettled();
-        boolean unsettled = known && find.hasUnsettled() && !slots.isOff(former.getNodeId(), former.getNodeIncarnation());
+        boolean unsettled = known && find.hasUnsettled() && !alive.isOff(former.getNodeId(), former.getNodeIncarnation());
         return MountFound.newBuilder().setKnown(known)
                 .setAskAgain(unsettled && !handovers.isFenced(draft, find.getRid(), former, nowNanos));
     }
@@ -148,7 +148,7 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
                     .setContentsWaits(waits.count()).setContentsWaitsMillis(waits.longest().toMillis());
         }
         seen.getMountsBuilderList().forEach(formats::describe);
-        return seen.setFormat(state.format()).addAllAgents(archive.agents())
+        return seen.setFormat(state.format()).addAllAgents(archive.agents()).addAllExpulsions(alive.expulsions())
                 .setSnapshots(state.snapshots().summary(state.report())).build();
     }
 

@@ -49,7 +49,7 @@ public final class ServerCore {
     private final StateReading reading;
     private final ServerClock clock;
     private final LeaseDesk leases;
-    private final SlotDesk slots;
+    private final NodeTable nodes;
     private final ConfirmationDesk confirmations;
     private final SizeDesk size;
     private final ChunkDesks chunks;
@@ -82,18 +82,18 @@ public final class ServerCore {
         merges = new MergeDesk(state, validator, manifest);
         reading = new StateReading(state);
         clock = new ServerClock(state, timeOfDay);
-        slots = new SlotDesk(state, settings);
-        leases = new LeaseDesk(state, settings, lockTable, slots);
-        chunks = new ChunkDesks(state, settings, leases, timeOfDay);
+        nodes = new NodeTable(state, settings);
+        leases = new LeaseDesk(state, settings, lockTable, nodes);
+        chunks = new ChunkDesks(state, settings, leases, nodes, timeOfDay);
         size = new SizeDesk(state, capacity, chunks.mirror);
         snapshots = new SnapshotDesk(state, () -> lockTable.allKnown() ? horizon.now(draft.nextSeq()) : 0);
         formats = new FormatDesk(state, chunks.mirror);
         cuts = new CutDesk(state, snapshots, leases, lockTable, horizon, formats, clock);
         totals = new TotalsDesk(state);
         commits = new CommitDesk(state, validator, manifest, locks, horizon, freeing, merges, snapshots);
-        mounts = new MountDesk(state, settings, clock, formats, leases, handovers, slots, manifest, locks, horizon, fileLocks, openFiles,
+        mounts = new MountDesk(state, settings, clock, formats, leases, handovers, nodes, manifest, locks, horizon, fileLocks, openFiles,
                 archive, freeing, chunks);
-        confirmations = new ConfirmationDesk(state, leases, handovers, slots, mounts);
+        confirmations = new ConfirmationDesk(state, leases, handovers, nodes, mounts);
     }
 
     /// First call of a term, after the journal has been replayed; its events are persisted before any request is decided.
@@ -172,7 +172,7 @@ public final class ServerCore {
     /// A farewell is always heard, because it spares the others a fence.
     private boolean isOfExpelledMount(ServerRequest request) {
         var mount = state.mounts().get(request.getRid());
-        return !request.hasFarewell() && chunks.devices.expulsions.isExpelled(mount != null ? mount.nodeId : request.getRegisterMount().getNodeId());
+        return !request.hasFarewell() && nodes.isExpelled(mount != null ? mount.nodeId : request.getRegisterMount().getNodeId());
     }
 
     /// Every kind of request has its line here, in one of three groups: anybody may send it, a registered mount may send it
@@ -191,10 +191,7 @@ public final class ServerCore {
             case RAISE_FORMAT -> formats.raise(draft, request);
             case FENCE_MOUNT -> confirmations.confirm(draft, request);
             case GIVE_UP_NODES -> mounts.giveUpNodes(draft, request, nowNanos);
-            case SLOTS_HEARD -> {
-                slots.heard(draft, request.getSlotsHeard());
-                chunks.devices.expulsions.heard(request.getSlotsHeard());
-            }
+            case SLOTS_HEARD -> nodes.heard(draft, request.getSlotsHeard());
             case PROCESS_ENDED -> mounts.processEnded(draft, request.getProcessEnded().getNodesList());
             case DEVICES_HEARD -> {
                 draft.reply(request, ServerReply.newBuilder().setGatesWanted(chunks.devices.heard(draft, request.getDevicesHeard())));
@@ -272,7 +269,7 @@ public final class ServerCore {
 
     /// Every [ServerSettings#tick]: ends leases, repeats revokes, offers merge jobs.
     public Decision tick(long nowNanos) {
-        slots.tick();
+        nodes.tick();
         leases.tick(draft, nowNanos, () -> needed(nowNanos));
         if (nowNanos - lastPushes > PUSH_AGAIN_NANOS) {
             lastPushes = nowNanos;
@@ -405,9 +402,9 @@ public final class ServerCore {
     }
 
     /// No mount of these nodes can write, see [Fencing#shutOut]. Those that live come back by themselves, as other ones.
-    public Decision shutOut(Set<Long> nodes) {
+    public Decision shutOut(Set<Long> incarnations) {
         state.mounts().forEach((rid, mount) -> {
-            if (nodes.contains(mount.nodeIncarnation) && !mount.served) leases.shutOut(rid);
+            if (incarnations.contains(mount.nodeIncarnation) && !mount.served) leases.shutOut(rid);
         });
         return draft.take();
     }

@@ -2,6 +2,7 @@ package dev.cairn.quorum.slots;
 
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigFactory;
+import dev.cairn.block.Worker;
 import dev.cairn.link.Secret;
 import dev.cairn.quorum.Termination;
 import dev.cairn.quorum.journal.Journal;
@@ -53,7 +54,7 @@ final class ClusterMember {
     private volatile boolean speaksTls;
     /// That the actor system was started with.
     private volatile Secret secret;
-    private boolean stopping;
+    private final Worker worker = new Worker("join", LOOK_AGAIN, this::stayJoined);
 
     /// @param blocksServer whether this slot has to leave, so that sharding moves the server elsewhere
     ClusterMember(QuorumNode.Settings settings, CompletableFuture<Journal> journal, Behavior<SlotGuardian.Command> guardian,
@@ -67,7 +68,7 @@ final class ClusterMember {
 
     void start() {
         join(settings.labels().wantTls());
-        Thread.ofPlatform().daemon().name("cairn-join").start(this::stayJoined);
+        worker.start();
     }
 
     /// Another one after each time that the slot was taken for dead.
@@ -77,7 +78,7 @@ final class ClusterMember {
 
     /// @param tls is looked up before the lock is taken: that may wait for a device
     private synchronized void join(boolean tls) {
-        if (stopping) return;
+        if (worker.isClosed()) return;
         var labelled = settings.labels().secret();
         var setup = ActorSystemSetup.create(BootstrapSetup.create(config(tls)),
                 SSLEngineProviderSetup.create(_ -> new ArteryTls(labelled)));
@@ -91,41 +92,29 @@ final class ClusterMember {
         journal.thenAccept(JournalExtension.of(Adapter.toClassic(joining))::provide);
         ShardedDaemonProcess.get(joining).init(ServerEntity.Command.class, SERVER, 1, _ -> server.get(),
                 ShardedDaemonProcessSettings.create(joining).withRole("quorum"), Optional.of(ServerEntity.Stop.STOP));
+        stopped.thenRun(worker::wake);
         Termination.watch(joining, stopped);
     }
 
-    /// Replaces the actor system whenever it ends or has to end.
+    /// Replaces the actor system if it has ended or has to end.
     private void stayJoined() {
-        String trouble = null;
-        while (!isStopping()) {
-            try {
-                if (Termination.await(ending, LOOK_AGAIN)) {
-                    if (isStopping()) return;
-                    if (trouble == null) LOG.warn("slot {} was declared dead or left its cluster; it joins again", settings.self());
-                } else if (!speaksTls && settings.labels().wantTls()) {
-                    LOG.info("slot {} restarts its ports with TLS", settings.self());
-                } else if (!admitsOnly(settings.labels().secret())) {
-                    LOG.info("slot {} restarts its ports with the new secret", settings.self());
-                } else if (blocksServer.getAsBoolean()) {
-                    LOG.warn("slot {} cannot start the server without its journal; it leaves that to another slot", settings.self());
-                    leaveCluster();
-                } else continue;
-                Termination.finish(system);
-                LockSupport.parkNanos(JOIN_AGAIN.toNanos());
-                joinOrGiveUp();
-                trouble = null;
-            } catch (Exception | LinkageError e) {     // Scala throws checked exceptions that nobody declares
-                if (!e.toString().equals(trouble))
-                    LOG.error("slot {} cannot join the cluster and tries again: {}", settings.self(), e.getMessage());
-                trouble = e.toString();
+        if (ending.isDone()) {
+            if (worker.status().failure().isEmpty()) {
+                LOG.warn("slot {} was declared dead or left its cluster; it joins again", settings.self());
             }
-        }
-    }
-
-    private void joinOrGiveUp() {
+        } else if (!speaksTls && settings.labels().wantTls()) {
+            LOG.info("slot {} restarts its ports with TLS", settings.self());
+        } else if (!admitsOnly(settings.labels().secret())) {
+            LOG.info("slot {} restarts its ports with the new secret", settings.self());
+        } else if (blocksServer.getAsBoolean()) {
+            LOG.warn("slot {} cannot start the server without its journal; it leaves that to another slot", settings.self());
+            leaveCluster();
+        } else return;
+        Termination.finish(system);
+        LockSupport.parkNanos(JOIN_AGAIN.toNanos());
         try {
             join(settings.labels().wantTls());
-        } catch (Exception | LinkageError e) {
+        } catch (Exception | LinkageError e) {     // Scala throws checked exceptions that nobody declares
             // A system that has half started holds the port.
             ending.complete(null);
             throw e;
@@ -148,14 +137,10 @@ final class ClusterMember {
         if (joined != null) joined.tell(new SlotGuardian.ProcessEnded(slot));
     }
 
-    synchronized boolean isStopping() {
-        return stopping;
-    }
-
     /// @param leaving false: the others have to find out by themselves
     void stop(boolean leaving) {
         synchronized (this) {
-            stopping = true;
+            worker.close();
         }
         if (system == null) return;
         if (leaving) leaveCluster();

@@ -1,8 +1,10 @@
 package dev.cairn.quorum.slots;
 
 import java.time.Duration;
+import java.util.List;
+import java.util.Set;
 
-/// When a slot founds the volume's cluster, and when it gives up the one that it is in. No clock, no actor.
+/// When a slot founds the volume's cluster, whom it puts out, and when it gives up the one that it is in. No clock, no actor.
 ///
 ///     looking for a cluster --another slot has one--> member --too few members for long--> gives up, and looks again
 ///         '--leads the journal, and nobody has one--> member
@@ -21,6 +23,10 @@ final class Joining {
     /// Many times as long as a failover on a busy machine.
     static final Duration UNPLACED = Duration.ofSeconds(20);
 
+    /// Longer than [JournalLease#HELD]: who may still answer has no successor.
+    static final Duration SILENT = Duration.ofMillis(1_250);
+
+    private Set<?> suspects = Set.of();
     private long since;
     private long placedNanos;
 
@@ -32,6 +38,21 @@ final class Joining {
     /// Some member hosts the server, which may take any time to start.
     void serverPlaced(long nowNanos) {
         placedNanos = nowNanos;
+    }
+
+    /// @param silence towards the journal's leader; null for a slot that does not vote, of which the leader hears nothing
+    static boolean isLost(boolean unreachable, Duration silence) {
+        return unreachable && (silence == null || silence.compareTo(SILENT) > 0);
+    }
+
+    /// Returns the members to put out. A machine that was stopped for a while and goes on finds that it leads and that everybody else has
+    /// been silent. So the journal's group is asked first: it answers a leader only. Who was stopped as well has until the second time.
+    ///
+    /// @param lost at the group's answer; none if it has not answered
+    <M> List<M> confirmed(Set<M> lost) {
+        var twice = lost.stream().filter(suspects::contains).toList();
+        suspects = lost;
+        return twice;
     }
 
     /// @param members  of the cluster that this slot is in, itself included; 0: it is in none

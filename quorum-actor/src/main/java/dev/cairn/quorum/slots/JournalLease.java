@@ -9,7 +9,7 @@ import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.function.BooleanSupplier;
 
 /// Held for a short time after the journal's group has confirmed that no later server has claimed the journal. The time is
-/// shorter than a slot has to be silent to count as dead ([SlotGuardian#SILENT]), and counts from the question, not from the
+/// shorter than a slot has to be silent to count as dead ([Joining#SILENT]), and counts from the question, not from the
 /// answer: a machine that was stopped and goes on has no lease, and its successor cannot have started while it had one.
 final class JournalLease implements AnswerLease {
     private static final Duration HELD = Duration.ofSeconds(1);

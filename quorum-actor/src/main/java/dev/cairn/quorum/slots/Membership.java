@@ -6,13 +6,10 @@ import dev.cairn.quorum.journal.Journal;
 import dev.cairn.quorum.journal.SlotLabels;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /// Makes everything follow the slot table that the journal has: who votes, the labels, and this node, which may have no slot any
 /// more. May block; on a thread of its own.
 final class Membership {
-    private static final Logger LOG = LoggerFactory.getLogger(Membership.class);
 
     private final QuorumSlot self;
     private final Journal journal;
@@ -20,7 +17,6 @@ final class Membership {
     private final BooleanSupplier hostsServer;
     private final Consumer<SlotTable> listener;
     private SlotTable told;
-    private String trouble;
 
     /// @param labelled    the table that this node has started with
     /// @param hostsServer one node writes the labels of a pair: the server's, as for everything else in them
@@ -38,22 +34,15 @@ final class Membership {
     ///
     /// @return false when this slot has been removed or replaced: its node has to go on without it
     synchronized boolean follow() {
-        try {
-            journal.follow();
-            var table = journal.slots();
-            if ((labels.isOwn() || hostsServer.getAsBoolean()) && journal.settled()) labels.write(table);
-            if (!table.equals(told) && labels.read().version() >= table.version()) {
-                told = table;
-                listener.accept(table);
-            }
-            trouble = null;
-            // Who has been cut off, or has no vote any more, hears nothing from the others.
-            boolean uncertain = journal.leadership().leader().isEmpty() || !table.all().contains(self);
-            return !uncertain || labels.read().all().contains(self);
-        } catch (RuntimeException e) {
-            if (!String.valueOf(e.getMessage()).equals(trouble)) LOG.warn("cannot update the slots' membership: {}", e.getMessage());
-            trouble = String.valueOf(e.getMessage());
-            return true;
+        journal.follow();
+        var table = journal.slots();
+        if ((labels.isOwn() || hostsServer.getAsBoolean()) && journal.settled()) labels.write(table);
+        if (!table.equals(told) && labels.read().version() >= table.version()) {
+            told = table;
+            listener.accept(table);
         }
+        // Who has been cut off, or has no vote any more, hears nothing from the others.
+        boolean uncertain = journal.leadership().leader().isEmpty() || !table.all().contains(self);
+        return !uncertain || labels.read().all().contains(self);
     }
 }

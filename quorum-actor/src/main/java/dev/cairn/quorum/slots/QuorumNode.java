@@ -5,6 +5,8 @@ import com.typesafe.config.ConfigFactory;
 import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
+import dev.cairn.block.Worker;
+import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.link.Secret;
 import dev.cairn.proto.SlotsChanged;
@@ -25,6 +27,7 @@ import dev.cairn.quorum.server.ServerEntity;
 import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.quorum.server.ServerStatus.Phase;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.net.InetSocketAddress;
 import java.nio.channels.ServerSocketChannel;
 import java.nio.file.Path;
@@ -108,6 +111,9 @@ public final class QuorumNode implements ServerAccess {
     private volatile Membership membership;
     /// Null until [#watchSlots], and for the only slot.
     private volatile SlotWatch watch;
+    private final Worker following = new Worker("membership", FOLLOW_AGAIN, () -> {
+        if (!membership.follow()) leave();
+    });
     private final List<Consumer<SlotTable>> followers = new CopyOnWriteArrayList<>();
     private final CompletableFuture<Void> removed = new CompletableFuture<>();
 
@@ -205,7 +211,13 @@ public final class QuorumNode implements ServerAccess {
         return watch == null ? SlotReach.UNKNOWN : watch.reach();
     }
 
+    @Override
+    public List<LinkClient> heartbeatLinks() {
+        return watch == null ? List.of() : watch.links();
+    }
+
     private void stopWatching() {
+        following.close();
         if (watch != null) watch.close();
     }
 
@@ -213,15 +225,7 @@ public final class QuorumNode implements ServerAccess {
         membership = new Membership(settings.slot(), settings.slots, opened, settings.labels, () -> latest.phase() == Phase.SERVING,
                 table -> followers.forEach(follower -> follower.accept(table)));
         // The only slot changes nothing before it is told to.
-        if (!settings.single()) Thread.ofPlatform().daemon().name("cairn-slots").start(() -> {
-            while (!cluster.isStopping()) {
-                if (!membership.follow()) {
-                    leave();
-                    return;
-                }
-                LockSupport.parkNanos(FOLLOW_AGAIN.toNanos());
-            }
-        });
+        if (!settings.single()) following.start();
     }
 
     private void leave() {
@@ -280,6 +284,8 @@ public final class QuorumNode implements ServerAccess {
             throw new QuorumException("interrupted", e);
         } catch (ExecutionException e) {
             throw new QuorumException("the slots cannot be changed: " + e.getCause().getMessage(), e.getCause());
+        } catch (UncheckedIOException e) {
+            throw new QuorumException("the labels cannot follow the change: %s; mend that, and repeat the command".formatted(e.getMessage()), e);
         } catch (TimeoutException e) {
             throw new QuorumException("the change is not complete after %d s and may still finish: check 'cairn status', and repeat the command if it does not"
                     .formatted(within.toSeconds()), e);

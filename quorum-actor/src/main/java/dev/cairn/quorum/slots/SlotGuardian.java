@@ -68,8 +68,6 @@ import scala.Option;
 final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     private static final Logger LOG = LoggerFactory.getLogger(SlotGuardian.class);
     private static final Duration TICK = Duration.ofMillis(200);
-    /// Longer than [JournalLease#HELD]: who may still answer has no successor.
-    static final Duration SILENT = Duration.ofMillis(1_250);
 
     sealed interface Command extends NoSerializationVerificationNeeded {}
 
@@ -97,8 +95,6 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     private Listed listing = new Listed(Set.of(), Set.of());
     private Optional<ActorRef<FromMount>> server = Optional.empty();
     private long term;
-    /// Who was lost when the group last answered.
-    private Set<Address> suspects = Set.of();
     /// Where this slot looks for a cluster.
     private List<Address> others = List.of();
     private boolean asking;
@@ -203,7 +199,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
             ended.forEach(this::remove);
             ended.clear();
         }
-        if (lost().isEmpty()) suspects = Set.of();
+        if (lost().isEmpty()) joining.confirmed(Set.of());
         else if (!asking) {
             asking = true;
             getContext().pipeToSelf(journal.join().confirm(ServerEntity.persistenceId(settings.fsid())),
@@ -221,7 +217,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
         var sharding = ClusterSharding.get(getContext().getSystem()).shardState();
         sharding.tell(new GetShardRegionState(ClusterMember.SERVER_TYPE,
                 getContext().messageAdapter(CurrentShardRegionState.class, here -> new Placed(!here.getShards().isEmpty()))));
-        sharding.tell(new GetClusterShardingStats(ClusterMember.SERVER_TYPE, SILENT, getContext().messageAdapter(ClusterShardingStats.class,
+        sharding.tell(new GetClusterShardingStats(ClusterMember.SERVER_TYPE, Joining.SILENT, getContext().messageAdapter(ClusterShardingStats.class,
                 all -> new Placed(all.getRegions().values().stream().anyMatch(region -> !region.getStats().isEmpty())))));
     }
 
@@ -264,30 +260,20 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     private Set<Address> lost() {
         var journal = leadership();
         if (!journal.leader().equals(OptionalInt.of(settings.self()))) return Set.of();
-        var unreachable = new HashSet<Address>();
-        cluster.state().getUnreachable().forEach(member -> unreachable.add(member.address()));
-        var lost = new HashSet<Address>();
-        for (var member : cluster.state().getMembers()) {
-            var slot = at(member.address());
-            // Of a slot that does not vote the journal's leader hears nothing.
-            if (slot.isEmpty() || unreachable.contains(member.address())
-                    && journal.silent().getOrDefault(slot.get().nr(), Duration.ofDays(1)).compareTo(SILENT) > 0) lost.add(member.address());
-        }
-        return lost;
+        var unreachable = cluster.state().getUnreachable();
+        return members().filter(member -> at(member.address())
+                        .map(slot -> Joining.isLost(unreachable.contains(member), journal.silent().get(slot.nr()))).orElse(true))
+                .map(Member::address).collect(Collectors.toSet());
     }
 
-    // A machine that was stopped for a while and goes on finds that it leads and that everybody else has been silent. So the
-    // group is asked first: it answers a leader only. And who was stopped as well has until the second time to be heard.
     private Behavior<Command> asked(Asked asked) {
         asking = false;
-        var lost = asked.answered ? lost() : Set.<Address>of();
-        for (var member : lost) {
-            if (!suspects.contains(member) || living().noneMatch(member::equals)) continue;
+        for (var member : joining.confirmed(asked.answered ? lost() : Set.<Address>of())) {
+            if (living().noneMatch(member::equals)) continue;
             LOG.warn(at(member).map(slot -> "slot " + slot.nr() + " is silent and counts as dead")
                     .orElseGet(() -> "the node at %s has no slot any more".formatted(member.hostPort())));
             cluster.manager().tell(new Down(member));
         }
-        suspects = lost;
         return this;
     }
 

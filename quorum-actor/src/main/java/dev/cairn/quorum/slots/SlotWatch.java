@@ -2,10 +2,10 @@ package dev.cairn.quorum.slots;
 
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
+import dev.cairn.block.Worker;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.proto.SlotNode;
-import dev.cairn.proto.SlotsHeard;
 import dev.cairn.quorum.SlotReach;
 import dev.cairn.quorum.access.Neighbours;
 import dev.cairn.quorum.access.NodeService;
@@ -18,20 +18,16 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.Executors;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 import java.util.function.Supplier;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /// Asks each other slot once a second whom it reaches. [SlotReach] makes sense of the answers for `status`, and the server hears of
 /// them so that no operator can declare a running slot off.
 ///
-/// It has links of its own. The links that prove the end of a process must stay quiet, or a long network fault would break them.
+/// Its links also carry the nodes' summaries. The links that prove the end of a process must stay quiet: a process that ends with unread
+/// bytes resets its connection, and a reset proves nothing.
 final class SlotWatch implements AutoCloseable {
-    private static final Logger LOG = LoggerFactory.getLogger(SlotWatch.class);
     private static final Duration ROUND = Duration.ofSeconds(1);
     /// A slot that has left so many rounds without an answer is not reached.
     private static final int UNANSWERED_ROUNDS_MAX = 2;
@@ -42,10 +38,8 @@ final class SlotWatch implements AutoCloseable {
     private final Neighbours neighbours;
     private final ServerQuestion server;
     private final Consumer<SlotTable> labelled;
-    private final ScheduledExecutorService thread =
-            Executors.newSingleThreadScheduledExecutor(Thread.ofPlatform().daemon().name("cairn-slot-watch").factory());
-    /// Only that thread uses it.
-    private final Map<QuorumSlot, Peer> peers = new HashMap<>();
+    private final Worker worker = new Worker("slot-watch", ROUND, this::round);
+    private final Map<QuorumSlot, Peer> peers = new ConcurrentHashMap<>();
     private volatile SlotReach reach = SlotReach.UNKNOWN;
 
     private static final class Peer {
@@ -84,13 +78,11 @@ final class SlotWatch implements AutoCloseable {
     }
 
     void start() {
-        var _ = thread.scheduleWithFixedDelay(() -> {
-            try {
-                round();
-            } catch (RuntimeException e) {
-                LOG.warn("cannot ask the other slots whom they reach: {}", e.toString());
-            }
-        }, 0, ROUND.toMillis(), TimeUnit.MILLISECONDS);
+        worker.endingWith(() -> keepOnly(List.of())).start();
+    }
+
+    List<LinkClient> links() {
+        return peers.values().stream().map(peer -> peer.client).toList();
     }
 
     SlotReach reach() {
@@ -109,16 +101,13 @@ final class SlotWatch implements AutoCloseable {
                     });
         }
         reach = reach.next(self.getSlot(), answers);
-        var heard = SlotsHeard.newBuilder().setSelf(self);
-        for (var slot : others) {
-            var node = reach.running().contains(slot.nr()) ? heard.addRunningBuilder() : heard.addSilentBuilder();
-            node.mergeFrom(SlotId.of(slot).toMessage().build());
-            neighbours.ofSlot(slot).ifPresent(who -> node.setNodeId(who.getNodeId()).setIncarnation(who.getNodeIncarnation()));
-            if (reach.isCutFrom(self.getSlot(), slot.nr())) {
-                heard.addCutFrom(node.build());
-            }
-        }
-        server.tell(heard.build());
+        server.tell(reach.report(self, others.stream().map(this::node).toList()));
+    }
+
+    private SlotNode node(QuorumSlot slot) {
+        var node = SlotId.of(slot).toMessage();
+        neighbours.ofSlot(slot).ifPresent(who -> node.setNodeId(who.getNodeId()).setIncarnation(who.getNodeIncarnation()));
+        return node.build();
     }
 
     private void keepOnly(List<QuorumSlot> wanted) {
@@ -130,10 +119,7 @@ final class SlotWatch implements AutoCloseable {
     }
 
     @Override
-    public synchronized void close() {
-        if (!thread.isShutdown()) {
-            thread.execute(() -> keepOnly(List.of()));
-            thread.shutdown();
-        }
+    public void close() {
+        worker.close();
     }
 }

@@ -50,6 +50,7 @@ class DeviceFaultsTest {
                 }
                 case NONE -> {}
             }
+            volume.nodes.tick();
             volume.devices.tick(volume.draft);
             volume.tick();
         }

@@ -37,7 +37,8 @@ final class PlacedVolume {
     final ChunkMap map = state.chunks();
     final DecisionDraft draft = new DecisionDraft(state);
     final MapDesk maps = new MapDesk(state, _ -> true);
-    final DeviceDesk devices = new DeviceDesk(state, maps, ServerSettings.DEFAULT, this::seconds);
+    final NodeTable nodes = new NodeTable(state, ServerSettings.DEFAULT);
+    final DeviceDesk devices = new DeviceDesk(state, maps, nodes, ServerSettings.DEFAULT, this::seconds);
     final CopyDesk copies = new CopyDesk(state, maps, devices, _ -> true);
     long nowNanos;
     private final PlacementDesk placement = new PlacementDesk(state, maps, this::seconds);

@@ -90,6 +90,7 @@ final class Coordinator {
             case ForMount(var addressee, var event) -> addressee.take(event);
             case Submitted(MountEvent.Stop(var done)) -> mount.take(new MountEvent.Stop(outcome -> {
                 stopped = true;
+                mount.discards.close();
                 done.accept(outcome);
             }));
             case Submitted(MountEvent.Tick tick) -> {
@@ -173,6 +174,7 @@ final class Coordinator {
                     discards.fence(caller.rid(), Long.MAX_VALUE).thenCombine(options.fence().apply(caller.rid()), (_, _) -> caller)
                             .thenCompose(_ -> options.letIn().get()).thenAcceptBoth(leaseEnded,
                                     (_, _) -> next.later(new MountEvent.Start(caller.rid())));
+                    discards.close();
                 }
             }
         }

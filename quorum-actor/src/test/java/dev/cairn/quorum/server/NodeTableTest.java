@@ -12,7 +12,7 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
 
 /// Machines a, b and c have a disk each, and w is a witness with the lowest slot.
-class ExpulsionDeskTest {
+class NodeTableTest {
     private static final String ALL = "wabc";
 
     private final PlacedVolume volume = new PlacedVolume(2 * GIB);
@@ -32,10 +32,11 @@ class ExpulsionDeskTest {
     /// @param cuts "ab" means that b does not answer a
     private void live(String running, String... cuts) {
         for (int tick = 0; tick < 40; tick++) {
-            running.chars().mapToObj(Character::toString).forEach(machine -> volume.devices.expulsions.heard(SlotsHeard.newBuilder()
+            running.chars().mapToObj(Character::toString).forEach(machine -> volume.nodes.heard(volume.draft, SlotsHeard.newBuilder()
                     .setSelf(slot(machine))
                     .addAllCutFrom(Stream.of(cuts).filter(cut -> cut.startsWith(machine)).map(cut -> slot(cut.substring(1))).toList())
                     .build()));
+            volume.nodes.tick();
             volume.devices.tick(volume.draft);
             List.copyOf(volume.map.devices()).stream().filter(device -> running.contains(device.getNodeId()))
                     .forEach(device -> volume.returns(device.getNr()));
@@ -44,7 +45,7 @@ class ExpulsionDeskTest {
     }
 
     private Stream<String> expelled() {
-        return ALL.chars().mapToObj(Character::toString).filter(volume.devices.expulsions::isExpelled);
+        return ALL.chars().mapToObj(Character::toString).filter(volume.nodes::isExpelled);
     }
 
     private Stream<String> out() {
