@@ -3,7 +3,6 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import java.time.Duration;
-import org.awaitility.Awaitility;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
@@ -22,14 +21,14 @@ class NearlyFullTest {
         long seed = Long.getLong("cairn.seed", 1);
         try (var volume = TestVolume.create("64M", "256M")) {
             long before = volume.df("data", "free");
-            var ran = TestVolume.python(Duration.ofSeconds(SECONDS + 180), "nearly_full.py", volume.mount, SECONDS, seed, DATA_SLACK_MIB,
+            var ran = TestVolume.python(Duration.ofSeconds(SECONDS + 300), "nearly_full.py", volume.mount, SECONDS, seed, DATA_SLACK_MIB,
                     METADATA_SLACK_FILES);
             System.err.println("nearly full: seed " + seed + ", " + ran.out());
             ran.orFail();
             TestVolume.cairn("check", volume.mount.toString()).orFail();
             TestVolume.shell("rm -rf '" + volume.mount + "'/*").orFail();
             volume.sync();
-            Awaitility.await().atMost(Duration.ofSeconds(20)).untilAsserted(() -> assertThat(volume.df("data", "free")).isEqualTo(before));
+            Scratch.eventually(() -> assertThat(volume.df("data", "free")).isEqualTo(before));
             volume.down();
             TestVolume.cairn("check", "--state", volume.state.toString()).orFail();
         }

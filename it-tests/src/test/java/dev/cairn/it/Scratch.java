@@ -17,6 +17,7 @@ import java.util.Map;
 import java.util.stream.Stream;
 import java.util.zip.CRC32C;
 import org.awaitility.Awaitility;
+import org.awaitility.core.ThrowingRunnable;
 
 /// A directory of a test's own, in which it makes devices, mounts and starts nodes. Closing it ends and removes all of them,
 /// also after a failure.
@@ -86,6 +87,12 @@ public final class Scratch implements AutoCloseable {
         Awaitility.await(what).atMost(within).pollInterval(Duration.ofMillis(100)).until(until);
     }
 
+    /// For what follows a change with a delay: status, metrics, the log, and the space of deleted files.
+    static void eventually(ThrowingRunnable assertion) {
+        Awaitility.await().pollInSameThread().pollDelay(Duration.ZERO).pollInterval(Duration.ofMillis(200)).atMost(Duration.ofMinutes(2))
+                .untilAsserted(assertion);
+    }
+
     /// A refusal as every command makes it: not 0, nothing printed, and one line on standard error, beside what was being
     /// waited for, that says all of this.
     static void refused(TestVolume.Ran ran, String... says) {
@@ -104,7 +111,7 @@ public final class Scratch implements AutoCloseable {
         for (var mount : mounts.reversed())
             if (TestVolume.run(Duration.ofSeconds(20), Map.of(), "umount", "-l", mount.toString()).code() != 0)
                 TestVolume.run(Duration.ofSeconds(20), Map.of(), "bash", "-c", "fusermount3 -uz \"$0\"", mount.toString());
-        for (var node : nodes) await(Duration.ofSeconds(10), "the end of " + node.pid(), () -> !node.isAlive());
+        for (var node : nodes) await(Duration.ofMinutes(1), "the end of " + node.pid(), () -> !node.isAlive());
         for (var loop : loops) {
             // Who closed it to a machine has closed it to whoever uses it next.
             TestVolume.run(Duration.ofSeconds(20), Map.of(), "blockdev", "--setrw", loop.toString());

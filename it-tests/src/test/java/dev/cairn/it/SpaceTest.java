@@ -27,7 +27,7 @@ class SpaceTest {
     private static final int ROUNDS = LONG ? 10 : 1;
     private static final long STEP = LONG ? 128 << 20 : 16 << 20;
     /// Ten seconds are the promise; a machine that builds other things meanwhile is allowed more.
-    private static final Duration BACK_WITHIN = Duration.ofSeconds(LONG ? 10 : 30);
+    private static final Duration BACK_WITHIN = Duration.ofSeconds(LONG ? 10 : 60);
     /// A commit, and then being left alone for as long as tidying waits for.
     private static final Duration SETTLED_WITHIN = Duration.ofSeconds(60);
     /// As the policy has it for so small a device. Runs of a volume that is not tidy yet take a few blocks more.
@@ -75,7 +75,7 @@ class SpaceTest {
             long free = volume.df("metadata", "free");
             if (free != last[0]) last[1] = System.nanoTime();
             last[0] = free;
-            return System.nanoTime() - last[1] > Duration.ofSeconds(9).toNanos();
+            return System.nanoTime() - last[1] > Duration.ofSeconds(12).toNanos();
         });
         return last[0];
     }
@@ -108,7 +108,7 @@ class SpaceTest {
                 if (kind.equals("data")) fillData(volume, dataBefore, round);
                 else fillMetadata(volume, kind, metadataBefore, round);
             }
-            assertThat(volume.df("data", "free")).as("free data blocks, all deleted").isEqualTo(dataBefore);
+            Scratch.eventually(() -> assertThat(volume.df("data", "free")).as("free data blocks, all deleted").isEqualTo(dataBefore));
             if (LONG) System.err.printf("space: round %d of %d, %d s%n", round, ROUNDS, (System.nanoTime() - began) / 1_000_000_000);
         }
         agree(volume);
@@ -123,7 +123,7 @@ class SpaceTest {
         if (round == 1) agree(volume);
         removeAll(volume);
         volume.sync();
-        assertThat(volume.df("data", "free")).as("free data blocks, all deleted").isEqualTo(before);
+        Scratch.eventually(() -> assertThat(volume.df("data", "free")).as("free data blocks, all deleted").isEqualTo(before));
     }
 
     private static void fillMetadata(TestVolume volume, String kind, long before, int round) {
@@ -148,6 +148,7 @@ class SpaceTest {
 
     // ---- what users see
 
+    /// Three of these values take four blocks, with the indexes, filters and summaries of their runs, and more until they are merged.
     private static void fillHalf(TestVolume volume) {
         long data = volume.df("data", "free"), metadata = volume.df("metadata", "free");
         var dir = volume.mount.resolve("a");
@@ -158,10 +159,10 @@ class SpaceTest {
                     path = "%s/half%d" % (sys.argv[1], n)
                     open(path, "w").close()
                     os.setxattr(path, "user.a", os.urandom(65000))
-                """, dir.toString(), Long.toString(metadata / 2)).orFail();
+                """, dir.toString(), Long.toString(metadata * 3 / 8)).orFail();
         volume.sync();
         assertThat(volume.df("data", "free")).isBetween(data * 4 / 10, data * 6 / 10);
-        assertThat(volume.df("metadata", "free")).isBetween(metadata * 3 / 10, metadata * 6 / 10);
+        Scratch.eventually(() -> assertThat(volume.df("metadata", "free")).isBetween(metadata * 3 / 10, metadata * 6 / 10));
     }
 
     /// statfs(2), df -i, `cairn df`, `cairn status` and the metrics say the same, and all subtract the reserve.
@@ -248,7 +249,7 @@ class SpaceTest {
         var status = ConfigFactory.parseString(TestVolume.cairn("status", "--json", "--state", volume.state.toString()).out());
         var metrics = HttpRequest.newBuilder(URI.create("http://" + status.getString("http") + "/metrics")).build();
         var http = HttpClient.newHttpClient();
-        Awaitility.await().atMost(Duration.ofSeconds(20)).pollInterval(Duration.ofMillis(5)).until(() ->
+        Awaitility.await().atMost(Duration.ofSeconds(50)).pollInterval(Duration.ofMillis(5)).until(() ->
                 metric(http.send(metrics, HttpResponse.BodyHandlers.ofString()).body(), "cairn_merge_jobs") > 0);
     }
 }

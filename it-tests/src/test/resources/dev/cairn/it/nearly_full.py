@@ -14,7 +14,9 @@ PROCESSES = 8
 HANGS_AFTER = 30
 RACES = {errno.ENOENT, errno.EEXIST, errno.ENOTEMPTY, errno.EISDIR, errno.ENOTDIR, errno.EINVAL, errno.EBUSY, errno.ENODATA,
          errno.EPERM, errno.EMLINK, errno.ESTALE, errno.ENXIO}
-FREEING = {"unlink", "rmdir", "shrink", "punch", "removexattr", "rename", "chmod", "utime", "fsync"}
+FREEING = {"unlink", "rmdir", "shrink", "punch", "removexattr", "rename", "chmod", "utime", "fsync", "evict"}
+# A process goes on after SECONDS until each of these has got through.
+NEEDED = ("create", "write", "setxattr", "unlink", "punch", "rename")
 libc = ctypes.CDLL(None, use_errno=True)
 libc.fallocate.argtypes = [ctypes.c_int, ctypes.c_int, ctypes.c_int64, ctypes.c_int64]
 
@@ -108,6 +110,12 @@ class Worker:
     def unlink(self):
         os.unlink(self.path())
 
+    def evict(self):
+        """A refused fallocate keeps what it got, so one file soon has all the slack, and a random unlink seldom hits that file."""
+        entries = list(os.scandir(os.path.dirname(self.path())))
+        if entries:
+            os.unlink(max(entries, key=lambda entry: entry.stat(follow_symlinks=False).st_blocks))
+
     def mkdir(self):
         os.mkdir(self.directory())
 
@@ -131,7 +139,7 @@ class Worker:
         os.close(fd)
 
     OPERATIONS = [create, create, write, write, write, append, allocate, read, fsync, shrink, grow, punch, punch, rename, rename, chmod,
-                  utime, unlink, unlink, unlink, mkdir, rmdir, symlink, link, setxattr, setxattr, removexattr, tmpfile]
+                  utime, unlink, unlink, evict, mkdir, rmdir, symlink, link, setxattr, setxattr, removexattr, tmpfile]
 
     def step(self):
         operation = self.random.choice(self.OPERATIONS)
@@ -168,7 +176,7 @@ def work(nr, refills, results):
     problem = None
     try:
         deadline = time.monotonic() + SECONDS
-        while time.monotonic() < deadline:
+        while time.monotonic() < deadline + (0 if all(worker.counts[name] for name in NEEDED) else 2 * HANGS_AFTER):
             worker.step()
     except Violation as e:
         problem = "process %d, seed %d: %s" % (nr, SEED, e)
@@ -244,7 +252,7 @@ def main():
         process.join()
     print(json.dumps({"operations": sum(counts.values()), "slowest": slowest, "refused": {k: v for k, v in counts.items() if "ENOSPC" in k},
                       "counts": dict(sorted(counts.items()))}))
-    for name in ("create", "write", "setxattr", "unlink", "punch", "rename"):
+    for name in NEEDED:
         if counts[name] == 0:
             problems.append("not one %s got through: nothing was tried" % name)
     for problem in problems:
