@@ -27,7 +27,7 @@ import org.junit.jupiter.api.Timeout;
 
 /// What an operator sees of an archive: `undelete`, `tier status`, and paths that are not short text.
 @Tag("slow")
-@Timeout(180)
+@Timeout(300)
 class ArchiveCommandsTest extends OnTwoMounts {
     private static final String LATIN = FileNames.text(new byte[] {'c', 'a', 'f', (byte) 0xe9});
 

@@ -33,7 +33,7 @@ record Chromium(String node, int width, int height) {
             if (ThisUser.isRoot()) {
                 command.add(1, "--no-sandbox");
             }
-            return TestVolume.run(Duration.ofSeconds(60), Map.of(), command.toArray(String[]::new)).orFail().out();
+            return TestVolume.run(Duration.ofMinutes(3), Map.of(), command.toArray(String[]::new)).orFail().out();
         } finally {
             TestVolume.deleteTree(profile);
         }

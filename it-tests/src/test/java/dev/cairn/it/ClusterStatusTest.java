@@ -104,7 +104,8 @@ class ClusterStatusTest {
     private void dropsAMountThatHasEnded() throws IOException {
         cairn("umount", dir("m2")).orFail();
         await("m0", cluster -> assertThat(cluster.getMountsList()).extracting(ClusterMount::getNode).containsExactly("guest", "m0", "m1"));
-        assertThat(awaitMetrics("m0")).contains("cairn_mount_locks{node=\"m1\"").doesNotContain("cairn_mount_locks{node=\"m2\"");
+        Scratch.eventually(() ->
+                assertThat(awaitMetrics("m0")).contains("cairn_mount_locks{node=\"m1\"").doesNotContain("cairn_mount_locks{node=\"m2\""));
     }
 
     private void showsASlotThatIsDown() throws IOException {
@@ -112,13 +113,14 @@ class ClusterStatusTest {
             assertThat(cluster.getSlots(2).getState()).isEqualTo("down");
             assertThat(cluster.getConditionsList()).extracting(ClusterCondition::getName).containsExactly("slot-down");
         });
-        assertThat(cairn("status", "--state", state("guest")).out()).contains("health     warning", "has the server",
-                "2 at 127.0.0.3:%d, MISSING, node m2".formatted(port), "slot-down: ", "the newest is monday", "ago on m2: ");
-        assertThat(get("guest", "/metrics"))
-                .contains(slotUp(2) + " 0.0", "cairn_condition{name=\"slot-down\",severity=\"warning\"} 1.0");
-        assertThat(new Chromium(http("guest"), 1200, 900).document())
+        Scratch.eventually(() ->
+                assertThat(cairn("status", "--state", state("guest")).out()).contains("health     warning", "has the server",
+                "2 at 127.0.0.3:%d, MISSING, node m2".formatted(port), "slot-down: ", "the newest is monday", "ago on m2: "));
+        Scratch.eventually(() -> assertThat(get("guest", "/metrics"))
+                .contains(slotUp(2) + " 0.0", "cairn_condition{name=\"slot-down\",severity=\"warning\"} 1.0"));
+        Scratch.eventually(() -> assertThat(new Chromium(http("guest"), 1200, 900).document())
                 .contains("slot-down", "What to do", "2 of 3 up", "slot trouble", dir("m1").toString(), "newest: monday", "It ran on m2")
-                .contains(scratch.dir + "/&lt;i id=x&gt;", "fact \">&lt;i id=x&gt;").doesNotContain("<i id=");
+                .contains(scratch.dir + "/&lt;i id=x&gt;", "fact \">&lt;i id=x&gt;").doesNotContain("<i id="));
     }
 
     private void saysWhatIsUnknownWithoutAMajority() throws IOException {

@@ -20,6 +20,6 @@ class CoherenceTest extends OnTwoMounts {
     @ParameterizedTest
     @MethodSource("cases")
     void programs_see_one_file_system(String name) {
-        TestVolume.python(Duration.ofSeconds(LONG ? 600 : 90), "coherence.py", name, a, b, LONG ? 1500 : 100).orFail();
+        TestVolume.python(Duration.ofSeconds(LONG ? 600 : 240), "coherence.py", name, a, b, LONG ? 1500 : 100).orFail();
     }
 }

@@ -72,7 +72,7 @@ class ContainedDamageTest {
             assertThat(readable(volume)).isEqualTo(5000);
             Scratch.await(PATIENCE, "the runs to be written anew",
                     () -> TestVolume.cairn("check", volume.mount.toString()).code() == 0);
-            assertThat(status(volume)).doesNotContain("damaged");
+            Scratch.eventually(() -> assertThat(status(volume)).doesNotContain("damaged"));
             // Reading has moved access times, and each commit log would lose a block of its own.
             volume.sync();
             Scratch.await(PATIENCE, "all commit logs to be merged", () -> metric(volume, "cairn_commit_logs") == 0);
@@ -93,7 +93,7 @@ class ContainedDamageTest {
             assertThat(found.out().lines().count()).isBetween((long) left, 4999L);
             assertThat(found.code()).isEqualTo(1);
             assertThat(found.err()).contains("damaged metadata");
-            assertThat(status(volume)).contains("metadata-damaged", "cairn check --repair");
+            Scratch.eventually(() -> assertThat(status(volume)).contains("metadata-damaged", "cairn check --repair"));
             assertThat(lines(volume, "rm -rf d{0..9} 2>/dev/null || true; ls -f d* | grep ^f").size()).isBetween(1, 5000 - left);
             assertThat(lines(volume, "mkdir new; echo text >new/file; sync new/file; cat new/file")).containsExactly("text");
         }

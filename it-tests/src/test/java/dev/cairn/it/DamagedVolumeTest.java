@@ -68,7 +68,7 @@ class DamagedVolumeTest {
     }
 
     private static TestVolume.Ran up(TestVolume volume) {
-        return TestVolume.cairn(Duration.ofSeconds(40), Map.of(), "up", "--state", volume.state.toString(),
+        return TestVolume.cairn(Duration.ofSeconds(80), Map.of(), "up", "--state", volume.state.toString(),
                 volume.mount.toString());
     }
 

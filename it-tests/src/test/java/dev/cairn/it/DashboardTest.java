@@ -31,7 +31,7 @@ import org.junit.jupiter.api.TestMethodOrder;
 @Tag("slow")
 class DashboardTest {
     private static final boolean LONG = System.getProperty("cairn.long") != null;
-    private static final Duration SOON = Duration.ofSeconds(60);
+    private static final Duration SOON = Duration.ofMinutes(2);
     private static final int WIDTH = 1200, HEIGHT = 1000;
 
     private static TestVolume volume;
@@ -68,7 +68,8 @@ class DashboardTest {
             assertThat(TestVolume.shell(check).orFail().out()).contains("SUCCESS");
         try (var prometheus = Prometheus.watching(node)) {
             soon(() -> prometheus.query("up == 1").size() == 1);
-            assertThat(prometheus.query("ALERTS{alertstate=\"firing\"}")).as("alerts of a healthy node").isEmpty();
+            Scratch.eventually(() ->
+                    assertThat(prometheus.query("ALERTS{alertstate=\"firing\"}")).as("alerts of a healthy node").isEmpty());
 
             work();
             long freeBefore = volume.df("data", "free");
@@ -81,7 +82,7 @@ class DashboardTest {
             Awaitility.await().atMost(SOON).untilAsserted(() -> evaluate(prometheus));
             empty("data");
             clears(prometheus, "data");
-            assertThat(volume.df("data", "free")).as("free after deleting").isEqualTo(freeBefore);
+            Scratch.eventually(() -> assertThat(volume.df("data", "free")).as("free after deleting").isEqualTo(freeBefore));
             agree(prometheus);
 
             long metadataFreeBefore = volume.df("metadata", "free");
@@ -143,8 +144,12 @@ class DashboardTest {
 
     private static void fires(Prometheus prometheus, String kind) {
         var label = "kind=\"" + kind + "\"";
-        soon(() -> prometheus.firing("CairnEnospcAnswered", label) && prometheus.firing("CairnSpaceLow", label)
-                && prometheus.firing("CairnSpaceRunningOut", label) && prometheus.firing("CairnSpaceLowForLong", label));
+        // The first one ends after ten seconds, and one missed scrape puts the last one off for longer.
+        var silent = new ArrayList<>(List.of("CairnEnospcAnswered", "CairnSpaceLow", "CairnSpaceRunningOut", "CairnSpaceLowForLong"));
+        Scratch.eventually(() -> {
+            silent.removeIf(alert -> prometheus.firing(alert, label));
+            assertThat(silent).as("alerts that have not fired").isEmpty();
+        });
     }
 
     private static void clears(Prometheus prometheus, String kind) {

@@ -40,7 +40,7 @@ class DeviceCommandsTest {
             new Random(1).nextBytes(contents);
             var file = Files.write(dir.resolve("file"), contents);
             cairn("sync", dir).orFail();
-            assertThat(cairn("status", "--state", state).out()).contains("survives   no loss", "second machine");
+            Scratch.eventually(() -> assertThat(cairn("status", "--state", state).out()).contains("survives   no loss", "second machine"));
             Scratch.refused(cairn("device", "remove", "0", dir), "no working device would be left");
             Scratch.refused(cairn("device", "remove", "9", dir), "no device 9");
             Scratch.refused(cairn("copies", "--metadata", "1", dir), "metadata 2 to");
@@ -54,7 +54,7 @@ class DeviceCommandsTest {
             var replaced = cairn("device", "replace", first, scratch.file("third", 1 << 30), dir).orFail();
             assertThat(replaced.out()).contains("the rest fits; data has 2 copies", "no longer uses device 0", "any one device");
             assertThat(cairn("device", "remove", "2", dir).orFail().out()).contains("data has 1 copy");
-            assertThat(list().getDevicesList()).extracting(ClusterDevice::getNr).containsExactly(3);
+            Scratch.eventually(() -> assertThat(list().getDevicesList()).extracting(ClusterDevice::getNr).containsExactly(3));
 
             cairn("down", "--state", state).orFail();
             Files.delete(first);

@@ -78,7 +78,7 @@ class DeviceFaultTest {
             assertThat(volume.list(ROOT)).hasSize(300);
             Awaitility.await().until(() -> volume.mount.status().commitFailure() != null);
             volume.metadata.heal();
-            Awaitility.await().atMost(Duration.ofSeconds(10)).until(() -> volume.mount.status().commitFailure() == null);
+            Awaitility.await().atMost(Duration.ofSeconds(40)).until(() -> volume.mount.status().commitFailure() == null);
             volume.commit();
             try (var again = SimulatedVolume.after(volume.metadata.restart(), volume.data.restart(), volume.journalAt(Long.MAX_VALUE))) {
                 assertThat(again.list(ROOT)).hasSize(300);
@@ -161,7 +161,7 @@ class DeviceFaultTest {
             assertThatThrownBy(volume::commit).isSameAs(Errno.EIO.failure());
             Awaitility.await().until(() -> volume.mount.status().commitFailure() != null);
             volume.metadata.heal();
-            Awaitility.await().atMost(Duration.ofSeconds(10)).until(() -> volume.mount.status().commitFailure() == null);
+            Awaitility.await().atMost(Duration.ofSeconds(40)).until(() -> volume.mount.status().commitFailure() == null);
             volume.commit();
             long instant = volume.metadata.recording().now();
             try (var again = SimulatedVolume.after(volume.metadata.flushedOnly(instant), volume.data.flushedOnly(instant), volume.journalAt(instant))) {

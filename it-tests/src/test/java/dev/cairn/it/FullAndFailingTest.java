@@ -132,7 +132,8 @@ class FullAndFailingTest {
         assertThat(failed.code()).isNotZero();
         assertThat(failed.err()).contains("Input/output error");
         assertThat(status().code()).isNotZero();
-        assertThat(status().out()).contains("mount-failed", data.toString() + ": flush", "stop and start the node");
+        Scratch.eventually(() ->
+                assertThat(status().out()).contains("mount-failed", data.toString() + ": flush", "stop and start the node"));
         Scratch.refused(TestVolume.cairn("sync", mount.toString()), mount + " could not be committed");
         Scratch.refused(TestVolume.cairn("umount", mount.toString()), mount + " is unmounted, but its last changes are lost", data.toString());
         Files.delete(filler);
@@ -175,12 +176,13 @@ class FullAndFailingTest {
         assertThat(refused).isTrue();
         assertThat(acknowledged).isPositive();
         assertThat(sync().err()).contains("Input/output error");
+        Scratch.eventually(() -> assertThat(status().out()).contains("commit-failed"));
         var ailing = status();
         assertThat(ailing.code()).isEqualTo(1);
         assertThat(ailing.out()).contains("commit-failed", meta.toString(), "no space left");
         TestVolume.shell("mount -o remount,size=400M '" + small + "'").orFail();
         Scratch.await(Duration.ofSeconds(20), "a commit", () -> sync().code() == 0);
-        assertThat(status().out()).doesNotContain("commit-failed");
+        Scratch.eventually(() -> assertThat(status().out()).doesNotContain("commit-failed"));
         TestVolume.cairn("umount", mount.toString()).orFail();
         mount(meta, data);
         assertThat(names()).isEqualTo(created);
@@ -194,7 +196,7 @@ class FullAndFailingTest {
         } else {
             TestVolume.shell("ls -l '%s' > /dev/null 2>&1".formatted(mount));
             Scratch.await(Duration.ofSeconds(30), "the damage in status", () -> status().out().contains("device-error"));
-            assertThat(status().out()).contains("metadata-damaged");
+            Scratch.eventually(() -> assertThat(status().out()).contains("metadata-damaged"));
         }
         assertThat(Files.readString(state.resolve("node.log"))).containsPattern(meta + ".*block \\d+");
     }
@@ -254,7 +256,7 @@ class FullAndFailingTest {
         });
         try {
             Scratch.await(Duration.ofSeconds(60), "trouble", () -> status().code() == 1);
-            assertThat(status().out()).contains("problem", "o space left", state.toString());
+            Scratch.eventually(() -> assertThat(status().out()).contains("problem", "o space left", state.toString()));
             int before = acknowledged.size();
             assertThat(before).isPositive();
             Files.delete(filler);

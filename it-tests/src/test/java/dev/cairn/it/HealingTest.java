@@ -54,10 +54,10 @@ class HealingTest {
             volume.up();
             assertThat(TestVolume.shell("ls -l '" + mount + "/.snapshots/kept' | grep -c file-").orFail().out()).isEqualTo("1000\n");
             Scratch.await(PATIENCE, "the first copy to be rewritten", () -> Arrays.equals(read(meta, copies.getFirst()), whole));
-            assertThat(LargeReadTest.metrics(volume)).contains("cairn_healed_blocks_total{kind=\"metadata\"} 1.0",
-                    "cairn_metadata_damaged_total 0.0");
-            assertThat(Files.readString(volume.state.resolve("node.log")))
-                    .contains("the metadata device has 1 bad blocks of metadata, the first at byte " + copies.getFirst());
+            Scratch.eventually(() -> assertThat(LargeReadTest.metrics(volume)).contains("cairn_healed_blocks_total{kind=\"metadata\"} 1.0",
+                    "cairn_metadata_damaged_total 0.0"));
+            Scratch.eventually(() -> assertThat(Files.readString(volume.state.resolve("node.log")))
+                    .contains("the metadata device has 1 bad blocks of metadata, the first at byte " + copies.getFirst()));
 
             // No reader looks behind a good first copy, but a scrub does.
             write(meta, copies.getLast(), new byte[MetadataBlock.BYTES]);

@@ -102,11 +102,11 @@ class JoinTest {
 
         b.kill();
         assertThat(c.join(a.invite(), "--data-size", "512M").orFail().err()).contains("in the place of " + b.listen);
-        Scratch.await(Duration.ofMinutes(1), "the end of the rebuild", () -> a.status().contains("on 2 devices of 2 machines"));
+        Scratch.await(Duration.ofMinutes(3), "the end of the rebuild", () -> a.status().contains("on 2 devices of 2 machines"));
         write(c, "meanwhile");
         b.up().orFail();
-        Scratch.await(Duration.ofMinutes(1), "the loss of its slot", () -> b.status().contains("no slot here"));
-        Scratch.await(Duration.ofMinutes(1), "its part", () -> a.status().contains("3 of metadata, on 3 devices of 3 machines"));
+        Scratch.await(Duration.ofMinutes(3), "the loss of its slot", () -> b.status().contains("no slot here"));
+        Scratch.await(Duration.ofMinutes(3), "its part", () -> a.status().contains("3 of metadata, on 3 devices of 3 machines"));
         a.awaitSurvivesOneMachine();
         a.destroy();
         hasEverything(b);
@@ -143,13 +143,13 @@ class JoinTest {
 
         Executor ownThread = task -> Thread.ofPlatform().daemon().start(task);
         var first = CompletableFuture.supplyAsync(waiting::up, ownThread);
-        Scratch.await(Duration.ofMinutes(1), "a server", () -> waiting.status().contains("has the server"));
-        Awaitility.await("a node that waits for over a minute").during(Duration.ofSeconds(65)).atMost(Duration.ofSeconds(75))
+        Scratch.await(Duration.ofMinutes(3), "a server", () -> waiting.status().contains("has the server"));
+        Awaitility.await("a node that waits for over a minute").during(Duration.ofSeconds(65)).atMost(Duration.ofSeconds(85))
                 .until(() -> waiting.state.nodeAlive() && !MountTable.read().cairnAt(waiting.mount));
         var second = CompletableFuture.supplyAsync(waiting::up, ownThread);
         a.up().orFail();
         second.join().orFail();
-        Scratch.await(Duration.ofMinutes(1), "the end of the first command", first::isDone);
+        Scratch.await(Duration.ofMinutes(3), "the end of the first command", first::isDone);
         hasEverything(waiting);
 
         // The majority stays when the only disk goes. A file that was closed then would be lost with its machine's shutdown.

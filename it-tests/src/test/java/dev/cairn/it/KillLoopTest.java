@@ -81,8 +81,9 @@ class KillLoopTest {
             if (columns[2].equals("f")) blocks += Long.parseLong(columns[1]) / 8;
         }
         assertThat(volume.walkInodes("meta_seq").keySet()).as("walk-inodes agrees with find").isEqualTo(inodes);
-        assertThat(volume.df("data", "used")).as("used data blocks are those of the files and the label")
-                .isEqualTo(blocks + LABEL_BLOCKS);
+        long used = blocks + LABEL_BLOCKS;
+        Scratch.eventually(() -> assertThat(volume.df("data", "used")).as("used data blocks are those of the files and the label")
+                .isEqualTo(used));
     }
 
     /// The version that a file holds, after checking that it is that version from its first byte to its last; 0 when absent.

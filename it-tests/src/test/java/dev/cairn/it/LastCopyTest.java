@@ -27,7 +27,7 @@ import org.junit.jupiter.api.io.TempDir;
 
 /// What operators, buckets and writers do to the only copy of a file, one case at a time.
 @Tag("slow")
-@Timeout(180)
+@Timeout(300)
 class LastCopyTest {
     @TempDir
     Path directory;

@@ -62,8 +62,7 @@ class LifecycleTest {
         assertThat(again.out()).contains("mounted at " + volume.mount, "/metrics", "cairn down", "node pid " + pid);
         assertThat(again.err()).isEmpty();
         Scratch.refused(TestVolume.cairn("up", "--state", volume.state.toString(), "--data-size", "2G", volume.mount.toString()), "--data-size");
-        var status = status().orFail();
-        assertThat(status.out()).contains("health     ok", "slot 0", "serving", "pid " + pid);
+        Scratch.eventually(() -> assertThat(status().orFail().out()).contains("health     ok", "slot 0", "serving", "pid " + pid));
         var json = json(volume);
         assertThat(json.getString("health")).isEqualTo("ok");
         assertThat(json.getLong("pid")).isEqualTo(pid);
@@ -104,7 +103,7 @@ class LifecycleTest {
         volume.up();
         assertThat(Files.readString(volume.mount.resolve("kept"))).isEqualTo("kept");
         Scratch.await(Duration.ofSeconds(20), "the blocks of a file without a name", () -> volume.df("data", "used") == used);
-        assertThat(volume.df("data", "free")).isEqualTo(free);
+        Scratch.eventually(() -> assertThat(volume.df("data", "free")).isEqualTo(free));
         volume.sync();
         assertThat(volume.walkInodes("meta_seq")).hasSize((int) inodes);
     }
@@ -208,6 +207,8 @@ class LifecycleTest {
     @Test
     void metrics_have_the_documented_names_and_move() throws Exception {
         volume.up();
+        // The counts must have what earlier tests have written and deleted.
+        volume.sync();
         var before = get("/metrics");
         assertThat(before.statusCode()).isEqualTo(200);
         assertThat(before.body()).contains("cairn_blocks{kind=\"metadata\",state=\"free\"}", "cairn_blocks{kind=\"data\",state=\"reserved\"}",

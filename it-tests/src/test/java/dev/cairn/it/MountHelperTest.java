@@ -12,7 +12,7 @@ import org.junit.jupiter.api.Timeout;
 
 /// An installed Cairn under mount(8), umount(8) and fstab. It runs in a mount namespace of its own, where /sbin is a copy
 /// that nobody else sees and that ends with it.
-@Timeout(180)
+@Timeout(300)
 @Tag("slow")
 class MountHelperTest {
     @Test
@@ -54,7 +54,7 @@ class MountHelperTest {
             scratch.file("data", 256 << 20);
             scratch.folder("mnt");
             scratch.folder("overlay");
-            var ran = TestVolume.run(Duration.ofSeconds(150), Map.of("CAIRN_HEAP", "256m"), "unshare", "--mount", "bash", "-euc", script);
+            var ran = TestVolume.run(Duration.ofMinutes(4), Map.of("CAIRN_HEAP", "256m"), "unshare", "--mount", "bash", "-euc", script);
             assumeTrue(!ran.err().contains("unshare failed"), ran.err());
             var lines = ran.orFail().out().lines().toList();
             assertThat(lines).as("%s", ran).hasSize(8);

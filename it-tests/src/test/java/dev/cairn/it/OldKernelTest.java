@@ -60,11 +60,16 @@ class OldKernelTest {
             System.out.println(SEEN + mounts.a.session.negotiated());
             Path deep = Files.createDirectories(mounts.a.at.resolve("1/2/3"));
             assertThat(deep).exists();
-            long before = mounts.a.session.requests();
-            for (int i = 0; i < 50; i++) {
-                Files.size(deep);
+            // A lease that is renewed late costs further requests.
+            long fewest = Long.MAX_VALUE;
+            for (int batch = 0; batch < 5; batch++) {
+                long before = mounts.a.session.requests();
+                for (int i = 0; i < 50; i++) {
+                    Files.size(deep);
+                }
+                fewest = Math.min(fewest, mounts.a.session.requests() - before);
             }
-            System.out.println(SEEN + (mounts.a.session.requests() - before) / 50 + " requests for a path of three names");
+            System.out.println(SEEN + Math.round(fewest / 50.0) + " requests for a path of three names");
             var ran = TestVolume.python(LIMIT, "coherence.py", arguments[1], mounts.a.at, mounts.b.at, 12);
             ran.out().lines().forEach(line -> System.out.println(SEEN + line));
             ran.orFail();

@@ -27,7 +27,7 @@ class OrdinaryUserTest {
                 cd "$dir/home"
                 exec setpriv --reuid=nobody --regid=65534 --clear-groups env -u XDG_RUNTIME_DIR -u XDG_DATA_HOME HOME="$dir/home" bash -euc '%s' "$launcher"
                 """.formatted(deviceMode, script);
-        return run(Duration.ofSeconds(100), Map.of(), "unshare", "-m", "--propagation", "private", "bash", "-euc", prepare,
+        return run(Duration.ofMinutes(4), Map.of(), "unshare", "-m", "--propagation", "private", "bash", "-euc", prepare,
                 scratch.dir.toString(), TestVolume.launcher());
     }
 

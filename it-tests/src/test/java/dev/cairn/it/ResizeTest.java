@@ -23,7 +23,7 @@ class ResizeTest {
     private static final boolean LONG = System.getProperty("cairn.long") != null;
     private static final long MIB = 1 << 20;
     /// A second or two; a machine that builds other things meanwhile is allowed more.
-    private static final Duration SOON = Duration.ofSeconds(30);
+    private static final Duration SOON = Duration.ofSeconds(90);
     /// Behind them begin the blocks that the server gives away.
     private static final int LABELS_BYTES = 256 << 10;
 
@@ -52,7 +52,7 @@ class ResizeTest {
     }
 
     private static int write(String mount, int mib) {
-        return TestVolume.run(Duration.ofSeconds(30), Map.of(), "dd", "if=/dev/zero", "of=" + mount + "/big", "bs=1M", "count=" + mib,
+        return TestVolume.run(Duration.ofMinutes(2), Map.of(), "dd", "if=/dev/zero", "of=" + mount + "/big", "bs=1M", "count=" + mib,
                 "conv=fsync").code();
     }
 

@@ -195,7 +195,7 @@ class SecretTest {
         onSlot.endAndCompare("served");
         served.endAndCompare("slot0");
 
-        assertThat(status("served-stolen")).contains("secret-refused", secretFile("served-stolen").toString());
+        Scratch.eventually(() -> assertThat(status("served-stolen")).contains("secret-refused", secretFile("served-stolen").toString()));
         assertThat(secret("served-stolen")).isEqualTo(firstSecret);
         assertThat(state("served-stolen").resolve("secret.next")).doesNotExist();
         signal("served-stolen", "KILL");

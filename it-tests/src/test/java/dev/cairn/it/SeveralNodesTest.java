@@ -110,8 +110,8 @@ class SeveralNodesTest {
             mount("d", data.toString(), "quorum_slot_nr=2,metadev_path=" + meta).join().orFail();
             TestVolume.run(LIMIT, Map.of(), "rm", file("d", "held/file").toString()).orFail();
             kill("c");
-            awaitStatus("a", "2 at 127.0.0.4:%d, up".formatted(port));
-            Scratch.await(LIMIT, "its vote", () -> !cairn("status", "--state", state("a")).out().contains("does not vote yet"));
+            Scratch.eventually(() -> assertThat(cairn("status", "--state", state("a")).out())
+                    .contains("2 at 127.0.0.4:%d, up".formatted(port)).doesNotContain("does not vote yet"));
             awaitMore(written);
 
             kill("b");

@@ -250,7 +250,7 @@ final class SimulatedVolume implements AutoCloseable {
 
     private <T> T await(CompletableFuture<T> outcome) {
         try {
-            return outcome.get(20, TimeUnit.SECONDS);
+            return outcome.get(60, TimeUnit.SECONDS);
         } catch (ExecutionException e) {
             if (e.getCause() instanceof Errno.Failure failure) throw failure;
             throw new AssertionError(e);

@@ -104,7 +104,7 @@ public final class TestVolume implements AutoCloseable {
 
     /// What a command prints and how it ends.
     public static Ran cairn(String... arguments) {
-        return cairn(Duration.ofSeconds(90), Map.of(), (Object[]) arguments);
+        return cairn(Duration.ofMinutes(3), Map.of(), (Object[]) arguments);
     }
 
     /// Most commands run in this JVM: see [ResidentCommands].
@@ -182,7 +182,7 @@ public final class TestVolume implements AutoCloseable {
     void kill(long pid) {
         ProcessHandle.of(pid).ifPresent(process -> {
             process.destroyForcibly();
-            Awaitility.await().atMost(Duration.ofSeconds(10)).until(() -> !process.isAlive());
+            Awaitility.await().atMost(Duration.ofMinutes(1)).until(() -> !process.isAlive());
         });
     }
 

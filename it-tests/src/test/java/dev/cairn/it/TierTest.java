@@ -12,6 +12,7 @@ import dev.cairn.tier.SteppedAgent;
 import dev.cairn.tier.store.Stores;
 import java.io.IOException;
 import java.io.RandomAccessFile;
+import java.io.UncheckedIOException;
 import java.nio.file.Files;
 import java.util.ArrayList;
 import java.util.Arrays;
@@ -119,7 +120,7 @@ class TierTest extends OnTwoMounts {
         assertThat(objects()).as("packs").isOne();
         agent();
         for (int i = 0; i < 2; i++) Files.readAllBytes(a.resolve("small/" + (10 + i)));
-        Awaitility.await().atMost(30, TimeUnit.SECONDS).until(() -> online() == files.values().stream().mapToLong(bytes -> Math.ceilDiv(bytes.length, 4096)).sum());
+        Awaitility.await().atMost(100, TimeUnit.SECONDS).until(() -> online() == files.values().stream().mapToLong(bytes -> Math.ceilDiv(bytes.length, 4096)).sum());
         // Another file's contents followed its own.
         try (var file = new RandomAccessFile(a.resolve("small/20").toFile(), "rw")) {
             file.setLength(12_000);
@@ -151,7 +152,7 @@ class TierTest extends OnTwoMounts {
         var nobodys = pack.resolveSibling(System.currentTimeMillis() / 1000 + 1000 + ".0");
         TestVolume.shell("cp -a '%s' '%s' && touch -d '2 days ago' '%s' '%s'".formatted(pack, nobodys, pack, nobodys)).orFail();
         var agent = agent();
-        Awaitility.await().atMost(30, TimeUnit.SECONDS).until(() -> !Files.exists(nobodys));
+        Awaitility.await().atMost(100, TimeUnit.SECONDS).until(() -> !Files.exists(nobodys));
         assertThat(pack).exists();
         assertThat(agent.isAlive()).isTrue();
     }
@@ -166,7 +167,8 @@ class TierTest extends OnTwoMounts {
             var agents = new ArrayList<Process>();
             for (var mount : List.of(a, b))
                 agents.add(new ProcessBuilder(TestVolume.launcher(), "tier", "run", "cold", mount.toString()).inheritIO().start());
-            Awaitility.await().atMost(100, TimeUnit.SECONDS).until(() -> objects() > before);
+            // The server renames its temporary files while they are counted.
+            Awaitility.await().atMost(100, TimeUnit.SECONDS).ignoreException(UncheckedIOException.class).until(() -> objects() > before);
             for (var agent : agents) agent.destroyForcibly().waitFor();
         }
         tier.policy("release.after = 0s");

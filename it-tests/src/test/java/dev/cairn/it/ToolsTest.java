@@ -116,7 +116,7 @@ class ToolsTest {
         DebianTool.assumeThere("nfs-cp", "libnfs-utils");
         var work = Files.createTempDirectory("cairn-it-nfs-");
         try {
-            TestVolume.program(Duration.ofMinutes(1), "bash", "nfs.sh", volume.mount, work).orFail();
+            TestVolume.program(Duration.ofMinutes(3), "bash", "nfs.sh", volume.mount, work).orFail();
         } finally {
             TestVolume.deleteTree(work);
         }

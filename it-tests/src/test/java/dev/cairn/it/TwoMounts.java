@@ -64,7 +64,7 @@ final class TwoMounts implements AutoCloseable {
     private Side mount(Path at) throws Exception {
         var side = new Side(at);
         side.client = volume.mount(side);
-        side.registered.get(20, TimeUnit.SECONDS);
+        side.registered.get(60, TimeUnit.SECONDS);
         side.session = FuseSession.start(new FuseSession.Settings(at, MountOptions.of("two-mounts"), Transport.DEV_FUSE, CpuLatency.OFF,
                 fsid, () -> side.client.status().rid(), new FuseSession.Locks(side, side.client::leaseEndNanos, false)),
                 side.client, side.meters, _ -> {});

@@ -96,7 +96,7 @@ class UndeleteTest extends OnTwoMounts {
                         os.setxattr(file.fileno(), 'cairn.hide.copy.tape', b'1 8 object 0 sum')
                         os.setxattr(file.fileno(), 'user.large', os.urandom(60000))
                 for n in range(int(sys.argv[2])):
-                    until = time.time() + 20
+                    until = time.time() + 60
                     while True:
                         try:
                             make(f'f{n}')
@@ -106,7 +106,7 @@ class UndeleteTest extends OnTwoMounts {
                             time.sleep(0.05)
                     os.unlink(f'f{n}')
                 """, a.toString(), Integer.toString(files)).orFail();
-        assertThat(listed(b)).hasSizeLessThan(files).last().asString().endsWith("f" + (files - 1));
+        Scratch.eventually(() -> assertThat(listed(b)).hasSizeLessThan(files).last().asString().endsWith("f" + (files - 1)));
     }
 
     @Test

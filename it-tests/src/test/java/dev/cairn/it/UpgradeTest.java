@@ -20,7 +20,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 /// What earlier releases stored opens. The steps are in `releases/scenarios.py`.
 @Tag("slow")
 class UpgradeTest {
-    private static final Duration LIMIT = Duration.ofMinutes(10);
+    private static final Duration LIMIT = Duration.ofMinutes(14);
     static final Path RELEASES = TestVolume.repositoryRoot().resolve("it-tests/src/test/resources/dev/cairn/it/releases");
 
     @BeforeEach

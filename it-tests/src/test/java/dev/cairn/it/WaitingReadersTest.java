@@ -75,7 +75,7 @@ class WaitingReadersTest extends OnTwoMounts {
             for (int nr = 0; nr < READERS; nr++) files.add(release(a.resolve("" + nr), size(nr)));
             cairn(a, "snapshot", "create", "s").orFail();
             orders.append('\n').flush();
-            Awaitility.await().atMost(Duration.ofSeconds(40)).until(this::waitingThreads, waiting -> waiting >= READERS);
+            Awaitility.await().atMost(Duration.ofMinutes(2)).until(this::waitingThreads, waiting -> waiting >= READERS);
             orders.append('\n').flush();
             assertThat(said.readLine()).isEqualTo("[1048576, 1048576]");
             var contents = Arena.ofAuto().allocate(3 * PAGE, PAGE).fill((byte) 'x');

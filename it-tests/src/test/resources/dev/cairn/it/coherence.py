@@ -176,7 +176,7 @@ def inodes():
 
 
 def await_inodes(count):
-    end = time.monotonic() + 30
+    end = time.monotonic() + 90
     while inodes() != count:
         assert time.monotonic() < end, f"the volume has {inodes()} inodes instead of {count}"
         time.sleep(0.05)

@@ -14,9 +14,9 @@ CONF
 rpcbind -f &
 ganesha.nfsd -F -f "$work/ganesha.conf" -L "$work/ganesha.log" -p /run/ganesha.pid -N NIV_EVENT &
 url=nfs://127.0.0.1$mount version='?version=3'
-for try in $(seq 150); do
+for try in $(seq 600); do
     if nfs-ls "$url$version" >/dev/null 2>"$work/nfs-ls.err"; then break; fi
-    [ "$try" != 150 ] || { cat "$work/nfs-ls.err"; tail -n 20 "$work/ganesha.log"; exit 1; } >&2
+    [ "$try" != 600 ] || { cat "$work/nfs-ls.err"; tail -n 20 "$work/ganesha.log"; exit 1; } >&2
     sleep 0.1
 done
 

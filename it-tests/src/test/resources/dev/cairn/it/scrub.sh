@@ -51,7 +51,7 @@ for block in range(0, 256, 3): os.pwrite(fd, os.pread(fd, 4096, block * 4096), b
     says 1 'Input/output error' direct "$mount/read"
     soon grep -Eq 'read at offset 8192: block [0-9]+ of .*data.img' "$state/node.log"
     says 0 '^cairn_data_checksum_errors_total [1-9]' get /metrics
-    says 0 data-damaged get /health
+    soon says 0 data-damaged get /health
 
     local latin=$'caf\351'
     put "$latin" 5000

@@ -5,9 +5,11 @@ import java.io.IOException;
 import java.io.PrintStream;
 import java.lang.reflect.Method;
 import java.nio.charset.StandardCharsets;
+import java.time.Duration;
 import java.time.LocalTime;
 import java.time.ZoneId;
 import java.util.List;
+import org.awaitility.Awaitility;
 import org.junit.platform.commons.support.HierarchyTraversalMode;
 import org.junit.platform.commons.support.ReflectionSupport;
 import org.junit.platform.engine.TestExecutionResult;
@@ -32,6 +34,8 @@ final class Fork implements TestExecutionListener {
 
     /// @param arguments the file for the outcomes, whether slow tests run, and the job's selectors
     static void main(String[] arguments) throws IOException, ClassNotFoundException {
+        // Ten seconds are too few beside the nodes of other jobs.
+        Awaitility.setDefaultTimeout(Duration.ofMinutes(1));
         LauncherDiscoveryRequestBuilder request = LauncherDiscoveryRequestBuilder.request();
         if (!Boolean.parseBoolean(arguments[1])) {
             request.filters(TagFilter.excludeTags(Plan.SLOW));

@@ -36,7 +36,9 @@ final class Suite {
     /// Tests of the whole system wait for leases and timeouts for much of their time, so three of them keep two CPUs busy.
     private static final int JOBS_AT_ONCE = Math.min(3, CPUS + 1);
     /// A test's own mount namespace copies the mounts that it sees, and their unmount is then refused. So no job sees another's mounts.
-    private static final List<String> OWN_MOUNTS = List.of("unshare", "--mount");
+    /// Nor does it see another's nodes, because a command asks every node that it finds, and waits for one that a test has paused.
+    private static final List<String> OWN_MOUNTS = List.of("unshare", "--mount", "sh", "-ec",
+            "mkdir -p -m 700 /run/cairn; mount -t tmpfs -o mode=700 nodes /run/cairn; exec \"$@\"", "sh");
 
     private final Options options;
     private final Report report = new Report(System.out);
@@ -46,7 +48,7 @@ final class Suite {
     private Suite(Options options) throws IOException, InterruptedException {
         this.options = options;
         testLimit = options.sets("cairn.long") ? Duration.ofHours(12) : Duration.ofMinutes(15);
-        hasMountNamespaces = new ProcessBuilder("sh", "-c", String.join(" ", OWN_MOUNTS) + " true").start().waitFor() == 0;
+        hasMountNamespaces = new ProcessBuilder(Stream.concat(OWN_MOUNTS.stream(), Stream.of("true")).toList()).start().waitFor() == 0;
     }
 
     static void main(String[] words) throws Exception {

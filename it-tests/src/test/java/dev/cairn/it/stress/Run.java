@@ -202,7 +202,7 @@ final class Run implements AutoCloseable {
 
     static ConditionFactory awaiting(String what) {
         return Awaitility.await(what).pollInSameThread().dontCatchUncaughtExceptions().pollDelay(Duration.ZERO)
-                .pollInterval(Duration.ofMillis(50)).atMost(Duration.ofMinutes(1));
+                .pollInterval(Duration.ofMillis(50)).atMost(Duration.ofMinutes(3));
     }
 
     @Override

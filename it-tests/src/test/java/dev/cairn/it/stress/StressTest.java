@@ -24,7 +24,7 @@ class StressTest {
     private static final boolean LONG = System.getProperty("cairn.long") != null;
     private static final long SEED = Long.getLong("cairn.seed", 1);
     private static final int ROUNDS = Integer.getInteger("cairn.rounds", LONG ? 30 : 1);
-    private static final Duration STEP_LIMIT = Duration.ofMinutes(2);
+    private static final Duration STEP_LIMIT = Duration.ofMinutes(5);
 
     private final Map<String, Long> millisByKind = new TreeMap<>();
 

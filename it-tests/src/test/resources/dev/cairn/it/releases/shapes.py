@@ -106,6 +106,7 @@ if 'CAIRN_JSON' not in os.environ and cairn('snapshot create --json then m'):
                     'scrub status m', 'scrub stop m', 'search-xattrs cairn.srch.found -p m', 'bench -n 10 -m 1 -r 1 m', 'audit m/file', 'copies m',
                     'device list m'):
         cairn(command + ' --json')
+    until(lambda: '"last_scrub"' in fetch('GET /status')[1])
 
 until(lambda: json.loads(fetch('GET /history')[1])['rows'])
 for route in 'GET /', 'GET /metrics', 'GET /status', 'GET /health', 'GET /ready', 'GET /history', 'GET /none', 'GET /sync', 'POST /mount':
