@@ -242,15 +242,22 @@ public record StateDirectory(Path dir) {
 
     /// Whether a node's process lives on this directory, whatever its files say.
     public boolean nodeAlive() {
-        if (!Files.exists(dir.resolve("node.lock"))) return false;
-        try (var channel = FileChannel.open(dir.resolve("node.lock"), StandardOpenOption.WRITE)) {
-            try (var lock = channel.tryLock()) {
+        return isLocked(dir.resolve("node.lock"));
+    }
+
+    /// Two commands that look at once must not take each other for a node: processes share the lock, and threads take turns.
+    private static synchronized boolean isLocked(Path file) {
+        if (!Files.exists(file)) return false;
+        try (var channel = FileChannel.open(file, StandardOpenOption.READ, StandardOpenOption.WRITE)) {
+            try (var lock = channel.tryLock(0, Long.MAX_VALUE, true)) {
                 return lock == null;
             } catch (OverlappingFileLockException heldByThisProcess) {
                 return true;
             }
+        } catch (NoSuchFileException deletedJustNow) {
+            return false;
         } catch (IOException e) {
-            throw new UncheckedIOException("cannot look at " + dir.resolve("node.lock"), e);
+            throw new UncheckedIOException("cannot look at " + file, e);
         }
     }
 

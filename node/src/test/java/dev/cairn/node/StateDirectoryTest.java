@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.attribute.PosixFilePermissions;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -94,5 +95,12 @@ class StateDirectoryTest {
         try (var left = Files.list(dir.resolve("run"))) {
             assertThat(left).isEmpty();
         }
+    }
+
+    @Test
+    void a_command_that_looks_for_the_node_is_not_taken_for_one() throws Exception {
+        var state = new StateDirectory(dir);
+        state.lock().orElseThrow().channel().close();
+        assertThat(IntStream.range(0, 5000).parallel().filter(_ -> state.nodeAlive()).count()).isZero();
     }
 }
