@@ -6,16 +6,19 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.block.MetadataBlock;
 import dev.cairn.block.simulated.SimulatedDevice;
 import dev.cairn.chunks.ChunkIo;
+import dev.cairn.chunks.Copy;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.repair.AffectedFile;
 import dev.cairn.filesystem.repair.Verdict;
+import dev.cairn.node.CheckedSpace;
 import dev.cairn.node.CheckedVolume;
 import dev.cairn.node.repair.StoredRuns;
 import dev.cairn.node.repair.VolumeRepair;
@@ -37,6 +40,7 @@ import java.nio.file.Path;
 import java.time.Instant;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.HashMap;
 import java.util.HashSet;
 import java.util.List;
@@ -82,9 +86,9 @@ class RepairRoundsTest {
     static void makeVolume() {
         used = UsedVolume.make(LONG_ROUNDS == null ? 4000 : 20_000);
         sound = used.state();
-        before = view(sound, sound.manifest(), used.metadata());
+        before = view(sound, sound.manifest(), pair(used.metadata()));
         files = walk(before);
-        filesOfSnapshot = walk(view(sound, sound.snapshots().manifest(2), used.metadata()));
+        filesOfSnapshot = walk(view(sound, sound.snapshots().manifest(2), pair(used.metadata())));
         assertThat(files.values()).anyMatch(file -> file.blocks().contains("offline"));
         assertThat(CheckedVolume.of(sound, used.metadata()).getProblemsList()).isEmpty();
     }
@@ -96,8 +100,9 @@ class RepairRoundsTest {
         files = filesOfSnapshot = null;
     }
 
-    private static ReadTx view(ServerState state, Manifest manifest, BlockDevice metadata) {
-        return new SnapshotTx(new StoredRuns(metadata, FSID).items(manifest), 0, used.data(), state.report(), 0, state.format());
+    private static ReadTx view(ServerState state, Manifest manifest, Map<Integer, SimulatedDevice> devices) {
+        return new SnapshotTx(new StoredRuns(space(state, devices, Role.METADATA), FSID).items(manifest), 0,
+                space(state, devices, Role.DATA), state.report(), 0, state.format());
     }
 
     private static Map<String, FileView> walk(ReadTx tx) {
@@ -118,11 +123,15 @@ class RepairRoundsTest {
     }
 
     private static void damage(SimulatedDevice device, Block block, SplittableRandom random) throws IOException {
+        damage(device, block.address * BLOCK, block, random);
+    }
+
+    private static void damage(SimulatedDevice device, long byteOffset, Block block, SplittableRandom random) throws IOException {
         try (Arena arena = Arena.ofConfined()) {
             MemorySegment bytes = arena.allocate(BLOCK, 4096);
             int how = random.nextInt(3);
             if (how == 0) {
-                device.read(block.address * BLOCK, bytes);
+                device.read(byteOffset, bytes);
                 int at = random.nextInt(BLOCK);
                 bytes.set(ValueLayout.JAVA_BYTE, at, (byte) (bytes.get(ValueLayout.JAVA_BYTE, at) ^ 1 << random.nextInt(8)));
             } else if (how == 1) {
@@ -132,46 +141,78 @@ class RepairRoundsTest {
                 bytes.copyFrom(MemorySegment.ofArray(former != null
                         ? former : DamagedVolumeTest.olderRun(bytes.toArray(ValueLayout.JAVA_BYTE))));
             }
-            device.write(block.address * BLOCK, bytes);
+            device.write(byteOffset, bytes);
         }
     }
 
-    private static VolumeRepair plan(ServerState state, BlockDevice metadata) throws IOException {
-        var devices = ChunkIo.pair(metadata, used.data());
-        return VolumeRepair.plan(state, devices, new VolumeRepair.Options(Path.of(System.getProperty("java.io.tmpdir")),
+    /// Spoils all copies of the blocks that are hit, and all copies but one of every third other block.
+    private static void damageCopies(SimulatedDisks disks, List<Block> hit, SplittableRandom random) throws IOException {
+        ServerState state = disks.state();
+        for (Block block : blocks(state)) {
+            var copies = new ArrayList<>(state.chunks().chunkAt(Role.METADATA, block.address).copies());
+            Collections.shuffle(copies, random);
+            int spared = hit.contains(block) ? 0 : random.nextInt(3) == 0 ? 1 : copies.size();
+            for (Copy copy : copies.subList(spared, copies.size())) {
+                damage(disks.devices().get(copy.device()), copy.byteOffset(block.address), block, random);
+            }
+        }
+        assertThat(new StoredRuns(space(state, disks.devices(), Role.METADATA), FSID).damagedBlocks(state, Integer.MAX_VALUE, _ -> {}))
+                .as("blocks without a good copy").hasSameSizeAs(hit);
+    }
+
+    private static Map<Integer, SimulatedDevice> pair(SimulatedDevice metadata) {
+        return SimulatedDisks.pair(metadata, used.data());
+    }
+
+    private static BlockDevice space(ServerState state, Map<Integer, SimulatedDevice> devices, Role role) {
+        return ChunkIo.of(state.chunks(), devices).device(role);
+    }
+
+    private static VolumeRepair plan(ServerState state, SimulatedDevice metadata) throws IOException {
+        return plan(state, pair(metadata));
+    }
+
+    private static VolumeRepair plan(ServerState state, Map<Integer, SimulatedDevice> devices) throws IOException {
+        return VolumeRepair.plan(state, Map.copyOf(devices), new VolumeRepair.Options(Path.of(System.getProperty("java.io.tmpdir")),
                 VolumeRepair.Tiers.REQUIRED, REPAIRER, REPAIRER, false, _ -> {}));
     }
 
     @Test
     @Timeout(value = 2, unit = TimeUnit.HOURS)
     void no_call_returns_anything_wrong_and_a_repair_names_every_file_that_is_not_whole() throws IOException {
+        playRounds(new SimulatedDisks(pair(used.metadata()), used.events()), 10);
+    }
+
+    @Test
+    @Timeout(value = 2, unit = TimeUnit.HOURS)
+    void a_cluster_is_repaired_alike_and_loses_only_blocks_that_are_bad_in_all_copies() throws IOException {
+        playRounds(SimulatedDisks.clusterOf(used), 5);
+    }
+
+    private static void playRounds(SimulatedDisks whole, int shortRounds) throws IOException {
+        int rounds = LONG_ROUNDS != null ? LONG_ROUNDS : Boolean.getBoolean("cairn.long") ? 100 : shortRounds;
         List<Block> blocks = blocks(sound);
         int first = Integer.getInteger("cairn.repair.first", 0);
         var failures = new TreeMap<Integer, Throwable>();
         int unmountable = 0;
         int withTraceless = 0;
-        for (int seed = first; seed < first + (LONG_ROUNDS != null ? LONG_ROUNDS : Boolean.getBoolean("cairn.long") ? 100 : 10); seed++) {
+        for (int seed = first; seed < first + rounds; seed++) {
             var random = new SplittableRandom(seed);
-            SimulatedDevice metadata = used.metadata().restart();
+            SimulatedDisks disks = whole.restart();
             List<Block> hit = random.ints(0, blocks.size()).distinct().limit(1 + seed % 5).mapToObj(blocks::get).toList();
-            for (Block block : hit) {
-                damage(metadata, block, random);
-            }
             try {
-                ServerState state = sound;
-                if (hasRoot(metadata)) {
-                    SimulatedVolume mounted = mountAndCompare(metadata.restart());
+                damageCopies(disks, hit, random);
+                if (hasRoot(space(disks.state(), disks.devices(), Role.METADATA))) {
+                    SimulatedDisks mounted = mountAndCompare(disks.restart());
                     // Every other repair gets what the mount's merges have made of the damage.
                     if (seed % 2 == 1) {
-                        state = used.state();
-                        mounted.journalAt(Long.MAX_VALUE).forEach(state::apply);
-                        metadata = mounted.metadata.restart();
+                        disks = mounted;
                     }
                 } else {
                     unmountable++;
                 }
                 traceless = 0;
-                repairAndCompare(state, metadata, seed % 4 == 0);
+                repairAndCompare(disks.state(), disks.devices(), seed % 4 == 0);
                 withTraceless += traceless > 0 ? 1 : 0;
                 assertThat(traceless == 0 || hit.stream().anyMatch(Block::isSummary)).as("a file has left no trace").isTrue();
             } catch (AssertionError | RuntimeException | IOException e) {
@@ -228,11 +269,14 @@ class RepairRoundsTest {
     }
 
     /// Returns the volume when it has stopped.
-    private static SimulatedVolume mountAndCompare(SimulatedDevice metadata) {
-        try (var volume = SimulatedVolume.after(metadata, used.data().restart(), used.events(), 32 << 20)) {
+    private static SimulatedDisks mountAndCompare(SimulatedDisks disks) {
+        var volume = SimulatedVolume.after(disks.devices(), disks.events(), 32 << 20);
+        try (volume) {
             assertNothingWrong(FileView.walk(dir -> volume.run(Hold.READ, tx -> FileView.list(tx, dir)), Inode.ROOT_INO), files);
-            return volume;
         }
+        var events = new ArrayList<>(disks.events());
+        events.addAll(volume.journalAt(Long.MAX_VALUE));
+        return new SimulatedDisks(disks.devices(), events).restart();
     }
 
     private static void assertNothingWrong(Map<String, FileView> found, Map<String, FileView> right) {
@@ -249,17 +293,18 @@ class RepairRoundsTest {
         return foundOrNull != null && !foundOrNull.equals(right);
     }
 
-    private static Map<Long, AffectedFile> repairAndCompare(ServerState damaged, SimulatedDevice metadata, boolean withSnapshot)
-            throws IOException {
+    private static Map<Long, AffectedFile> repairAndCompare(ServerState damaged, Map<Integer, SimulatedDevice> devices,
+            boolean withSnapshot) throws IOException {
         var named = new HashMap<Long, AffectedFile>();
         ServerState repaired;
-        try (var repair = plan(damaged, metadata)) {
+        try (var repair = plan(damaged, devices)) {
             repair.forEachAffected(file -> named.put(file.ino(), file));
             repaired = repair.apply(state -> state);
         }
-        assertRepaired(repaired, metadata, named);
+        assertRepaired(repaired, devices, named);
+        assertNewRunsHaveAllCopies(damaged, repaired, devices);
         if (withSnapshot) {
-            ReadTx snapshot = view(repaired, repaired.snapshots().manifest(2), metadata);
+            ReadTx snapshot = view(repaired, repaired.snapshots().manifest(2), devices);
             Map<String, FileView> found = walk(snapshot);
             assertNothingWrong(found, filesOfSnapshot);
             for (FileView file : found.values()) {
@@ -274,9 +319,22 @@ class RepairRoundsTest {
         return named;
     }
 
-    private static void assertRepaired(ServerState repaired, BlockDevice metadata, Map<Long, AffectedFile> named) {
-        assertThat(CheckedVolume.of(repaired, metadata).getProblemsList()).isEmpty();
-        ReadTx after = view(repaired, repaired.manifest(), metadata);
+    private static void assertNewRunsHaveAllCopies(ServerState damaged, ServerState repaired, Map<Integer, SimulatedDevice> devices)
+            throws IOException {
+        var bytes = Arena.ofAuto().allocate(BLOCK, 4096);
+        for (Block block : blocks(repaired).stream().filter(one -> one.run.getRunId() >= damaged.seqEnd()).toList()) {
+            var contents = new HashSet<Integer>();
+            for (Copy copy : repaired.chunks().chunkAt(Role.METADATA, block.address).copies()) {
+                devices.get(copy.device()).read(copy.byteOffset(block.address), bytes);
+                contents.add(bytes.asByteBuffer().hashCode());
+            }
+            assertThat(contents).as("different copies of block %d", block.address).hasSize(1);
+        }
+    }
+
+    private static void assertRepaired(ServerState repaired, Map<Integer, SimulatedDevice> devices, Map<Long, AffectedFile> named) {
+        assertThat(CheckedSpace.of(repaired, space(repaired, devices, Role.METADATA)).getProblemsList()).isEmpty();
+        ReadTx after = view(repaired, repaired.manifest(), devices);
         Map<String, FileView> found = walk(after);
         files.forEach((key, was) -> {
             AffectedFile report = named.get(was.ino());
@@ -351,7 +409,7 @@ class RepairRoundsTest {
             root = hadRoot ? root : blocks.get(i);
             if (!hadRoot || i % 6 == 0 || Boolean.getBoolean("cairn.long")) {
                 try {
-                    Map<Long, AffectedFile> named = repairAndCompare(sound, metadata, false);
+                    Map<Long, AffectedFile> named = repairAndCompare(sound, pair(metadata), false);
                     System.out.printf("gap in block %d of a run of %d: %s%n", blocks.get(i).ordinal, blocks.get(i).run.getDataBlocks(),
                             new TreeMap<>(named.values().stream()
                                     .collect(Collectors.groupingBy(AffectedFile::verdict, Collectors.counting()))));
@@ -395,7 +453,7 @@ class RepairRoundsTest {
                 ServerState state = RecordedState.read(left, dataLeft, FSID);
                 try (var again = plan(state, left)) {
                     cleanAtOnce.add(!again.isNeeded());
-                    assertRepaired(again.isNeeded() ? again.apply(journalOn(left, dataLeft)) : state, left, named);
+                    assertRepaired(again.isNeeded() ? again.apply(journalOn(left, dataLeft)) : state, pair(left), named);
                 }
             }
         }
@@ -439,7 +497,7 @@ class RepairRoundsTest {
             assertRepaired(repair.apply(state -> {
                 steps.add(ServerState.restore(state.snapshot()));
                 return state;
-            }), metadata, named);
+            }), pair(metadata), named);
         }
         assertThat(steps).hasSizeGreaterThan(1);
     }

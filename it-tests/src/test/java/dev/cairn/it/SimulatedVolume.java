@@ -4,7 +4,7 @@ import dev.cairn.block.DeviceGate;
 import dev.cairn.block.Formats;
 import dev.cairn.block.simulated.Recording;
 import dev.cairn.block.simulated.SimulatedDevice;
-import dev.cairn.chunks.DeviceDirectory;
+import dev.cairn.chunks.ChunkMap;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.Directories;
 import dev.cairn.filesystem.SummaryRule;
@@ -73,20 +73,19 @@ final class SimulatedVolume implements AutoCloseable {
     final List<Journalled> journal = new CopyOnWriteArrayList<>();
     private final ActorTestKit kit = ActorTestKit.create();
     private final Recording recording;
-    private final DeviceGate metadataGate, dataGate;
+    private final Map<Integer, DeviceGate> gates = new HashMap<>();
     final MountClient mount;
     private final CompletableFuture<String> failed = new CompletableFuture<>();
 
-    private SimulatedVolume(SimulatedDevice metadata, SimulatedDevice data, List<ServerEvent> past, long incarnation,
+    private SimulatedVolume(Map<Integer, SimulatedDevice> devices, List<ServerEvent> past, long incarnation,
             long cacheBytes, long dirtyBytes) {
-        this.metadata = metadata;
-        this.data = data;
+        this.metadata = devices.get(ChunkMap.METADATA_DEVICE);
+        this.data = devices.get(ChunkMap.DATA_DEVICE);
         this.recording = metadata.recording();
         var state = new ServerState();
         past.forEach(state::apply);
         kit.spawn(server(state), "server");
-        metadataGate = DeviceGate.start(kit.system(), metadata);
-        dataGate = DeviceGate.start(kit.system(), data);
+        devices.forEach((nr, device) -> gates.put(nr, DeviceGate.start(kit.system(), device)));
         mount = mount(incarnation, cacheBytes, dirtyBytes, () -> {});
         run(Operation.Hold.ALLOCATE, tx -> {
             Namespace.makeRoot(tx, now(), 0, 0);
@@ -128,8 +127,9 @@ final class SimulatedVolume implements AutoCloseable {
     }
 
     private MountClient mount(long incarnation, long cacheBytes, long dirtyBytes, MountListener listener) {
-        return MountClient.start(kit.system(), new MountClient.Options(FSID, "node", incarnation, DeviceDirectory.ofPair(metadataGate, dataGate),
-                rid -> metadataGate.fence(rid, Long.MAX_VALUE).thenCompose(_ -> dataGate.fence(rid, Long.MAX_VALUE)),
+        return MountClient.start(kit.system(), new MountClient.Options(FSID, "node", incarnation, device -> gates.get(device.getNr()),
+                rid -> CompletableFuture.allOf(gates.values().stream().map(gate -> gate.fence(rid, Long.MAX_VALUE).toCompletableFuture())
+                        .toArray(CompletableFuture<?>[]::new)),
                 () -> CompletableFuture.completedFuture(null), cacheBytes,
                 dirtyBytes, Duration.ofHours(1), 2, SummaryRule.INSTANCE, new SimpleMeterRegistry(), listener));
     }
@@ -149,17 +149,17 @@ final class SimulatedVolume implements AutoCloseable {
 
     static SimulatedVolume fresh(long metadataBlocks, long dataBlocks) {
         var recording = new Recording();
-        return new SimulatedVolume(SimulatedDevice.create("metadata", 65536, metadataBlocks, recording),
-                SimulatedDevice.create("data", 4096, dataBlocks, recording), List.of(), 1, 16 << 20, 32 << 20);
+        return new SimulatedVolume(SimulatedDisks.pair(SimulatedDevice.create("metadata", 65536, metadataBlocks, recording),
+                SimulatedDevice.create("data", 4096, dataBlocks, recording)), List.of(), 1, 16 << 20, 32 << 20);
     }
 
     /// A new incarnation of the node on what a crash has left.
     static SimulatedVolume after(SimulatedDevice metadata, SimulatedDevice data, List<ServerEvent> past) {
-        return after(metadata, data, past, 1 << 20);
+        return after(SimulatedDisks.pair(metadata, data), past, 1 << 20);
     }
 
-    static SimulatedVolume after(SimulatedDevice metadata, SimulatedDevice data, List<ServerEvent> past, long cacheBytes) {
-        return new SimulatedVolume(metadata, data, past, 2, cacheBytes, 32 << 20);
+    static SimulatedVolume after(Map<Integer, SimulatedDevice> devices, List<ServerEvent> past, long cacheBytes) {
+        return new SimulatedVolume(devices, past, 2, cacheBytes, 32 << 20);
     }
 
     private Behavior<ServerProtocol.FromMount> server(ServerState state) {
@@ -168,7 +168,7 @@ final class SimulatedVolume implements AutoCloseable {
             var mounts = new HashMap<Long, ActorRef<ServerProtocol.ToMount>>();
             var geometry = VolumeGeometry.newBuilder().setFormat(Formats.NEWEST).setFsid(FSID).setMetadataBlocks(metadata.blocks())
                     .setMetadataFirst(METADATA_FIRST).setDataBlocks(data.blocks()).setDataFirst(DATA_FIRST).build();
-            carryOut(core, core.startTerm(geometry, 0, System.nanoTime()), mounts);
+            carryOut(core, core.startTerm(state.initialized() ? state.geometry() : geometry, 0, System.nanoTime()), mounts);
             context.getSystem().receptionist().tell(
                     Receptionist.register(ServerProtocol.serviceKey(FSID), context.getSelf()));
             return Behaviors.receive(ServerProtocol.FromMount.class).onAnyMessage(message -> {
