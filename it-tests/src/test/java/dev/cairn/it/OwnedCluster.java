@@ -102,9 +102,11 @@ public final class OwnedCluster implements AutoCloseable {
             TestVolume.deleteTree(home);
         }
 
-        /// Kills the node, and deletes its state.
+        /// Kills the node if it runs, and deletes its state.
         public void loseState() throws IOException {
-            kill();
+            if (state.nodeAlive()) {
+                kill();
+            }
             keepLog();
             TestVolume.deleteTree(state.dir());
         }

@@ -11,9 +11,12 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Instant;
 import java.util.Arrays;
+import java.util.Collections;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
 import java.util.stream.IntStream;
+import java.util.stream.Stream;
 
 /// Changes the machines, disks and copies of a cluster. Copies move in the background, beside the steps that follow.
 final class CopySteps {
@@ -102,6 +105,45 @@ final class CopySteps {
         nodes.away.destroy();
         nodes.away = null;
         nodes.join();
+    }
+
+    /// All machines stop in order and lose their state directories. Their disks bring everything back.
+    static void recover(Run run) throws IOException {
+        makeWhole(run);
+        var nodes = nodes(run);
+        var disks = new HashMap<Machine, List<String>>();
+        for (var machine : nodes.machines) {
+            disks.put(machine, nodes.devices(machine).stream().map(ClusterDevice::getPath).toList());
+        }
+        ReadSteps.closeHeld(run);
+        run.agent.stopStaging();
+        Collections.shuffle(nodes.machines, run.random);
+        for (var machine : nodes.machines) {
+            machine.cairn("down", "--lazy", "--state", machine.state.dir()).orFail();
+            machine.loseState();
+        }
+        var latest = Collections.max(nodes.machines, Comparator.comparing(machine -> timeOfState(machine, disks.get(machine))));
+        run.note("on", latest.name);
+        recoverOn(latest, Stream.concat(Stream.of("--accept-loss"), disks.get(latest).stream())).orFail();
+        latest.found();
+        for (var machine : nodes.machines) {
+            if (!machine.equals(latest)) {
+                machine.join(latest.invite(), disks.get(machine).stream().flatMap(disk -> Stream.of("--device", disk)).toArray()).orFail();
+            }
+        }
+        run.startAgent();
+        ReadSteps.compareTree(run, run.anyNode());
+        ScrubSteps.check(run);
+    }
+
+    private static TestVolume.Ran recoverOn(Machine machine, Stream<String> arguments) {
+        return machine.cairn(Stream.concat(Stream.of("recover", "--state", machine.state.dir().toString()), arguments).toArray());
+    }
+
+    private static Instant timeOfState(Machine machine, List<String> disks) {
+        var refusal = recoverOn(machine, disks.stream()).err();
+        assertThat(refusal).contains("as it was at", "nothing has been changed");
+        return Instant.parse(refusal.replaceFirst("(?s).*as it was at (\\S+Z).*", "$1"));
     }
 
     private static ClusterDevice largest(Run run, Machine machine) throws IOException {

@@ -78,7 +78,8 @@ final class Steps {
             new Kind("replace-device", 1, CopySteps::replaceDevice),
             new Kind("add-or-remove-device", 2, CopySteps::addOrRemoveDevice),
             new Kind("copies", 1, CopySteps::changeCopies),
-            new Kind("flip-bit", 1, CopySteps::flipBit));
+            new Kind("flip-bit", 1, CopySteps::flipBit),
+            new Kind("recover", 1, CopySteps::recover));
 
     static final Kind BEGIN = new Kind("begin", 1, Run::begin);
 
@@ -99,12 +100,12 @@ final class Steps {
         return possible.stream().filter(kind -> named.contains(kind) != without).toList();
     }
 
-    /// A whole round on a cluster takes minutes. This one has the cluster's own kinds, among a few of the common ones.
+    /// A whole round on a cluster takes minutes. This one has the cluster's own kinds but the slowest, among a few of the common ones.
     static List<Kind> shortOnCluster() {
         var common = Stream.of("write", "direct-write", "mapped-write", "append", "fallocate", "read", "create", "rename", "snapshot",
                 "compare-snapshot", "release", "fill").map(Steps::kind);
-        return Stream.concat(common, OF_CLUSTER.stream()).map(kind -> new Kind(kind.name, Math.ceilDiv(kind.perRound, 4), kind.action))
-                .toList();
+        return Stream.concat(common, OF_CLUSTER.stream().filter(kind -> !kind.name.equals("recover")))
+                .map(kind -> new Kind(kind.name, Math.ceilDiv(kind.perRound, 4), kind.action)).toList();
     }
 
     private static List<Kind> all() {
