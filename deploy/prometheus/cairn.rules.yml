@@ -20,7 +20,7 @@ groups:
           action: "`cairn status` names the reason; so does http://{{ $labels.instance }}/ready."
 
       - alert: CairnCritical
-        expr: cairn_condition{severity="critical",name!="copy-damaged"} == 1
+        expr: cairn_condition{severity="critical",name!~"copy-damaged|copies-unreachable"} == 1
         for: 30s
         labels: {severity: page}
         annotations:

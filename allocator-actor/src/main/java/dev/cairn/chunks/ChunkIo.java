@@ -30,6 +30,8 @@ public final class ChunkIo {
     /// A wait looks at the map again after this time.
     private static final long LOOK_AGAIN_NANOS = 5_000_000;
 
+    /// A scrub or a copy job waits for a bad sector for so long before it blames the device. No program waits for their reads.
+    private static final long BACKGROUND_PATIENCE_NANOS = Duration.ofSeconds(20).toNanos();
     /// Keeps a write from beginning when the mount may not write.
     @FunctionalInterface
     public interface Admission {
@@ -54,6 +56,9 @@ public final class ChunkIo {
         }
 
         record Failed(DeviceException why) implements Outcome {}
+
+        /// The device has gone out, and its answer may still come.
+        record Late(CompletableFuture<Void> reply) implements Outcome {}
     }
 
     private final Supplier<MountChunks> chunks;
@@ -180,7 +185,8 @@ public final class ChunkIo {
         }
         if (!waits.isEmpty()) {
             // The devices have answered, however long the caller goes on.
-            waits.computeIfPresent(Thread.currentThread(), (_, wait) -> wait.devices.isEmpty() ? wait : null);
+            waits.computeIfPresent(Thread.currentThread(),
+                    (_, wait) -> wait.devices.isEmpty() && wait.sinceNanos != beganNanos ? wait : null);
         }
         return outcomes;
     }
@@ -222,9 +228,11 @@ public final class ChunkIo {
             waiting.park(LOOK_AGAIN_NANOS);
             if (!reply.isDone() && waiting.nowNanos() - beganNanos > LOOK_AGAIN_NANOS) {
                 if (chunks().hasGoneOut(transfer.device)) {
-                    return Outcome.Plain.ABANDONED;
+                    return new Outcome.Late(reply);
                 }
-                noteWait(describe(transfer.device), List.of(transfer.device), beganNanos);
+                boolean patient = transfer.operation instanceof DeviceOperation.Read read && read.uncached()
+                        && waiting.nowNanos() - beganNanos < BACKGROUND_PATIENCE_NANOS;
+                noteWait(describe(transfer.device), patient ? List.of() : List.of(transfer.device), beganNanos);
             }
         }
         if (!reply.isCompletedExceptionally()) {

@@ -5,6 +5,7 @@ import dev.cairn.block.CheckedRead.Findings;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceOperation;
+import dev.cairn.block.Disk;
 import dev.cairn.block.UnreachableException;
 import dev.cairn.chunks.ChunkIo.Outcome;
 import dev.cairn.chunks.ChunkIo.Transfer;
@@ -14,6 +15,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
+import java.util.concurrent.Future;
 
 /// The reads of a [ChunkedDevice]. A read goes to one copy that does not miss its blocks, if possible to one on this node. When that
 /// fails, the next copy is asked. The server hears of a bad copy only when the reader's check has accepted another one.
@@ -146,10 +148,15 @@ final class ChunkReader {
                     copies.addFailure(target.copy(), why);
                 } else if (outcome == Outcome.Plain.DONE) {
                     copies.add(target.copy(), bytes);
+                } else if (outcome instanceof Outcome.Late(var reply)) {
+                    copies.late.put(target.copy(), reply);
                 } else {
                     return null;
                 }
             }
+        }
+        if (!copies.late.isEmpty()) {
+            return copies.isAllGood() ? concludeLater(route, copies) : null;
         }
         // A device does not say which block it has failed at. A program's read need not know, if the other copies have them all.
         if (copies.failure() != null && copies.failure().isOfMedium() && targets.size() > 1 && route.blocks().count() > 1
@@ -157,6 +164,18 @@ final class ChunkReader {
             return readChecked(read, start, start + piece.byteSize(), space.blockBytes());
         }
         return conclude(route, copies);
+    }
+
+    /// A bad sector may take minutes to fail. Other copies have passed the check, so the error counts whenever it comes.
+    private Findings concludeLater(Route route, CopyComparison copies) throws DeviceException {
+        copies.late.forEach((copy, reply) -> {
+            var _ = reply.whenComplete((_, _) -> {
+                if (reply.state() == Future.State.FAILED && reply.exceptionNow() instanceof DeviceException why && why.isOfMedium()) {
+                    io.chunks().foundDamaged(copy, route.blocks());
+                }
+            });
+        });
+        return new Findings(true, conclude(route, copies).healedBlocks(), route.blocks().count());
     }
 
     private Findings conclude(Route route, CopyComparison copies) throws DeviceException {
@@ -186,6 +205,11 @@ final class ChunkReader {
             for (var device : route.targets().stream().map(Target::device).distinct().toList()) {
                 var label = new Transfer(device, new DeviceOperation.Read(0, block, true));
                 var outcome = io.run(route.version(), List.of(label), null).getFirst();
+                if (outcome instanceof Outcome.Failed) {
+                    // One bad sector is no failed device.
+                    var second = new Transfer(device, new DeviceOperation.Read(Disk.FIRST_BYTE / 2, block, true));
+                    outcome = io.run(route.version(), List.of(second), null).getFirst();
+                }
                 if (outcome != Outcome.Plain.DONE) {
                     throw outcome instanceof Outcome.Failed(var why) ? why
                             : new UnreachableException(ChunkIo.describe(device) + " does not answer", null);
@@ -199,7 +223,8 @@ final class ChunkReader {
     /// Returns false when the read has to be routed again.
     ///
     /// @throws DeviceException when every copy that is in has failed
-    boolean readAny(Route route, List<Target> targets, long byteOffset, MemorySegment into, boolean uncached) throws DeviceException {
+    private boolean readAny(Route route, List<Target> targets, long byteOffset, MemorySegment into, boolean uncached)
+            throws DeviceException {
         DeviceException failure = null;
         for (int i = 0; i < targets.size(); i++) {
             var outcome = readCopy(route, targets.get(i), byteOffset, into, uncached);

@@ -7,10 +7,13 @@ import java.lang.foreign.MemorySegment;
 import java.util.BitSet;
 import java.util.LinkedHashMap;
 import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.BiConsumer;
 
 /// Holds the copies of some blocks against the reader's check, and collects a good copy of each block. No I/O.
 final class CopyComparison {
+    /// The answers of the copies whose devices have gone out during the read.
+    final Map<Copy, CompletableFuture<Void>> late = new LinkedHashMap<>();
     private final CheckedRead.Check check;
     private final int firstIndex;
     private final MemorySegment into;

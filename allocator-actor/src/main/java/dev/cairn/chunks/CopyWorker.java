@@ -9,6 +9,7 @@ import dev.cairn.chunks.Route.Target;
 import dev.cairn.proto.CopyJob;
 import dev.cairn.proto.CopyJobEnded;
 import dev.cairn.proto.VolumeDevice;
+import java.lang.foreign.MemorySegment;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -21,35 +22,39 @@ public final class CopyWorker {
     /// A job that yields works a fifth of the time.
     private static final int REST_TIMES = 4;
     private static final long REST_NANOS_MAX = 1_000_000_000;
-    /// Each unreadable block may keep a disk busy for seconds.
-    private static final int FAILED_BLOCKS_MAX = 16;
+    /// A job ends when so many reads have failed, or one has taken so long to fail. The server then turns to other places first.
+    private static final int FAILED_READS_MAX = 256;
+    private static final long SLOW_FAILURE_NANOS = 500_000_000;
+    private static final MemorySegment ZEROS = MemorySegment.ofArray(new byte[ChunkedDevice.PIECE_BYTES_MAX]);
 
     private final ChunkIo io;
     private final ChunkReader reader;
+    private final CopyJob job;
     private final long term;
     private final Copy copy;
     private final VolumeDevice device;
     private final ArrayDeque<Extent> left = new ArrayDeque<>();
     private final List<Extent> copied = new ArrayList<>();
-    private String trouble = "";
-    private int failedBlocks;
-    private boolean targetFailed;
+    private final CopyJobEnded.Builder ended = CopyJobEnded.newBuilder();
+    private boolean stopping;
 
     private CopyWorker(ChunkIo io, CopyJob job, long term) {
         this.io = io;
+        this.job = job;
         this.term = term;
         copy = Copy.of(job.getTarget().getCopy());
         reader = new ChunkReader(io, copy.space());
         device = io.chunks().look(map -> map.device(copy.device()));
-        Extent.of(job.getTarget().getBlocksList())
-                .forEach(extent -> left.addAll(extent.pieces(ChunkedDevice.PIECE_BYTES_MAX / copy.space().blockBytes())));
+        int blocksMax = ChunkedDevice.PIECE_BYTES_MAX / copy.space().blockBytes();
+        int pieceBlocks = job.getPieceBlocks() > 0 ? Math.min(job.getPieceBlocks(), blocksMax) : blocksMax;
+        Extent.of(job.getTarget().getBlocksList()).forEach(extent -> left.addAll(extent.pieces(pieceBlocks)));
     }
 
     /// @param term of the server that has given the job; the next one knows nothing of it
     /// @param rest waits for so many nanoseconds
     public static CopyJobEnded run(ChunkIo io, CopyJob job, long term, LongConsumer rest) {
         var worker = new CopyWorker(io, job, term);
-        var ended = CopyJobEnded.newBuilder().setId(job.getId());
+        var ended = worker.ended.setId(job.getId());
         try {
             for (long beganNanos = io.nowNanos(); worker.copyPiece(); beganNanos = io.nowNanos()) {
                 if (job.getYields()) {
@@ -59,9 +64,9 @@ public final class CopyWorker {
             if (!worker.copied.isEmpty() && worker.atTarget(io.chunks().version(), new DeviceOperation.Flush(), new TransferMemory(0))) {
                 ended.addAllCopied(Extent.messages(worker.copied));
             }
-            return ended.setTrouble(worker.trouble).build();
+            return ended.build();
         } catch (DeviceException | RuntimeException e) {
-            return ended.setTrouble(String.valueOf(e.getMessage())).setTargetFailed(worker.targetFailed).build();
+            return ended.setTrouble(String.valueOf(e.getMessage())).build();
         } finally {
             io.endWait();
         }
@@ -70,7 +75,7 @@ public final class CopyWorker {
     /// Returns false when the job ends.
     private boolean copyPiece() throws DeviceException {
         var blocks = left.poll();
-        var route = blocks == null || device == null ? null : io.chunks().beginCopy(term, copy, device, blocks);
+        var route = blocks == null || stopping || device == null ? null : io.chunks().beginCopy(term, copy, device, blocks);
         if (route == null) {
             return false;
         }
@@ -78,51 +83,88 @@ public final class CopyWorker {
             if (route.blocks().end() < blocks.end()) {
                 left.addFirst(new Extent(route.blocks().end(), blocks.end() - route.blocks().end()));
             }
-            long address = route.blocks().start() * copy.space().blockBytes();
-            try {
-                if (!reader.readAny(route, sources(route), address, memory.segment(), false)) {
-                    return route.targets().isEmpty();
+            if (read(route, memory.segment())) {
+                if (!write(route, memory)) {
+                    return false;
                 }
-            } catch (DeviceException e) {
-                return unreadable(route.blocks(), e);
-            }
-            memory.retain();
-            boolean written = atTarget(route.version(), new DeviceOperation.Write(address + copy.shiftBytes(), memory.segment()), memory);
-            if (written) {
                 copied.add(route.blocks());
             }
-            return written;
+            return true;
         } finally {
             io.chunks().endChange(route, List.of());
         }
     }
 
-    /// A move reads from the copy that it replaces, so that it never trades a good copy for a bad one.
-    private List<Target> sources(Route route) {
-        var chunk = io.chunks().look(map -> map.chunkAt(copy.space(), route.blocks().start()));
-        return reader.preferred(route).stream().filter(source -> !source.copy().equals(copy))
-                .sorted(Comparator.comparing(source -> chunk == null || !chunk.leaving().contains(source.copy()))).toList();
+    /// Returns whether a source has given the blocks. It reads past the page cache, whose read-ahead would meet a bad sector again.
+    private boolean read(Route route, MemorySegment into) throws DeviceException {
+        String trouble = ended.getTrouble();
+        for (var source : sources(route)) {
+            long beganNanos = io.nowNanos();
+            var outcome = reader.readCopy(route, source, route.blocks().start() * copy.space().blockBytes(), into, true);
+            if (!(outcome instanceof Outcome.Failed(var why))) {
+                stopping |= outcome != Outcome.Plain.DONE;
+                return outcome == Outcome.Plain.DONE;
+            }
+            trouble = why.getMessage();
+            if (why.isOfMedium()) {
+                ended.addUnreadable(ChunkMap.message(source.copy(), List.of(route.blocks())));
+            }
+            stopping |= !why.isOfMedium() || ended.getUnreadableCount() >= FAILED_READS_MAX
+                    || io.nowNanos() - beganNanos > SLOW_FAILURE_NANOS;
+        }
+        ended.setTrouble(trouble);
+        return false;
     }
 
-    /// Only the blocks that no source can read stay missing.
-    private boolean unreadable(Extent blocks, DeviceException why) {
-        if (blocks.count() > 1) {
-            blocks.pieces(Math.ceilDiv(blocks.count(), 2)).reversed().forEach(left::addFirst);
+    /// Suspect devices come last, and a disk is mostly replaced because it is one. But a move that nobody verifies reads the copy that
+    /// it replaces, so that it never trades a good copy for a bad one.
+    private List<Target> sources(Route route) {
+        var chunk = io.chunks().look(map -> map.chunkAt(copy.space(), route.blocks().start()));
+        Comparator<Target> order = job.getVerifiedLater()
+                ? Comparator.<Target, Boolean>comparing(one -> one.device().getVerifyAll()).thenComparing(one -> one.device().getRemoving())
+                : Comparator.comparing(source -> chunk == null || !chunk.leaving().contains(source.copy()));
+        return reader.preferred(route).stream().filter(source -> !source.copy().equals(copy)).sorted(order).toList();
+    }
+
+    /// Blocks that were never written are zeros on both sides, and stay holes in a sparse or thin target.
+    private boolean write(Route route, TransferMemory memory) throws DeviceException {
+        var bytes = memory.segment();
+        if (bytes.mismatch(ZEROS.asSlice(0, bytes.byteSize())) < 0 && compare(route, bytes) == Outcome.Plain.DONE) {
             return true;
         }
-        trouble = why.getMessage();
-        return ++failedBlocks < FAILED_BLOCKS_MAX;
+        memory.retain();
+        if (!atTarget(route.version(), new DeviceOperation.Write(copy.byteOffset(route.blocks().start()), bytes), memory)) {
+            return false;
+        }
+        return !job.getReadsBack() || isDone(compare(route, bytes));
+    }
+
+    /// Fails unless the target's medium has these bytes.
+    private Outcome compare(Route route, MemorySegment bytes) throws DeviceException {
+        try (var found = new TransferMemory(bytes.byteSize())) {
+            var read = new DeviceOperation.Read(copy.byteOffset(route.blocks().start()), found.segment(), true);
+            var outcome = call(route.version(), read, found);
+            return outcome != Outcome.Plain.DONE || read.into().mismatch(bytes) < 0 ? outcome : new Outcome.Failed(
+                    new DeviceException("%s has not kept a write at byte %d".formatted(ChunkIo.describe(device), read.byteOffset())));
+        }
     }
 
     /// Returns whether the target's device has carried the operation out, in the opening with which the job began. Closes the memory.
     private boolean atTarget(long version, DeviceOperation operation, TransferMemory memory) throws DeviceException {
         try (memory) {
-            var outcome = io.run(version, List.of(new Transfer(device, operation)), ChunkMap.isOwned(device) ? memory : null).getFirst();
-            if (outcome instanceof Outcome.Failed(var why)) {
-                targetFailed = true;
-                throw why;
-            }
-            return outcome == Outcome.Plain.DONE && !io.chunks().hasGoneOut(device);
+            return isDone(call(version, operation, memory));
         }
+    }
+
+    private Outcome call(long version, DeviceOperation operation, TransferMemory memory) throws DeviceException {
+        return io.run(version, List.of(new Transfer(device, operation)), ChunkMap.isOwned(device) ? memory : null).getFirst();
+    }
+
+    private boolean isDone(Outcome outcome) throws DeviceException {
+        if (outcome instanceof Outcome.Failed(var why)) {
+            ended.setTargetFailed(true);
+            throw why;
+        }
+        return outcome == Outcome.Plain.DONE && !io.chunks().hasGoneOut(device);
     }
 }

@@ -19,6 +19,7 @@ import java.util.List;
 import java.util.Map;
 import java.util.Random;
 import java.util.Set;
+import java.util.TreeMap;
 import java.util.function.Predicate;
 import java.util.stream.Stream;
 
@@ -35,6 +36,8 @@ public final class Placement {
     /// Bounds the size of an event.
     private static final int STEP_CHUNKS_MAX = 4096;
 
+    /// Gaps are cut out of chunks only up to so many pieces, because the whole map travels in one message.
+    private static final int PIECES_MAX = 200_000;
     /// @param change      the places of dropped copies have to be free when it is applied
     /// @param metadataEnd the spaces have to grow to these ends first
     /// @param unfinished  a later step may find more to do, when copies have been filled or blocks have been freed
@@ -66,6 +69,8 @@ public final class Placement {
     private final SpacePools pools;
     private final Spread spread;
     private final long chunkUnits;
+    /// Free data of this length inside a chunk becomes a piece of its own.
+    private final long gapUnits;
     private final Random random;
     private final List<Piece> pieces = new ArrayList<>();
     private final List<Piece> changed = new ArrayList<>();
@@ -77,7 +82,8 @@ public final class Placement {
     private boolean waitsForRoom;
     private boolean lacksRoom;
 
-    private Placement(ChunkMap map, SpacePools pools, Spread spread) {
+    private Placement(ChunkMap map, SpacePools pools, Spread spread, long gapUnits) {
+        this.gapUnits = gapUnits;
         this.map = map;
         this.pools = pools;
         this.spread = spread;
@@ -95,14 +101,40 @@ public final class Placement {
         if (spread.usable().isEmpty()) {
             return new Step(ChunkMapDelta.getDefaultInstance(), pools.end(Role.METADATA), pools.end(Role.DATA), false, false);
         }
-        return new Placement(map, pools, spread).step();
+        return fitting(map, pools, spread).step();
     }
 
     /// How much room the usable devices of `spread` lack for the copies of all chunks that are not spare. 0 when they fit.
     public static long shortfallBytes(ChunkMap map, SpacePools pools, Spread spread) {
-        var needed = new Placement(map, pools, spread).pieces.stream().filter(piece -> !piece.spare).map(piece -> piece.chunk).toList();
-        long data = needed.stream().filter(chunk -> chunk.space() == Role.DATA).mapToLong(Chunk::bytes).sum();
-        long metadata = needed.stream().filter(chunk -> chunk.space() == Role.METADATA).mapToLong(Chunk::bytes).sum();
+        return fitting(map, pools, spread).shortfallBytes();
+    }
+
+    /// Plans with whole chunks if their copies fit. Otherwise the gaps in them give up their places too, but no shorter ones than needed.
+    private static Placement fitting(ChunkMap map, SpacePools pools, Spread spread) {
+        var whole = new Placement(map, pools, spread, Long.MAX_VALUE);
+        long takenBytes = map.chunks(Role.DATA).stream().mapToLong(Chunk::bytes).sum() - pools.dataFree().blocks() * Role.DATA.blockBytes();
+        boolean helps = whole.shortfallBytes() > 0 && whole.shortfallBytes(takenBytes) == 0;
+        for (long units = whole.chunkUnits; helps && units > 1; ) {
+            units = Math.ceilDiv(units, 8);
+            var finer = new Placement(map, pools, spread, units);
+            if (finer.shortfallBytes() == 0) {
+                return finer;
+            }
+            helps = finer.pieces.size() < PIECES_MAX;
+        }
+        return whole;
+    }
+
+    private long neededBytes(Role space) {
+        return pieces.stream().filter(piece -> !piece.spare && piece.chunk.space() == space).mapToLong(piece -> piece.chunk.bytes()).sum();
+    }
+
+    private long shortfallBytes() {
+        return shortfallBytes(neededBytes(Role.DATA));
+    }
+
+    private long shortfallBytes(long data) {
+        long metadata = neededBytes(Role.METADATA);
         long metadataEach = spread.doubles(Role.METADATA) ? 2 * metadata : metadata;
         long dataCopies = data * spread.copies(Role.DATA);
         long metadataCopies = Math.min(metadata * spread.copies(Role.METADATA), spread.roomBytes(metadataEach));
@@ -122,8 +154,34 @@ public final class Placement {
         for (long start = chunk.blocks().start(); start < end; ) {
             long next = chunk.blocks().count() <= blocksMax ? end : Math.min(end, (start / blocksMax + 1) * blocksMax);
             var part = chunk.blocks().count() <= blocksMax ? chunk : chunk.part(start, next);
-            pieces.add(new Piece(part, pools.isFree(part.space(), part.blocks())));
+            if (gapUnits < chunkUnits && part.space() == Role.DATA && !pools.isFree(Role.DATA, part.blocks())) {
+                cutAtGaps(part);
+            } else {
+                pieces.add(new Piece(part, pools.isFree(part.space(), part.blocks())));
+            }
             start = next;
+        }
+    }
+
+    private void cutAtGaps(Chunk chunk) {
+        long unit = Room.blocks(Role.DATA, 1);
+        long start = chunk.blocks().start();
+        long end = chunk.blocks().end();
+        var gap = pools.dataFree().firstFit(gapUnits * unit, start);
+        while (gap != null && gap.start() < end && pieces.size() < PIECES_MAX) {
+            long from = start + Math.ceilDiv(gap.start() - start, unit) * unit;
+            long to = start + (Math.min(gap.end(), end) - start) / unit * unit;
+            if (from < to) {
+                if (start < from) {
+                    pieces.add(new Piece(chunk.part(start, from), false));
+                }
+                pieces.add(new Piece(chunk.part(from, to), true));
+                start = to;
+            }
+            gap = pools.dataFree().firstFit(gapUnits * unit, gap.end());
+        }
+        if (start < end) {
+            pieces.add(new Piece(chunk.part(start, end), false));
         }
     }
 
@@ -185,11 +243,27 @@ public final class Placement {
                 piece.added.forEach(copy -> change.addMissed(ChunkMap.message(copy, List.of(piece.chunk.blocks()))));
             }
         }
-        changed.stream().filter(piece -> piece.rebuilt).flatMap(piece -> piece.added.stream()).map(Copy::device).distinct()
-                .forEach(nr -> change.addDevices(map.device(nr).toBuilder().setUnscrubbed(true)));
+        markUnverified();
         boolean unfinished = lacksRoom || map.devices().stream().anyMatch(Placement::leavesMap)
                 || irregular.stream().anyMatch(piece -> piece.chunk.copies().size() > spread.copies(piece.chunk.space()));
         return new Step(change.build(), metadataEnd, dataEnd, unfinished, lacksRoom);
+    }
+
+    /// Repair copies without checksums. So a new copy has to be verified, and so has each one that stays while another one leaves.
+    private void markUnverified() {
+        var marked = new TreeMap<Integer, VolumeDevice>();
+        for (var piece : changed) {
+            boolean drops = !piece.chunk.leaving().isEmpty();
+            for (var copy : piece.chunk.staying()) {
+                boolean filled = !piece.free && piece.added.contains(copy);
+                if (filled || drops) {
+                    var device = marked.getOrDefault(copy.device(), map.device(copy.device()));
+                    marked.put(copy.device(), ChunkMap.unverified(device, filled && (piece.rebuilt || !drops))
+                            .setUnscrubbed(device.getUnscrubbed() || (filled && piece.rebuilt)).build());
+                }
+            }
+        }
+        change.addAllDevices(marked.values());
     }
 
     private boolean isFull() {

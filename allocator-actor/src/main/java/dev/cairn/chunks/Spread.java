@@ -19,7 +19,7 @@ public final class Spread {
     public static final int METADATA_COPIES = 3;
     public static final int METADATA_COPIES_MIN = 2;
     public static final Duration REBUILD_AFTER = Duration.ofMinutes(15);
-    public static final long REPAIR_BYTES_PER_SECOND = 200 << 20;
+    private static final long REPAIR_BYTES_PER_SECOND_AND_DEVICE = 200 << 20;
 
     private final CopyPolicy policy;
     private final long unixSeconds;
@@ -43,11 +43,15 @@ public final class Spread {
         }
     }
 
-    /// The policy with its defaults filled in.
+    /// The policy with its defaults filled in, apart from [the rate][#repairBytesPerSecond].
     public static CopyPolicy effective(CopyPolicy set) {
         return CopyPolicy.newBuilder().setDataCopies(DATA_COPIES).setMetadataCopies(METADATA_COPIES)
-                .setRepairBytesPerSecond(REPAIR_BYTES_PER_SECOND).setRebuildAfterSeconds((int) REBUILD_AFTER.toSeconds())
-                .mergeFrom(set).build();
+                .setRebuildAfterSeconds((int) REBUILD_AFTER.toSeconds()).mergeFrom(set).build();
+    }
+
+    /// For the whole volume. The default is more than hard disks can do, so they set the pace.
+    public static long repairBytesPerSecond(CopyPolicy set, int deviceCount) {
+        return set.getRepairBytesPerSecond() != 0 ? set.getRepairBytesPerSecond() : deviceCount * REPAIR_BYTES_PER_SECOND_AND_DEVICE;
     }
 
     /// The pair of mkfs counts as one disk. It is often two files on one, and its metadata device is too small to mirror the data.
@@ -126,10 +130,10 @@ public final class Spread {
         return usableBytes.values().stream().mapToLong(bytes -> Math.min(bytes, bytesEach)).sum();
     }
 
-    /// The data that would fit if there were no metadata.
+    /// The data that would fit if there were no metadata. One copy counts as two: a share of metadata that has grown does not shrink.
     long dataCapacityBytes() {
         long rest = roomBytes(Long.MAX_VALUE);
-        int copies = copies(Role.DATA);
+        int copies = Math.max(copies(Role.DATA), Math.min(DATA_COPIES, usableBytes.size()));
         // A domain that is larger than the result holds one copy of everything, and the others share the remaining copies.
         for (long bytes : usableBytes.values().stream().sorted().toList().reversed()) {
             if (copies > 1 && bytes > rest / copies) {

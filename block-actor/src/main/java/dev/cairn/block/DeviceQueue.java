@@ -45,6 +45,7 @@ final class DeviceQueue {
     private final long runningBytesMax;
     private final boolean writesBack;
     private final DirtyLimit dirty = new DirtyLimit();
+    private final SlowErrors slowErrors = new SlowErrors();
     /// In the order of their starts.
     private final SequencedSet<Entry> running = new LinkedHashSet<>();
     private final ArrayDeque<Entry> waiting = new ArrayDeque<>();
@@ -68,6 +69,7 @@ final class DeviceQueue {
 
     void submit(Entry entry) {
         var refusal = refusal(entry.call());
+        refusal = refusal != null ? refusal : slowErrors.expected(entry.call().operation(), entry.sinceNanos());
         if (refusal != null) {
             entry.fail(refusal);
         } else if (waiting.size() >= WAITING_MAX && !(isWriteBack(entry) && wantsWriteBack())) {
@@ -145,6 +147,10 @@ final class DeviceQueue {
         if (failure == null) {
             progress = progress.after(entry.call().operation(), entry.sinceNanos(), nowNanos);
         }
+        // Only the gate of an owned disk sees each write that mends a sector.
+        if (mapVersionMin != 0) {
+            slowErrors.ended(entry.call().operation(), failure, entry.sinceNanos(), nowNanos);
+        }
         if (isWriteBack(entry)) {
             dirty.writeBackEnded(nowNanos - entry.sinceNanos());
         }
@@ -192,6 +198,9 @@ final class DeviceQueue {
 
     /// See [DeviceGate#requireMap].
     void requireMap(long version, Runnable then) {
+        if (mapVersionMin == DeviceCall.ANY_MAP) {
+            slowErrors.clear();
+        }
         mapVersionMin = mapVersionMin == DeviceCall.ANY_MAP ? version : Math.max(mapVersionMin, version);
         dropRefused();
         drain(call -> call.mapVersion() < version, then);

@@ -6,6 +6,8 @@ import dev.cairn.linux.Libc;
 import java.lang.foreign.Arena;
 import java.nio.ByteBuffer;
 import java.nio.file.Path;
+import java.util.Collections;
+import java.util.List;
 import java.util.Optional;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -17,6 +19,8 @@ public final class Disk implements AutoCloseable {
     public static final long FIRST_BYTE = LabelArea.BYTES;
     public static final long BYTES_MIN = 128L << 20;
     private static final Logger LOG = LoggerFactory.getLogger(Disk.class);
+    private static final List<LabelNote> GENERATIONS = List.of(LabelNote.GENERATION, LabelNote.GENERATION_COPY);
+    private static final long UNREADABLE = -1;
 
     private final LocalDevice file;
     private final long fsid;
@@ -59,17 +63,23 @@ public final class Disk implements AutoCloseable {
     ///
     /// @throws DeviceException if the disk holds anything else, or is too small
     public Optional<Part> identify() throws DeviceException {
-        var foreign = Signatures.find(file);
+        boolean labelled = LabelArea.present(file);
+        var foreign = labelled ? Signatures.findBesideLabel(file) : Signatures.find(file);
         if (foreign.isPresent()) {
-            throw LabelArea.present(file)
+            throw labelled
                     ? new DeviceException("%s: carries %s beside a Cairn label, and may hold the only copy of files; give another device"
                             .formatted(file.name(), foreign.get()))
                     : refusal("carries " + foreign.get());
         }
-        if (!LabelArea.present(file)) {
+        if (!labelled) {
             requireBlank();
             return Optional.empty();
         }
+        return Optional.of(part());
+    }
+
+    /// Says which disk of the volume this is. One sound copy of the label is enough, whatever else the disk holds.
+    public Part part() throws DeviceException {
         var label = LabelArea.read(file);
         if (label.fsid() != fsid || !label.owned()) {
             throw ofAnotherVolume(label);
@@ -78,7 +88,12 @@ public final class Disk implements AutoCloseable {
             throw new DeviceException("%s: has %d bytes, and its label says %d; it was cut short, bring it back to its full size"
                     .formatted(file.name(), file.bytes(), label.data().bytes()));
         }
-        return Optional.of(label.data());
+        return label.data();
+    }
+
+    /// Writes a damaged copy of the label anew.
+    public void repairLabel() throws DeviceException {
+        LabelArea.repair(file, LabelArea.read(file));
     }
 
     private void requireBlank() throws DeviceException {
@@ -153,19 +168,43 @@ public final class Disk implements AutoCloseable {
         return part;
     }
 
-    /// Reads past the page cache. A note that cannot be read counts as 0, which has the disk's copies written anew.
+    /// Reads past the page cache. Without a sound note it is 0, which has the disk's copies written anew.
     public long generation() {
-        try {
-            return LabelNote.GENERATION.read(file, fsid).map(ByteBuffer::getLong).orElse(0L);
-        } catch (DeviceException e) {
-            LOG.warn("the generation of a disk cannot be read: {}", e.getMessage());
-            return 0;
+        return Math.max(0, Collections.max(generations()));
+    }
+
+    private List<Long> generations() {
+        return GENERATIONS.stream().map(note -> {
+            try {
+                return note.read(file, fsid).map(ByteBuffer::getLong).orElse(0L);
+            } catch (DeviceException e) {
+                LOG.warn("a copy of a disk's generation cannot be read: {}", e.getMessage());
+                return UNREADABLE;
+            }
+        }).toList();
+    }
+
+    /// Checks that the disk still has the generation `stored`, and then makes both notes say `next`.
+    ///
+    /// @throws DeviceException if the disk has been emptied or reverted. Nothing is written then, so the next opening sees it too
+    public void advanceGeneration(long stored, long next) throws DeviceException {
+        var found = generations();
+        long newest = Collections.max(found);
+        if (newest != stored && newest != UNREADABLE) {
+            throw new DeviceException("%s: has been emptied, or reverted to an image: its generation is %d, and was %d"
+                    .formatted(file.name(), newest, stored));
+        }
+        // Writing mends a bad sector, and fails on a dead disk.
+        if (found.stream().anyMatch(one -> one != next)) {
+            storeGeneration(next);
         }
     }
 
     /// Durably.
     public void storeGeneration(long generation) throws DeviceException {
-        LabelNote.GENERATION.write(file, fsid, LabelNote.content().putLong(generation));
+        for (var note : GENERATIONS) {
+            note.write(file, fsid, LabelNote.content().putLong(generation));
+        }
         file.flush();
     }
 

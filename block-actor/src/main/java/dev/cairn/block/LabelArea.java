@@ -18,6 +18,7 @@ import org.slf4j.LoggerFactory;
 ///    128 KiB  label, place 1: 4 KiB
 ///    132 KiB  metadata device only: [LabelNote#CLAIM]
 ///    136 KiB  metadata device only: [LabelNote#JOURNAL_WRITER]
+///    140 KiB  an owned disk only: [LabelNote#GENERATION_COPY]
 ///    192 KiB  metadata device only: a [SlotMark] of 4 KiB for each quorum slot
 ///    252 KiB  metadata device only: [LabelNote#JOURNAL_MARK]
 ///    256 KiB  the first usable block
@@ -110,7 +111,8 @@ final class LabelArea {
             var places = new Decoded[PLACES];
             for (int i = 0; i < PLACES; i++) {
                 try {
-                    device.read(placeAt(i), buffer);
+                    // The page cache would read the neighbouring sectors too, and fail with them.
+                    device.readUncached(placeAt(i), buffer);
                     places[i] = decode(buffer);
                 } catch (DeviceException e) {
                     places[i] = new Broken(e.getMessage());     // an unreadable sector is what the second place is for

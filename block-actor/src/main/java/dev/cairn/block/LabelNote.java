@@ -23,6 +23,8 @@ public enum LabelNote {
     CLAIM("CAIRNCL1", 132),
     /// Which term of the server has begun last, on a volume with several slots.
     JOURNAL_WRITER("CAIRNJW1", 136),
+    /// The generation once more, so that one bad sector does not make a disk look old. Version 0.3 does not write it.
+    GENERATION_COPY("CAIRNGN1", 140),
     /// How far the journal has come.
     JOURNAL_MARK("CAIRNJM1", 252);
 

@@ -8,6 +8,7 @@ import java.nio.charset.StandardCharsets;
 import java.util.HexFormat;
 import java.util.List;
 import java.util.Optional;
+import org.slf4j.LoggerFactory;
 
 /// Tells what a device carries already, so that mkfs does not destroy it unasked. Looks at magic numbers only: it is
 /// better to ask for `-f` once too often.
@@ -74,6 +75,18 @@ final class Signatures {
             return matches(last, 0, "EFI PART".getBytes(StandardCharsets.ISO_8859_1))
                     ? Optional.of("a GPT partition table (its backup at the end)") : Optional.empty();
         }
+    }
+
+    /// As [#find] for a device with a Cairn label. Its last sector may hold a file's contents, and a bad sector is no signature.
+    static Optional<String> findBesideLabel(LocalDevice file) {
+        var head = Arena.ofAuto().allocate(HEAD_BYTES, 4096);
+        try {
+            file.readUncached(0, head);
+        } catch (DeviceException e) {
+            LoggerFactory.getLogger(Signatures.class).warn("a sector beside the label cannot be read: {}", e.getMessage());
+            return Optional.empty();
+        }
+        return find(head);
     }
 
     /// @param head the first 256 KiB, zeros where the device is shorter

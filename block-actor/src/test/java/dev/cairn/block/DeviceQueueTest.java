@@ -216,4 +216,19 @@ class DeviceQueueTest {
             assertThat(holding).isEqualTo(asked);
         }
     }
+
+    @Test
+    void a_sector_that_fails_slowly_is_spared_background_reads_until_it_is_written() {
+        queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE, true);
+        queue.requireMap(1, () -> {});
+        var read = new DeviceOperation.Read(0, MEMORY.asSlice(0, 8192), true);
+        var first = new Call(1, read, 0).submit();
+        nowNanos += 7 * SECOND;
+        queue.ended(first, new DeviceException("input/output error"), nowNanos);
+        assertThat(new Call(1, read, 0).submit().failure).hasMessage("input/output error");
+        assertThat(new Call(1, new DeviceOperation.Read(0, MEMORY.asSlice(0, 4096), true), 0).submit().started).isTrue();
+        assertThat(new Call(1, new DeviceOperation.Read(0, read.into(), false), 0).submit().started).isTrue();
+        new Call(1, write(4096), 0).submit().end();
+        assertThat(new Call(1, read, 0).submit().started).isTrue();
+    }
 }

@@ -51,8 +51,11 @@ public record Condition(Name name, String what, String action) {
         DEVICE_OUT(Severity.WARNING, "start its node, repair its network, or mend the disk and restart its node; if it is dead, "
                 + "'cairn device replace NR PATH DIR' or 'cairn device remove NR DIR'"),
         TOO_FEW_COPIES(Severity.WARNING, "repair makes the copies by itself; 'cairn device list DIR' shows what it waits for"),
-        COPIES_UNREACHABLE(Severity.WARNING, "bring back a device that is out; if they are all dead, "
+        COPIES_UNREACHABLE(Severity.CRITICAL, "bring back a device that is out; if they are all dead, "
                 + "'cairn device remove --force NR DIR' gives up what they held"),
+        DATA_UNREADABLE(Severity.CRITICAL, "bring back a device that is out, if one has another copy. Otherwise 'cairn scrub status DIR' on "
+                + "the named machine lists the files: restore or delete them, and run 'cairn device replace NR PATH DIR' for the named device"),
+        DEVICE_RECOVERED(Severity.WARNING, "the disk has not failed since: look at the kernel's log for it, and replace it if this recurs"),
         REPAIR_STALLED(Severity.WARNING, "repair needs a mount, a device that is in and has the blocks, and a disk that takes writes; give a full one room, "
                 + "or run 'cairn device replace NR PATH DIR' on the machine of one that fails. That one is rebuilt without a command only "
                 + "if other machines have room for its copies"),

@@ -30,6 +30,8 @@ import java.util.concurrent.TimeUnit;
 abstract class NodeDevices implements AutoCloseable {
     /// A device that has worked without a failure for this long counts as well again.
     private static final Duration ERROR_HOLDS = Duration.ofMinutes(5);
+    /// A cluster has conditions of its own for what a failure has cost, so the failure itself is only a warning after this time.
+    private static final Duration RECOVERED_AFTER = Duration.ofSeconds(30);
     /// A healthy disk under load answers within a second or two.
     private static final Duration STALLED_AFTER = Duration.ofSeconds(5);
 
@@ -142,7 +144,9 @@ abstract class NodeDevices implements AutoCloseable {
             var failures = health.failures();
             var ago = Duration.ofNanos(System.nanoTime() - failures.lastNanos());
             if (failures.count() > 0 && failures.lastNanos() - forgottenNanos > 0 && ago.compareTo(ERROR_HOLDS) < 0) {
-                conditions.add(new Condition(Condition.Name.DEVICE_ERROR, "%d failures since the node started, the last one %d s ago: %s"
+                boolean recovered = label().owned() && ago.compareTo(RECOVERED_AFTER) > 0;
+                var name = recovered ? Condition.Name.DEVICE_RECOVERED : Condition.Name.DEVICE_ERROR;
+                conditions.add(new Condition(name, "%d failures since the node started, the last one %d s ago: %s"
                         .formatted(failures.count(), ago.toSeconds(), failures.last())));
             }
             health.oldest().filter(call -> call.lasts().compareTo(STALLED_AFTER) > 0 && !health.excuses(call, System.nanoTime()))

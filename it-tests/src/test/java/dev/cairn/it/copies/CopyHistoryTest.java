@@ -77,7 +77,9 @@ class CopyHistoryTest {
             return;
         }
         assertThat(assertSound(1, HISTORIES)).as("what the histories have met").containsKeys("jobs", "commits with reports",
-                "merges with reports", "committed blocks moved", "mounts gone", "lost devices", "losses of all power");
+                "merges with reports", "committed blocks moved", "mounts gone", "lost devices", "losses of all power", "verifications",
+                "claims of survival", "claims of failed health", "late errors", "lost writes", "misdirected writes", "clones",
+                "disks reverted while running");
     }
 
     @Test

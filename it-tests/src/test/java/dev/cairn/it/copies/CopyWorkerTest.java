@@ -15,6 +15,7 @@ import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyJob;
 import dev.cairn.proto.CopyJobEnded;
 import java.lang.foreign.Arena;
+import java.lang.foreign.ValueLayout;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 
@@ -39,7 +40,8 @@ class CopyWorkerTest {
     }
 
     @Test
-    void a_target_that_refuses_a_write_is_blamed() {
+    void a_target_that_refuses_a_write_is_blamed() throws DeviceException {
+        source.write(0, Arena.ofAuto().allocate(4096).fill((byte) 1));
         target.failWrites(BLOCKS);
         assertThat(runJob().getTargetFailed()).isTrue();
     }
@@ -49,6 +51,7 @@ class CopyWorkerTest {
         source.failReads(BLOCKS);
         var ended = runJob();
         assertThat(ended.getTrouble()).contains("source");
+        assertThat(ended.getUnreadableList()).as("one read").hasSize(1);
         assertThat(ended.getTargetFailed()).isFalse();
     }
 
@@ -59,5 +62,16 @@ class CopyWorkerTest {
 
         io.device(Role.DATA).readWithoutWaiting(0, Arena.ofAuto().allocate(4096));
         assertThat(io.chunks().takeInUse()).isTrue();
+    }
+
+    @Test
+    void zeros_are_written_only_over_other_bytes() throws DeviceException {
+        var block = Arena.ofAuto().allocate(4096).fill((byte) 1);
+        target.write(0, block);
+        runJob();
+        target.read(0, block);
+        assertThat(block.toArray(ValueLayout.JAVA_BYTE)).containsOnly(0);
+        target.failWrites(BLOCKS);
+        assertThat(Extent.of(runJob().getCopiedList())).containsExactly(BLOCKS);
     }
 }

@@ -14,8 +14,11 @@ import dev.cairn.proto.VolumeDevice;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.BitSet;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.TreeMap;
+import java.util.stream.IntStream;
 
 /// A device with a volatile cache, behind the real core of a gate.
 final class Disk {
@@ -35,6 +38,10 @@ final class Disk {
     long erasedBeforeOpening;
     long stallsUntil;
     int writesToFail;
+    /// The next so many writes are acknowledged, and land nowhere or at another place.
+    int writesToLose;
+    /// How long a bad sector takes to fail. The disk does nothing else meanwhile.
+    long errorNanos;
     /// The next so many writes or discards hang in the device, or are held up on their way.
     int callsToHang;
     int callsToHold;
@@ -54,6 +61,15 @@ final class Disk {
     private boolean failed;
     private Image image;
 
+    private long retriesSince;
+    private long retriesUntil;
+    /// The generation of the image to which the running disk was reverted, until the next opening; otherwise 0.
+    private long revertedTo;
+    /// The opening that shows the server the reverted disk, until the journal has it; otherwise 0.
+    private long revertedOpening;
+    /// By first cell, the blocks whose damage has been met; and by cell, the event of its last write.
+    private final Map<Integer, Block> met = new HashMap<>();
+    private final Map<Integer, Long> writtenInEvent = new HashMap<>();
     Disk(History history, Node node, int index, int bytes) {
         this.history = history;
         this.node = node;
@@ -76,6 +92,8 @@ final class Disk {
     // ---- the node's side
 
     void open() {
+        generation = revertedTo == 0 ? generation : revertedTo;
+        revertedTo = 0;
         gate = destroyed ? null : new SimulatedGate();
         opening += history.omits(Omission.FLUSH_IN_THE_SAME_OPENING) && opening > 0 ? 0 : 1;
         wantedVersion = 0;
@@ -106,7 +124,7 @@ final class Disk {
     /// Whether the journal has noted a later generation than that of the image.
     boolean hasOldImage() {
         var device = history.oracle.device(this);
-        return image != null && device != null && image.generation < device.getGeneration();
+        return !isReverted() && image != null && device != null && image.generation < device.getGeneration();
     }
 
     /// The device has to be closed.
@@ -124,13 +142,55 @@ final class Disk {
         image = null;
     }
 
+    void rot(int cell) {
+        durable[cell] = (int) -history.oracle.map.version();
+        cached[cell] = durable[cell];
+    }
+
+    /// The image replaces the contents under the running node, whose probe notices that a little later.
+    void revert() {
+        IntStream.range(0, cached.length).filter(cell -> cached[cell] != image.cells[cell]).forEach(this::rot);
+        revertedTo = image.generation;
+        revertedOpening = opening + 1;
+        image = null;
+        node.restartLater();
+    }
+
+    boolean isReverted() {
+        return revertedOpening != 0 && !destroyed;
+    }
+
+    /// When the server has heard of a reverted disk, all damage on it has been met.
+    void noteJournal() {
+        var oracle = history.oracle;
+        if (isReverted() && (oracle.device(this) == null || oracle.device(this).getOpening() >= revertedOpening)) {
+            revertedOpening = 0;
+            history.count("disks reverted while running");
+            oracle.blocks().forEach(block -> oracle.map.chunkAt(block.space(), block.nr()).copies().stream()
+                    .filter(copy -> oracle.disk(copy) == this && durable[Oracle.cell(copy, block.nr())] < 0)
+                    .forEach(copy -> met.put(Oracle.cell(copy, block.nr()), block)));
+        }
+    }
+
+    void meet(int cell, Block block, long readInEvent) {
+        if (history.ages && writtenInEvent.getOrDefault(cell, 0L) < readInEvent) {
+            met.put(cell, block);
+        }
+    }
+
+    boolean hasMet(int cell, Block block) {
+        return block.equals(met.get(cell));
+    }
+
     DevicesHeard.Device.Builder heard() {
-        return DevicesHeard.Device.newBuilder().setDevice(describe()).setGateVersion(confirmedVersion)
-                .setFailure(failed ? "a flush has failed" : "");
+        long now = history.time.nowNanos();
+        boolean stalled = !failed && now < retriesUntil && now - retriesSince > 20 * Scheduler.SECOND;
+        return DevicesHeard.Device.newBuilder().setDevice(describe()).setGateVersion(confirmedVersion).setStalled(stalled)
+                .setFailure(failed ? "a flush has failed" : stalled ? "a read has had no answer" : "");
     }
 
     void follow(GatesWanted.Gate wanted) {
-        generation += wanted.getStoreGeneration() ? 1 : 0;
+        generation += wanted.getStoreGeneration() && !isReverted() ? 1 : 0;
         long version = wanted.getVersion();
         if (gate == null || version <= wantedVersion) {
             return;
@@ -184,6 +244,11 @@ final class Disk {
     }
 
     private void start(Link.Transfer transfer, SimulatedGate at, Runnable ended) {
+        if (errorNanos > 0 && meetsBadSector(transfer) && history.time.nowNanos() > retriesUntil) {
+            retriesSince = history.time.nowNanos();
+            retriesUntil = retriesSince + errorNanos;
+            stallsUntil = Math.max(stallsUntil, retriesUntil);
+        }
         long when = Math.max(history.time.nowNanos(), stallsUntil) + history.latency();
         if (callsToHang > 0 && transfer.call.operation().changes()) {
             callsToHang--;
@@ -195,6 +260,11 @@ final class Disk {
                 ended.run();
             }
         });
+    }
+
+    private boolean meetsBadSector(Link.Transfer transfer) {
+        int bad = unreadable.nextSetBit(transfer.firstCell);
+        return transfer.call.operation() instanceof DeviceOperation.Read && bad >= 0 && bad < transfer.firstCell + transfer.stamps.length;
     }
 
     private void answer(Link.Transfer transfer, DeviceException failure) {
@@ -212,8 +282,8 @@ final class Disk {
         int[] stamps = transfer.stamps;
         if (call.operation() instanceof DeviceOperation.Read) {
             System.arraycopy(cached, first, stamps, 0, stamps.length);
-            int bad = unreadable.nextSetBit(first);
-            return bad >= 0 && bad < first + stamps.length ? new DeviceException("a sector cannot be read") : null;
+            transfer.landedInEvent = history.time.eventCount();
+            return meetsBadSector(transfer) ? new DeviceException("a sector cannot be read") : null;
         }
         if (call.operation() instanceof DeviceOperation.Flush) {
             return flush();
@@ -227,6 +297,10 @@ final class Disk {
         }
         boolean hitsCommitted = false;
         for (int i = 0; i < stamps.length; i++) {
+            if (history.ages && (first + i) % Block.DATA_CELLS == 0) {
+                met.remove(first + i);
+                writtenInEvent.put(first + i, history.time.eventCount());
+            }
             if (cached[first + i] != stamps[i]) {
                 hitsCommitted |= history.oracle.wasCommitted(cached[first + i]);
                 cached[first + i] = stamps[i];
@@ -234,10 +308,21 @@ final class Disk {
             }
         }
         unreadable.clear(first, first + stamps.length);
+        if (call.operation() instanceof DeviceOperation.Write && writesToLose > 0) {
+            lose(first, stamps.length);
+        }
         if (hitsCommitted) {
             history.oracle.checkCopies();
         }
         return null;
+    }
+
+    private void lose(int first, int cells) {
+        writesToLose--;
+        boolean misdirected = history.random.nextBoolean();
+        history.count(misdirected ? "misdirected writes" : "lost writes");
+        history.say(() -> this + " loses that write");
+        IntStream.range(misdirected ? Math.max(0, first - cells) : first, first + cells).forEach(this::rot);
     }
 
     /// As a local device: after one flush has failed, all fail until the node starts again.
@@ -259,6 +344,7 @@ final class Disk {
 
     void calm() {
         writesToFail = 0;
+        writesToLose = 0;
         callsToHang = 0;
         callsToHold = 0;
         linksToBreak = 0;

@@ -7,8 +7,11 @@ import static dev.cairn.it.copies.Scheduler.SECOND;
 
 import dev.cairn.chunks.Copy;
 import dev.cairn.it.copies.History.Flavour;
+import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.ManageCopies;
+import dev.cairn.quorum.server.Incarnations;
 import java.util.List;
+import java.util.function.IntConsumer;
 
 /// What goes wrong in a [History], and what its operator does.
 final class Faults {
@@ -24,7 +27,9 @@ final class Faults {
         /// Copies are added and dropped while writes hang.
         MOVE_UNDER_WRITES,
         /// A scrub reports the only copy that an open append has reached.
-        DAMAGED_APPEND
+        DAMAGED_APPEND,
+        /// Copies are added and dropped after some have rotted.
+        MOVE_OF_ROT
     }
 
     private final History history;
@@ -62,6 +67,8 @@ final class Faults {
                 atPair();
             } else if (history.omission.race != null || choice(8) == 0) {
                 race(history.omission.race != null ? history.omission.race : any(List.of(Race.values())), any(history.disks));
+            } else if (history.ages && choice(3) > 0) {
+                age(any(history.disks));
             } else if (history.flavour == Flavour.HARSH && choice(2) == 0) {
                 harsh(any(history.disks));
             } else {
@@ -88,6 +95,12 @@ final class Faults {
             case MOVE_UNDER_WRITES -> {
                 history.disks.forEach(one -> one.callsToHang = choice(2));
                 operate(disk, choice(2) == 0 ? SET_COPIES : choice(SET_COPIES));
+            }
+            case MOVE_OF_ROT -> {
+                if (history.ages) {
+                    spoil(disk, disk::rot);
+                    operate(any(history.disks), choice(2) == 0 ? SET_COPIES : choice(SET_COPIES));
+                }
             }
             case DAMAGED_APPEND -> {
                 if (history.flavour == Flavour.HARSH) {
@@ -197,6 +210,48 @@ final class Faults {
         }
     }
 
+    private void age(Disk disk) {
+        history.time.sleep(history.upTo(3 * SECOND));
+        switch (choice(7)) {
+            case 0 -> spoil(disk, disk::rot);
+            case 1, 2 -> {
+                disk.errorNanos = any(List.of(0L, 7 * SECOND, 7 * SECOND, 30 * SECOND));
+                spoil(disk, disk.unreadable::set);
+            }
+            case 3 -> disk.writesToLose = 1 + choice(3);
+            case 4 -> history.disks.stream().filter(one -> one.hasOldImage() && one.node.isUp() && one.erased == null).limit(1)
+                    .forEach(Disk::revert);
+            case 5 -> bootClone(disk);
+            default -> race(Race.MOVE_OF_ROT, disk);
+        }
+    }
+
+    /// Harms the first cell of half of the committed blocks on the disk.
+    private void spoil(Disk disk, IntConsumer harm) {
+        for (var block : history.oracle.blocks()) {
+            for (var copy : history.oracle.map.chunkAt(block.space(), block.nr()).copies()) {
+                if (history.oracle.disk(copy) == disk && choice(2) == 0) {
+                    history.say(() -> "%s is spoilt in cell %d of %s".formatted(block, Oracle.cell(copy, block.nr()), disk));
+                    harm.accept(Oracle.cell(copy, block.nr()));
+                }
+            }
+        }
+    }
+
+    /// An old copy of the disk's machine starts beside it.
+    private void bootClone(Disk disk) {
+        var device = history.oracle.device(disk);
+        if (device != null && !device.getOut() && !history.server.dead) {
+            history.count("clones");
+            var clone = disk.describe().setNodeIncarnation(Incarnations.of(NODES + 1, 1)).setOpening(-1).setGeneration(1);
+            history.server.heard(Server.request().setRid(disk.node.nr + 1)
+                    .setDevicesHeard(DevicesHeard.newBuilder().addDevices(DevicesHeard.Device.newBuilder().setDevice(clone))).build());
+            if (!device.equals(history.oracle.device(disk))) {
+                throw new Violation(Violation.Kind.FEWER_COPIES, "a clone has changed " + disk);
+            }
+        }
+    }
+
     private void atPair() {
         var disk = any(history.disks);
         switch (choice(10)) {
@@ -244,7 +299,8 @@ final class Faults {
     /// Everything loses power, and one device never returns. That must cost nothing if the map has all its blocks elsewhere.
     private void loseDevice(Disk disk) {
         var device = history.oracle.device(disk);
-        if (device != null && history.oracle.isDispensable(device.getNr()) && history.disks.stream().allMatch(one -> one.erased == null)) {
+        if (device != null && history.oracle.isDispensable(device.getNr())
+                && history.disks.stream().allMatch(one -> one.erased == null && !one.isReverted())) {
             history.say(() -> disk + " is destroyed");
             history.count("lost devices");
             history.forgetRepeats();

@@ -14,6 +14,7 @@ import dev.cairn.chunks.Copy;
 import dev.cairn.it.copies.Violation.Kind;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyPolicy;
+import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerRequest;
@@ -40,6 +41,7 @@ final class History {
     static final int NODES = 3;
     /// The server's end of the network. It is a machine of its own, so that every node can be cut off from it.
     static final int SERVER = NODES;
+    private static final long STATUS_RID = NODES + 2;
     private static final int METADATA_BLOCKS = 112;
     private static final int DATA_BLOCKS = 512;
     private static final int DATA_CHUNKS = 4;
@@ -73,6 +75,8 @@ final class History {
     final long[] lossyUntil = new long[NODES];
     final long thinkNanos;
     final boolean fills;
+    /// Disks fail slowly and in part.
+    final boolean ages;
     Server server;
     long writtenBytes;
     long copiedBytes;
@@ -97,6 +101,7 @@ final class History {
         latencyNanos = (5 + random.nextInt(60)) * MILLI;
         thinkNanos = (500 + random.nextInt(2000)) * MILLI;
         fills = random.nextInt(8) == 0;
+        ages = flavour == Flavour.HARSH && ((omits(Omission.NONE) && seed % 2 == 0) || omission.race == Faults.Race.MOVE_OF_ROT);
     }
 
     boolean omits(Omission rule) {
@@ -203,6 +208,10 @@ final class History {
     }
 
     void fromServer(ServerMessage message) {
+        if (message.getRid() == STATUS_RID) {
+            new Claims(this).check(message.getReply().getCopiesReport());
+            return;
+        }
         var mount = mounts.get(message.getRid());
         if (mount == null && !message.getReply().hasGatesWanted()) {
             say(() -> "to the operator: " + message.getReply().getRefused().getWhy());
@@ -261,6 +270,9 @@ final class History {
     void play() {
         try {
             makeVolume();
+            if (ages || (omits(Omission.NONE) && !isPair())) {
+                askForStatus();
+            }
             faults.happen();
             recover();
         } finally {
@@ -268,6 +280,13 @@ final class History {
             var over = new UnreachableException("the history is over", null);
             List.copyOf(transfers).forEach(transfer -> transfer.reply.completeExceptionally(over));
         }
+    }
+
+    private void askForStatus() {
+        if (!server.dead) {
+            server.heard(Server.request().setRid(STATUS_RID).setRequestNr(1).setManageCopies(ManageCopies.getDefaultInstance()).build());
+        }
+        time.after(upTo(4 * SECOND), time.always, this::askForStatus);
     }
 
     private void makeVolume() {
@@ -340,7 +359,7 @@ final class History {
     boolean isRepaired() {
         var map = oracle.map;
         return !server.dead && map.devices().stream().allMatch(device -> device.getOut() == disk(device.getUuid()).destroyed)
-                && disks.stream().allMatch(disk -> disk.erased == null && disk.node.isUp())
+                && disks.stream().allMatch(disk -> disk.erased == null && !disk.isReverted() && disk.node.isUp())
                 && oracle.chunks().stream().allMatch(chunk -> chunk.staying().stream()
                         .allMatch(copy -> !map.missesAny(copy, chunk.blocks()) || oracle.disk(copy).destroyed)
                         && (chunk.leaving().isEmpty() || chunk.staying().stream().anyMatch(copy -> oracle.disk(copy).destroyed)));

@@ -29,6 +29,9 @@ final class Link implements DeviceAccess {
         final boolean ofJob = mount.isInJob();
         boolean isHeld;
 
+        /// Its reader has gone on without it.
+        boolean isLate;
+        long landedInEvent;
         Transfer(DeviceCall call, boolean blocks) {
             this.call = new DeviceCall(call.user(), call.operation(), call.mapVersion(), session, call.deadline(), call.guard());
             this.blocks = blocks;
@@ -135,6 +138,7 @@ final class Link implements DeviceAccess {
             return CompletableFuture.completedFuture(null);
         }
         history.transfers.add(transfer);
+        mount.checked.sending(transfer);
         long arrival = history.arrival(mount.node.nr, disk.node.nr);
         if (operation.changes() && disk.callsToHold > 0) {
             disk.callsToHold--;

@@ -46,6 +46,7 @@ final class Mount extends Scheduler.Life {
     final ChunkIo reader;
     final FollowingSession session;
     final Programs programs;
+    final Reader checked;
     private final History history;
     private final Map<Integer, Link> links = new HashMap<>();
     private long registeredTerm;
@@ -65,6 +66,7 @@ final class Mount extends Scheduler.Life {
         boolean twoViews = history.omits(Omission.REPORT_COUNTS_BEFORE_ITS_ANSWER) || history.omits(Omission.WRITE_SKIPS_MISSING_BLOCKS);
         reader = twoViews ? new ChunkIo(new MountChunks(), directory, user, () -> {}, history.time) : io;
         session = new FollowingSession(History.FSID, rid, io, history.time::nowNanos, this::carryOut);
+        checked = new Reader(history, this);
         programs = new Programs(history, this);
         Runnable register = () -> history.time.after(history.latency(), this, () -> register(refusedRid));
         if (refusedRid == 0) {
@@ -94,6 +96,7 @@ final class Mount extends Scheduler.Life {
                 session.ask(ServerRequest.newBuilder().setRenewLease(RenewLease.getDefaultInstance()), _ -> renewing = false);
             }
             session.tick();
+            checked.tick();
             if (chunks.hasLostWrites()) {
                 lostWrites("no copy has a write any more");
             }
@@ -125,6 +128,7 @@ final class Mount extends Scheduler.Life {
         }
         registeredTerm = message.getTerm();
         if (message.hasReply()) {
+            checked.answered(message.getReply());
             var refused = session.replied(message.getReply());
             if (refused != null) {
                 refused(refused, message.getReply());
@@ -196,6 +200,7 @@ final class Mount extends Scheduler.Life {
 
     private void carryOut(MountEffect effect) {
         if (effect instanceof MountEffect.Send(var request)) {
+            checked.asking(request);
             history.toServer(node.nr, request);
         } else if (effect instanceof MountEffect.Copy(var job, long term)) {
             history.time.spawn(this, () -> copy(job, term));

@@ -39,6 +39,10 @@ enum Omission {
     DROP_WHEN_SETTLED(Kind.LOST_WRITE, Race.MOVE_UNDER_WRITES),
     /// Mounts settle too early, and a write lands on the place of another copy.
     DROP_IS_SETTLED_BEFORE_REUSE(Kind.OVERLAP, Race.MOVE_UNDER_WRITES),
+    /// No mount can verify.
+    DROP_WHEN_VERIFIED(Kind.GOOD_COPY_DROPPED, Race.MOVE_OF_ROT),
+    /// The server does not hear what readers have found.
+    DAMAGE_IS_REPORTED(Kind.FALSE_CLAIM, Race.MOVE_OF_ROT),
     /// A node names the generation that the server expects.
     OLD_IMAGE_IS_OUTDATED(Kind.INVARIANT);
 

@@ -14,6 +14,7 @@ import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.VolumeDevice;
 import java.util.ArrayList;
+import java.util.Arrays;
 import java.util.BitSet;
 import java.util.Collections;
 import java.util.HashMap;
@@ -44,6 +45,8 @@ final class Oracle {
     private final BitSet forfeited = new BitSet();
     /// By stamp less one.
     private final List<Long> addresses = new ArrayList<>();
+    /// The committed blocks of chunks with leaving copies, each with the version from which that is known.
+    private final Map<Block, Long> leavingSince = new HashMap<>();
     private long placedInVersion;
 
     Oracle(History history) {
@@ -57,7 +60,7 @@ final class Oracle {
     }
 
     boolean wasCommitted(int stamp) {
-        return committed.get(stamp);
+        return stamp > 0 && committed.get(stamp);
     }
 
     boolean isGone(long rid) {
@@ -129,6 +132,7 @@ final class Oracle {
         }
         for (var disk : history.disks) {
             changed |= disk.erased != null && noticesOldImage(disk);
+            disk.noteJournal();
         }
         if (changed) {
             checkCopies();
@@ -141,9 +145,17 @@ final class Oracle {
         } else {
             var blocks = blocks();
             var before = blocks.stream().map(this::goodCopies).toList();
+            var sound = blocks.stream().filter(block -> soundCopies(block).stream().map(copy -> map.device(copy.device()))
+                    .anyMatch(device -> !device.getOut())).toList();
             map.apply(delta);
             for (int i = 0; i < blocks.size(); i++) {
                 checkDrop(blocks.get(i), before.get(i));
+            }
+            sound.stream().filter(leavingSince::containsKey).forEach(this::checkVerified);
+            leavingSince.keySet().removeIf(block -> !blocks.contains(block) || map.chunkAt(block.space(), block.nr()).leaving().isEmpty());
+            for (var chunk : delta.getChunksList().stream().map(Chunk::of).filter(one -> !one.leaving().isEmpty()).toList()) {
+                blocks.stream().filter(block -> chunk.equals(map.chunkAt(block.space(), block.nr())))
+                        .forEach(block -> leavingSince.put(block, map.version()));
             }
             checkPlaces();
             placedInVersion = map.version();
@@ -164,6 +176,27 @@ final class Oracle {
             throw new Violation(Kind.INVARIANT, block + " has no place");
         }
         return chunk.copies().stream().filter(copy -> !map.missesAny(copy, block.extent()) && !disk(copy).destroyed).toList();
+    }
+
+    private int[] cells(Copy copy, Block block) {
+        return Arrays.copyOfRange(disk(copy).durable, cell(copy, block.nr()), cell(copy, block.nr()) + block.stamps().length);
+    }
+
+    /// Those that would pass the checksum.
+    List<Copy> soundCopies(Block block) {
+        return goodCopies(block).stream()
+                .filter(copy -> block.matches(cells(copy, block)) && !disk(copy).unreadable.get(cell(copy, block.nr()))).toList();
+    }
+
+    private void checkVerified(Block block) {
+        if (map.chunkAt(block.space(), block.nr()).copies().stream()
+                .allMatch(copy -> Arrays.stream(cells(copy, block)).anyMatch(cell -> cell < 0 && -cell < leavingSince.get(block)))) {
+            throw new Violation(Kind.GOOD_COPY_DROPPED, block + " has only bad copies left");
+        }
+    }
+
+    private static boolean isStale(int found, int stamp) {
+        return found != stamp && found >= 0;
     }
 
     /// A block may lose a good copy only when all its remaining copies are good.
@@ -214,7 +247,8 @@ final class Oracle {
             var elsewhere = map.heldByAny(others(chunk, device.getNr()), chunk.blocks());
             for (var copy : chunk.copies().stream().filter(one -> one.device() == device.getNr()).toList()) {
                 for (var only : elsewhere.outside(chunk.blocks())) {
-                    disk.erased.subMap(cell(copy, only.start()), cell(copy, only.end())).values().forEach(forfeited::set);
+                    disk.erased.subMap(cell(copy, only.start()), cell(copy, only.end())).values().stream().filter(stamp -> stamp > 0)
+                            .forEach(forfeited::set);
                 }
             }
         }
@@ -237,7 +271,7 @@ final class Oracle {
             int cell = cell(copy, block.nr());
             for (int stamp : block.stamps()) {
                 committed.set(stamp);
-                if ((disk.cached[cell] != stamp || disk.durable[cell] != stamp) && !map.missesAny(copy, block.extent())
+                if ((isStale(disk.cached[cell], stamp) || isStale(disk.durable[cell], stamp)) && !map.missesAny(copy, block.extent())
                         && !forfeited.get(stamp) && disk.erased == null) {
                     throw new Violation(Kind.INVARIANT, "%s: cell %d of device %d has %d, and %d durably"
                             .formatted(block, cell, copy.device(), disk.cached[cell], disk.durable[cell]));
@@ -250,7 +284,7 @@ final class Oracle {
     /// A mount that is gone holds no lock any more. A real one would not read, because its lease is over.
     void checkRead(long rid, Block block, int[] found) {
         for (int i = 0; i < block.stamps().length && !isGone(rid); i++) {
-            if (found[i] != block.stamps()[i] && !forfeited.get(block.stamps()[i])) {
+            if (isStale(found[i], block.stamps()[i]) && !forfeited.get(block.stamps()[i])) {
                 throw new Violation(Kind.STALE_READ, "mount %x has read %d in cell %d of %s".formatted(rid, found[i], i, block));
             }
         }

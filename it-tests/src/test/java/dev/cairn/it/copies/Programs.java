@@ -7,7 +7,6 @@ import static dev.cairn.it.copies.Scheduler.MILLI;
 import com.google.protobuf.ByteString;
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.BlockDevice;
-import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.AbandonMerge;
@@ -222,14 +221,14 @@ final class Programs {
     }
 
     private void read(Block block) {
-        var ints = new int[block.space().blockBytes() / Integer.BYTES];
-        var read = new CheckedRead(block.nr() * block.space().blockBytes(), MemorySegment.ofArray(ints), false, (_, _) -> true);
-        if (mount.attempt(() -> mount.reader.device(block.space()).readChecked(read))
-                && (block.space() == Role.DATA || history.oracle.runs.containsValue(block))) {
-            var found = new int[block.stamps().length];
-            Arrays.setAll(found, i -> ints[i * INTS_PER_CELL]);
+        mount.attempt(() -> mount.checked.read(block, false, found -> {
+            if (block.space() == Role.METADATA && !history.oracle.runs.containsValue(block)) {
+                return true;
+            }
+            // The checksum must not hide a copy that is stale by the fault of the protocol.
             history.oracle.checkRead(mount.rid, block, found);
-        }
+            return block.matches(found);
+        }));
     }
 
     /// Returns the stamps, or null when the write has failed.

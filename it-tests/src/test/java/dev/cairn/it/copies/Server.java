@@ -60,7 +60,10 @@ final class Server extends Scheduler.Life {
         history.time.after(ServerSettings.DEFAULT.tick().toNanos(), this, this::tick);
     }
 
-    void heard(ServerRequest request) {
+    void heard(ServerRequest sent) {
+        // A verification would hide a drop that comes too early.
+        var request = !sent.hasFollowMap() ? sent
+                : sent.toBuilder().setFollowMap(sent.getFollowMap().toBuilder().setVerifies(history.omits(Omission.NONE))).build();
         var decision = core.decide(history.omits(Omission.NONE) ? request : altered(request), history.time.nowNanos());
         if (history.omits(Omission.REPORT_IS_REFUSED_WITHOUT_A_HOLDER) && decision.sends().stream()
                 .anyMatch(message -> message.getReply().getRefused().getKind() == Refused.Kind.WRITES_LOST)) {
@@ -74,6 +77,9 @@ final class Server extends Scheduler.Life {
         var altered = request.toBuilder();
         if (history.omits(Omission.REPAIR_KEEPS_REPORTED_BLOCKS)) {
             altered.clearWrites().addAllWrites(request.getWritesList().stream().filter(this::changesTheMap).toList());
+        }
+        if (history.omits(Omission.DAMAGE_IS_REPORTED) && request.hasFollowMap()) {
+            altered.getFollowMapBuilder().clearDamaged();
         }
         return altered.build();
     }

@@ -15,6 +15,10 @@ final class Violation extends AssertionError {
         LOST_WRITE,
         /// Repair or some program does not get on although the faults have ended.
         STUCK,
+        /// The last good copy was dropped for copies that were bad when it began to leave.
+        GOOD_COPY_DROPPED,
+        /// `survives` or `health` has promised more than the disks hold.
+        FALSE_CLAIM,
         SPACE,
         TOO_MUCH_REPAIR,
         REPLAY

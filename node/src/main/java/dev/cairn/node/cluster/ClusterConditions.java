@@ -21,7 +21,8 @@ public final class ClusterConditions {
             EnumSet.of(Name.SLOT_DOWN, Name.SLOT_OUT, Name.SLOT_RECOVERING, Name.SLOT_BEHIND, Name.SLOTS_CUT);
     /// Every node has these from the server, each with the figures of another moment.
     private static final Set<Name> ABOUT_COPIES =
-            EnumSet.of(Name.DEVICE_OUT, Name.TOO_FEW_COPIES, Name.COPIES_UNREACHABLE, Name.REPAIR_STALLED, Name.BAD_BLOCKS);
+            EnumSet.of(Name.DEVICE_OUT, Name.TOO_FEW_COPIES, Name.COPIES_UNREACHABLE, Name.REPAIR_STALLED, Name.BAD_BLOCKS,
+                    Name.DATA_UNREADABLE);
     /// The server reports these to every node that asks, and each node puts its own paths into the commands.
     private static final Set<Name> FROM_SERVER = EnumSet.of(Name.SERVER_TROUBLE, Name.TIER_TROUBLE, Name.COPY_DAMAGED, Name.NO_AGENT);
 

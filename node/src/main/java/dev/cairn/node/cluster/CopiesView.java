@@ -37,14 +37,16 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
     public ClusterCopies copies() {
         var policy = Spread.effective(report.getPolicy());
         boolean cluster = isCluster(report);
-        var copies = ClusterCopies.newBuilder().setOwnDisks(cluster).setSurvives(survives()).setImprovement(improvement())
+        var copies = ClusterCopies.newBuilder().setOwnDisks(cluster).setSurvives(survives()).setImprovement(improvements())
                 .setSurvivesMachines(machines()).setSurvivesDevices(devices())
                 .setDataCopies(report.getDataCopies())
                 .setMetadataCopies(cluster ? report.getMetadataCopies() : report.getFewestMetadataCopies())
                 .setDataCopiesWanted(policy.getDataCopies()).setMetadataCopiesWanted(policy.getMetadataCopies())
-                .setRepairBytesPerSecondMax(policy.getRepairBytesPerSecond()).setRebuildAfterSeconds(policy.getRebuildAfterSeconds())
+                .setRepairBytesPerSecondMax(Spread.repairBytesPerSecond(policy, report.getDevicesCount()))
+                .setUnreadableBytes(unreadableBytes()).setRebuildAfterSeconds(policy.getRebuildAfterSeconds())
                 .setUnderprotectedBytes(report.getUnderprotectedBytes()).setUnreachableBytes(report.getUnreachableBytes())
                 .setLacksRoom(report.getLacksRoom()).setShortfallBytes(report.getShortfallBytes());
+        unverified().forEach(found -> copies.addUnverifiedDevices(found.getDevice().getNr()));
         if (report.hasDataCopiesAfter()) {
             copies.setDataCopiesAfter(report.getDataCopiesAfter());
         }
@@ -99,9 +101,21 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
         return "any %s %s%s".formatted(count <= NUMBERS.size() ? NUMBERS.get(count - 1) : count, noun, count == 1 ? "" : "s");
     }
 
+    private long unreadableBytes() {
+        return report.getDevicesList().stream().mapToLong(CopiesReport.Device::getUnreadableBytes).sum();
+    }
+
+    private List<CopiesReport.Device> unreadable() {
+        return report.getDevicesList().stream().filter(found -> found.getUnreadableBytes() > 0).toList();
+    }
+
+    private List<CopiesReport.Device> unverified() {
+        return report.getDevicesList().stream().filter(found -> found.getAwaitsVerification() && !found.getDevice().getOut()).toList();
+    }
+
     private String survives() {
-        if (report.getUnreachableBytes() > 0) {
-            return "nothing: %s cannot be read now".formatted(Bytes.human(report.getUnreachableBytes()));
+        if (report.getUnreachableBytes() + unreadableBytes() > 0) {
+            return "nothing: %s cannot be read now".formatted(Bytes.human(report.getUnreachableBytes() + unreadableBytes()));
         }
         if (machines() > 0) {
             return any(machines(), "machine") + (isCluster(report) ? "" : ", but not the loss of a shared device");
@@ -127,6 +141,13 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
         return nowSeconds - device.getOutSinceUnixSeconds();
     }
 
+    /// New copies count before they are verified, so the answer says that this is pending.
+    private String improvements() {
+        var other = improvement();
+        return unverified().isEmpty() || report.getUnderprotectedBytes() > 0 ? other
+                : "wait until a scrub has verified " + named(unverified(), _ -> "") + (other.isEmpty() ? "" : ", and " + other);
+    }
+
     private String improvement() {
         if (!isCluster(report)) {
             // Every status of a pair shows this, so it has no command that could be taken for the remedy of a problem.
@@ -140,6 +161,9 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
             // Neither a repair nor a new device brings those blocks back.
             return "bring back " + named(report.getDevicesList().stream()
                     .filter(found -> found.getDevice().getOut() && found.getPlacedBytes() > 0).toList(), _ -> "");
+        }
+        if (unreadableBytes() > 0) {
+            return "restore or delete the files that cannot be read from " + named(unreadable(), _ -> "");
         }
         if (weak && report.getLacksRoom()) {
             return "make room for copies: add a device with 'cairn device add PATH DIR'";
@@ -176,6 +200,10 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
         if (report.getUnreachableBytes() > 0) {
             found.add(new Condition(Name.COPIES_UNREACHABLE, "all copies of %s are on devices that are out, so reading that waits"
                     .formatted(Bytes.human(report.getUnreachableBytes()))));
+        }
+        if (unreadableBytes() > 0) {
+            found.add(new Condition(Name.DATA_UNREADABLE, "repair has gone round blocks that cannot be read from their last copy: "
+                    + named(unreadable(), one -> " (%s of %s)".formatted(Bytes.human(one.getUnreadableBytes()), row(one).getPath()))));
         }
         if (!out().isEmpty()) {
             found.add(new Condition(Name.DEVICE_OUT, "out: " + named(out(), this::whyOut)));

@@ -23,6 +23,7 @@ import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Supplier;
+import java.util.stream.Stream;
 import org.apache.pekko.actor.typed.ActorSystem;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -36,6 +37,10 @@ final class DiskKeeper {
     private static final Duration PROBE_EVERY = Duration.ofSeconds(10);
     /// For a disk that shows no progress. Mounts that wait report such a disk sooner.
     private static final Duration STALLED_AFTER = Duration.ofSeconds(20);
+    /// A disk without error recovery control tries a sector for minutes. One that takes longer is dead, and goes out with a last copy too.
+    private static final Duration DEAD_AFTER = Duration.ofMinutes(5);
+    /// Once an hour.
+    private static final int PROBES_PER_LABEL = 360;
     /// A disk that has failed rests for so long, and twice as long each further time.
     private static final Duration REST_MIN = Duration.ofSeconds(5);
     private static final Duration REST_MAX = Duration.ofMinutes(5);
@@ -165,7 +170,7 @@ final class DiskKeeper {
         activity = DiskActivity.of(at);
         var disk = Disk.open(at, node.fsid);
         try {
-            var part = disk.identify().filter(found -> found.uuid().equals(uuid))
+            var part = Optional.of(disk.part()).filter(found -> found.uuid().equals(uuid))
                     .orElseThrow(() -> new DeviceException("%s: is not disk %s, which this node had there".formatted(at, uuid)));
             var open = new Opening(disk, at, part.bytes());
             open.generation = disk.generation();
@@ -197,16 +202,19 @@ final class DiskKeeper {
     /// Returns when the disk has failed, or the node ends.
     private void tend(Opening open) {
         long probedNanos = System.nanoTime();
+        long probes = 0;
         while (!closing && open.failure == null) {
             probing = new DeviceHealth.Ongoing(open.path + ": a probe", System.nanoTime());
             try {
                 followMark(open);
                 long wanted = Math.max(open.wantedGeneration, open.generation);
                 boolean due = System.nanoTime() - probedNanos > PROBE_EVERY.toNanos();
-                // Writing mends a bad sector, and fails on a dead disk.
-                if (wanted > open.generation || (due && open.disk.generation() != wanted)) {
-                    open.disk.storeGeneration(wanted);
+                if (wanted > open.generation || due) {
+                    open.disk.advanceGeneration(open.generation, wanted);
                     open.generation = wanted;
+                }
+                if (due && probes++ % PROBES_PER_LABEL == 0) {
+                    open.disk.repairLabel();
                 }
                 probedNanos = due ? System.nanoTime() : probedNanos;
             } catch (DeviceException e) {
@@ -283,6 +291,8 @@ final class DiskKeeper {
                 .setDevice(JournalArea.ofDisk(open.endByte).reserve(self.toBuilder()).setUuid(MemberFile.bytes(uuid))
                         .setPath(open.path.toString()).setFirstByte(Disk.FIRST_BYTE).setOpening(open.id).setGeneration(open.generation))
                 .setBusy(gate.health().isBusy(System.nanoTime()))
+                .setStalled(open.failure == null && Stream.concat(Stream.ofNullable(probing), gate.health().oldest().stream())
+                        .allMatch(call -> call.lasts().compareTo(DEAD_AFTER) < 0))
                 .setGateVersion(open.gateVersion).setFailure(trouble().or(() -> stalled(gate.health().oldest())).orElse("")).build());
     }
 

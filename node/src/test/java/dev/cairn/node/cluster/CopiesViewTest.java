@@ -95,4 +95,15 @@ class CopiesViewTest {
         report.getDevicesBuilder(0).getDeviceBuilder().setLastBadUnixSeconds(NOW - 86_400);
         assertThat(view(report, 3, 3).conditions()).isEmpty();
     }
+
+    @Test
+    void unreadable_data_is_critical_and_names_its_disk_and_a_pending_verification_is_told() {
+        var report = report("a", "b", "c");
+        report.getDevicesBuilder(2).setAwaitsVerification(true);
+        assertThat(view(report, 3, 3).copies().getImprovement()).isEqualTo("wait until a scrub has verified device 2 on c");
+        report.setUnreachableBytes(4096).getDevicesBuilder(1).setUnreadableBytes(4096);
+        assertThat(view(report, 3, 3).copies().getSurvives()).startsWith("nothing: 8");
+        assertThat(view(report, 3, 3).conditions()).hasSize(2).allMatch(one -> one.name().severity == Condition.Severity.CRITICAL)
+                .anyMatch(one -> one.what().contains("device 1 on b"));
+    }
 }

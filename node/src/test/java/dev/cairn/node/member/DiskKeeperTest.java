@@ -11,6 +11,7 @@ import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.slots.QuorumNode;
 import java.io.IOException;
 import java.io.RandomAccessFile;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -26,6 +27,8 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 @Tag("slow")
 class DiskKeeperTest {
@@ -82,5 +85,53 @@ class DiskKeeperTest {
         Awaitility.await().atMost(PATIENCE).until(() -> keeper.trouble().isPresent());
         assertThat(keeper.trouble()).contains(dir.resolve("disk") + ": opening it has had no answer");
         assertThat(keeper.failure()).as("what ends the wait of a command").isEmpty();
+    }
+
+    private void overwrite(long at, byte[] bytes) throws IOException {
+        try (var file = new RandomAccessFile(dir.resolve("disk").toFile(), "rw")) {
+            file.seek(at);
+            file.write(bytes);
+        }
+    }
+
+    private byte[] labelArea() throws IOException {
+        try (var in = Files.newInputStream(dir.resolve("disk"))) {
+            return in.readNBytes((int) Disk.FIRST_BYTE);
+        }
+    }
+
+    private void storeGeneration() {
+        var old = reported();
+        keeper.follow(old, GatesWanted.Gate.newBuilder().setStoreGeneration(true).build());
+        Awaitility.await().atMost(PATIENCE).until(() -> keeper.failure().isPresent() || reported().getGeneration() > old.getGeneration());
+    }
+
+    @Test
+    void one_label_and_one_generation_are_enough_whatever_the_last_sector_holds() throws IOException {
+        overwrite(Disk.BYTES_MIN - 512, "EFI PART".getBytes(StandardCharsets.US_ASCII));
+        try (var disk = Disk.open(dir.resolve("disk"), Disk.labelAt(dir.resolve("disk")).orElseThrow().fsid())) {
+            disk.storeGeneration(7);
+            overwrite(0, new byte[128 << 10]);
+            assertThat(disk.identify()).isPresent();
+        }
+        keeper.start();
+        keeper.tried.join();
+        assertThat(reported().getGeneration()).isEqualTo(7);
+        storeGeneration();
+        assertThat(keeper.failure()).isEmpty();
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void a_disk_that_is_reverted_or_emptied_under_its_node_fails_and_keeps_the_evidence(boolean emptied) throws IOException {
+        keeper.start();
+        keeper.tried.join();
+        storeGeneration();
+        var image = emptied ? new byte[(int) Disk.FIRST_BYTE] : labelArea();
+        storeGeneration();
+        overwrite(0, image);
+        storeGeneration();
+        assertThat(keeper.failure().orElseThrow()).contains("emptied, or reverted");
+        assertThat(labelArea()).isEqualTo(image);
     }
 }

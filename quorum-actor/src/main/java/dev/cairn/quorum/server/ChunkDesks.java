@@ -7,6 +7,7 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.quorum.state.ServerState;
 import java.util.HashSet;
 import java.util.Set;
+import java.util.function.LongPredicate;
 import java.util.function.LongSupplier;
 
 /// The desks that keep the chunk map, and the order in which they act. docs/internals/copies.md has their rules.
@@ -16,6 +17,7 @@ final class ChunkDesks {
     final CopyDesk copies;
     final MirrorDesk mirror;
     private final HealingDesk healing;
+    private final VerificationDesk verification;
     final OperatorDesk operators;
     private final PlacementDesk placement;
     private final ProtectionDesk protection;
@@ -26,11 +28,13 @@ final class ChunkDesks {
         maps = new MapDesk(state, leases::lives);
         mirror = new MirrorDesk(state, maps);
         healing = new HealingDesk(state, maps, unixSeconds);
-        devices = new DeviceDesk(state, maps, nodes, settings, unixSeconds);
-        copies = new CopyDesk(state, maps, devices, rid -> leases.lives(rid) && leases.isHeard(rid));
+        LongPredicate works = rid -> leases.lives(rid) && leases.isHeard(rid);
+        devices = new DeviceDesk(state, maps, nodes, settings, works, unixSeconds);
+        copies = new CopyDesk(state, maps, devices, works);
+        verification = new VerificationDesk(state, maps, copies, works, unixSeconds);
         placement = new PlacementDesk(state, maps, unixSeconds);
-        protection = new ProtectionDesk(state, copies, placement, settings, unixSeconds);
-        operators = new OperatorDesk(state, maps, mirror, protection, unixSeconds);
+        protection = new ProtectionDesk(state, copies, placement, verification, settings, unixSeconds);
+        operators = new OperatorDesk(state, maps, mirror, copies, protection, unixSeconds);
     }
 
     void startTerm(DecisionDraft draft, long nowNanos) {
@@ -39,18 +43,19 @@ final class ChunkDesks {
         copies.startTerm(nowNanos);
     }
 
-    void tick(DecisionDraft draft) {
+    void tick(DecisionDraft draft, long nowNanos) {
         if (maps.map().version() == 0) {
             return;
         }
         devices.tick(draft);
         maps.tick(draft);
-        copies.tick(draft);
+        copies.tick(draft, nowNanos);
         // The planner comes first, because each drop makes it wait.
         placement.tick(draft);
         if (maps.placesAreFree()) {
-            copies.dropLeaving(draft);
+            copies.dropLeaving(draft, verification);
         }
+        verification.tick(draft);
         protection.tick();
     }
 
@@ -65,6 +70,7 @@ final class ChunkDesks {
         maps.settled(rid, follow.getSettledVersion());
         devices.slow(draft, follow.getSlowDevicesList());
         follow.getDamagedList().forEach(damage -> healing.foundBad(draft, damage).ifPresent(answer::addHealing));
+        verification.heard(draft, rid, follow);
         copies.ended(draft, rid, follow.getEnded(), nowNanos);
         if (follow.getEnded().getCopiedCount() > 0) {
             devices.written();
@@ -73,7 +79,7 @@ final class ChunkDesks {
             copies.inUse(nowNanos);
         }
         if (follow.getClaimsJob()) {
-            copies.claim(rid, nowNanos).ifPresent(answer::setJob);
+            copies.claim(rid, nowNanos).ifPresent(job -> answer.setJob(job.toBuilder().setVerifiedLater(verification.isPossible())));
         }
         if (follow.getWantsMap()) {
             answer.setMap(maps.map().toMessage());

@@ -3,12 +3,16 @@ package dev.cairn.quorum.server;
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
+import dev.cairn.chunks.Chunk;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Copy;
 import dev.cairn.chunks.Spread;
 import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.CopyBlocks;
 import dev.cairn.proto.CopyJob;
 import dev.cairn.proto.CopyJobEnded;
+import dev.cairn.quorum.server.ReadErrors.Phase;
+import dev.cairn.quorum.server.ReadErrors.Stuck;
 import dev.cairn.quorum.state.Runs;
 import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
@@ -22,6 +26,7 @@ import java.util.Random;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.LongPredicate;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
@@ -50,8 +55,9 @@ final class CopyDesk {
     /// @param nextBlock the next job begins here, so that a bad block does not hold up those behind it
     record Trouble(String why, long retryAtNanos, long nextBlock) {}
 
-    private record Candidate(Copy copy, List<Extent> blocks, long sources, int distance) {}
+    private record Candidate(Copy copy, List<Extent> blocks, long sources, int distance, Phase phase) {}
 
+    final ReadErrors errors;
     private final ServerState state;
     private final MapDesk maps;
     private final DeviceDesk devices;
@@ -74,8 +80,11 @@ final class CopyDesk {
         this.maps = maps;
         this.devices = devices;
         this.works = works;
-        maps.onTouched((copy, blocks) -> jobs.values().stream().filter(job -> job.copy.space() == copy.space())
-                .forEach(job -> job.unspoiled.exclude(blocks)));
+        errors = new ReadErrors(state);
+        maps.onTouched((copy, blocks) -> {
+            jobs.values().stream().filter(job -> job.copy.space() == copy.space()).forEach(job -> job.unspoiled.exclude(blocks));
+            errors.forget(copy.space(), blocks);
+        });
     }
 
     void startTerm(long nowNanos) {
@@ -101,11 +110,50 @@ final class CopyDesk {
         return jobs.keySet();
     }
 
-    void tick(DecisionDraft draft) {
+    /// Whether jobs have blocks to copy, apart from those that fail.
+    boolean hasWork() {
+        var map = maps.map();
+        return unfilled(copy -> map.isIn(copy) && !troubles.containsKey(copy))
+                .anyMatch(part -> !map.heldByAny(part.copies().stream().filter(map::isIn).toList(), part.blocks()).isEmpty());
+    }
+
+    /// Whether the device has all its blocks, apart from those that cannot be read.
+    boolean hasFilled(int deviceNr) {
+        return unfilled(copy -> copy.device() == deviceNr).findAny().isEmpty();
+    }
+
+    private Stream<Chunk> unfilled(Predicate<Copy> which) {
+        var map = maps.map();
+        var stuck = errors.stuckBy(Stuck::target);
+        return map.missing().keySet().stream().filter(which).flatMap(copy -> map.missing().get(copy).toList().stream()
+                .flatMap(blocks -> stuck.containsKey(copy) ? stuck.get(copy).outside(blocks).stream() : Stream.of(blocks))
+                .flatMap(blocks -> map.chunks(copy.space(), blocks).stream()).filter(part -> !part.leaving().contains(copy)));
+    }
+
+    /// An operator removes these devices by force. What they cannot read counts as copied, and fails its checksum from then on.
+    void giveUpUnreadable(DecisionDraft draft, List<Integer> numbers) {
+        giveUp(draft, errors.stuck().stream().filter(stuck -> numbers.contains(stuck.source().device())).toList());
+    }
+
+    private void giveUp(DecisionDraft draft, List<Stuck> stuck) {
+        clear(draft, stuck.stream().filter(one -> repairable(List.of(one.target())).findAny().isPresent())
+                .map(one -> ChunkMap.message(one.target(), List.of(one.blocks()))).toList());
+    }
+
+    private void clear(DecisionDraft draft, List<CopyBlocks> cleared) {
+        if (!cleared.isEmpty()) {
+            maps.change(draft, ChunkMapDelta.newBuilder().addAllCleared(cleared));
+            cleared.forEach(one -> Extent.of(one.getBlocksList()).forEach(blocks -> errors.forget(Copy.of(one.getCopy()).space(), blocks)));
+        }
+    }
+
+    void tick(DecisionDraft draft, long nowNanos) {
+        errors.tick(nowNanos);
+        giveUp(draft, errors.unused(nowNanos));
         jobs.keySet().retainAll(state.mounts().keySet());
         troubles.keySet().retainAll(maps.map().missing().keySet());
         draft.dataChoice.avoid(troubles.keySet().stream().map(Copy::device).collect(Collectors.toSet()));
-        var change = ChunkMapDelta.newBuilder();
+        var cleared = new ArrayList<CopyBlocks>();
         queueAgeTicks++;
         var missing = maps.map().missing().navigableKeySet();
         var swept = (lastSwept == null ? missing : missing.tailSet(lastSwept, false)).stream().limit(COPIES_PER_TICK).toList();
@@ -113,12 +161,10 @@ final class CopyDesk {
         for (var copy : repairable(swept).toList()) {
             var free = freeAndMissing(copy);
             if (!free.isEmpty()) {
-                change.addCleared(ChunkMap.message(copy, free));
+                cleared.add(ChunkMap.message(copy, free));
             }
         }
-        if (change.getClearedCount() > 0) {
-            maps.change(draft, change);
-        }
+        clear(draft, cleared);
     }
 
     /// Those of the copies whose missing blocks no mount and no job writes.
@@ -151,14 +197,21 @@ final class CopyDesk {
     Optional<CopyJob> claim(long rid, long nowNanos) {
         if (!jobs.containsKey(rid) && nowNanos - nextJobAtNanos >= 0) {
             var node = state.mounts().get(rid).nodeId;
-            repairable(queue()).filter(copy -> !troubles.containsKey(copy) || nowNanos - troubles.get(copy).retryAtNanos >= 0)
-                    .filter(copy -> !yields(nowNanos) || !hasJob(copy.device()))
-                    .flatMap(copy -> candidate(copy, node).stream()).limit(CANDIDATES_MAX)
-                    .min(Comparator.comparingLong(Candidate::sources).thenComparing(one -> one.copy.space())
-                            .thenComparingInt(Candidate::distance))
+            errors.phases().stream().flatMap(phase -> best(node, phase, nowNanos).stream()).findFirst()
                     .ifPresent(best -> give(rid, best, nowNanos));
         }
         return Optional.ofNullable(jobs.get(rid)).map(Job::message);
+    }
+
+    private Optional<Candidate> best(String node, Phase phase, long nowNanos) {
+        if (phase == Phase.BLOCK_BY_BLOCK && jobs.keySet().stream().anyMatch(works::test)) {
+            return Optional.empty();
+        }
+        return repairable(queue()).filter(copy -> !troubles.containsKey(copy) || nowNanos - troubles.get(copy).retryAtNanos >= 0)
+                .filter(copy -> !yields(nowNanos) || !hasJob(copy.device()))
+                .flatMap(copy -> candidate(copy, node, phase).stream()).limit(CANDIDATES_MAX)
+                .min(Comparator.comparingLong(Candidate::sources).thenComparing(one -> one.copy.space())
+                        .thenComparingInt(Candidate::distance));
     }
 
     private boolean yields(long nowNanos) {
@@ -189,16 +242,17 @@ final class CopyDesk {
     }
 
     private long bytesPerSecond() {
-        return Spread.effective(maps.map().policy()).getRepairBytesPerSecond();
+        return Spread.repairBytesPerSecond(maps.map().policy(), maps.map().devices().size());
     }
 
-    private Optional<Candidate> candidate(Copy copy, String node) {
+    private Optional<Candidate> candidate(Copy copy, String node, Phase phase) {
         var trouble = troubles.get(copy);
         boolean goesOn = trouble != null && trouble.nextBlock < maps.map().missing().get(copy).end();
-        return goesOn ? candidate(copy, node, trouble.nextBlock).or(() -> candidate(copy, node, 0)) : candidate(copy, node, 0);
+        return goesOn ? candidate(copy, node, phase, trouble.nextBlock).or(() -> candidate(copy, node, phase, 0))
+                : candidate(copy, node, phase, 0);
     }
 
-    private Optional<Candidate> candidate(Copy copy, String node, long from) {
+    private Optional<Candidate> candidate(Copy copy, String node, Phase phase, long from) {
         var map = maps.map();
         var missing = map.missing().get(copy);
         for (var next = missing.within(from, missing.end(), 1); !next.isEmpty(); ) {
@@ -206,10 +260,10 @@ final class CopyDesk {
             var sources = chunk.copies().stream().filter(other -> !other.equals(copy) && map.isIn(other)).toList();
             int distance = distance(copy, sources, node);
             var blocks = chunk.leaving().contains(copy) || distance < 0 || sources.isEmpty() ? List.<Extent>of()
-                    : obtainable(sources, missing.within(next.getFirst().start(), chunk.blocks().end(), MapDesk.EXTENTS_MAX), copy.space());
+                    : obtainable(sources, missing.within(next.getFirst().start(), chunk.blocks().end(), MapDesk.EXTENTS_MAX), phase);
             if (!blocks.isEmpty()) {
                 long complete = sources.stream().filter(source -> !map.missesAny(source, blocks.getFirst())).count();
-                return Optional.of(new Candidate(copy, blocks, complete, distance));
+                return Optional.of(new Candidate(copy, blocks, complete, distance, phase));
             }
             next = chunk.blocks().end() < missing.end() ? missing.within(chunk.blocks().end(), missing.end(), 1) : List.of();
         }
@@ -217,11 +271,12 @@ final class CopyDesk {
     }
 
     /// Of the missing blocks, as many as make a job: they are not free, and some source has them.
-    private List<Extent> obtainable(List<Copy> sources, List<Extent> missing, Role space) {
+    private List<Extent> obtainable(List<Copy> sources, List<Extent> missing, Phase phase) {
+        var space = sources.getFirst().space();
         long blocksLeft = Math.max(1, Math.min(JOB_BYTES_MAX, bytesPerSecond()) / space.blockBytes());
         var blocks = new ArrayList<Extent>();
         for (int i = 0; i < missing.size() && blocksLeft > 0 && blocks.size() < JOB_EXTENTS_MAX; i++) {
-            var held = maps.map().heldByAny(sources, missing.get(i));
+            var held = errors.readable(sources, missing.get(i), phase);
             for (var pool : freePools(space)) {
                 pool.within(missing.get(i).start(), missing.get(i).end(), Integer.MAX_VALUE).forEach(held::exclude);
             }
@@ -249,9 +304,14 @@ final class CopyDesk {
     }
 
     private void give(long rid, Candidate best, long nowNanos) {
+        var device = maps.map().device(best.copy.device());
+        boolean moves = !maps.map().chunkAt(best.copy.space(), best.blocks.getFirst().start()).leaving().isEmpty();
+        boolean lastCopy = best.sources < 2 && ChunkMap.isOwned(device)
+                && (best.copy.space() == Role.METADATA || maps.map().policy().getDataCopies() != 1);
         var job = CopyJob.newBuilder().setId((state.term() << 32) | ++jobsGiven).setTarget(ChunkMap.message(best.copy, best.blocks))
-                .setYields(yields(nowNanos));
-        jobs.put(rid, new Job(job.build(), best.copy, maps.map().device(best.copy.device()).getOpening(), new ExtentSet(best.blocks)));
+                .setYields(yields(nowNanos) && !lastCopy).setPieceBlocks(best.phase == Phase.BLOCK_BY_BLOCK ? 1 : 0)
+                .setReadsBack(moves && (device.getVerified() || device.getVerifyVersion() != 0));
+        jobs.put(rid, new Job(job.build(), best.copy, device.getOpening(), new ExtentSet(best.blocks)));
         long bytes = Extent.blocks(best.blocks) * best.copy.space().blockBytes();
         long lateNanos = Math.min(nowNanos - nextJobAtNanos, BURST.toNanos());
         nextJobAtNanos = nowNanos - lateNanos + bytes * Duration.ofSeconds(1).toNanos() / bytesPerSecond();
@@ -267,15 +327,16 @@ final class CopyDesk {
         if (device == null || device.getOpening() != job.opening) {
             return;
         }
+        ended.getUnreadableList().forEach(failed -> unreadable(draft, job, failed, nowNanos));
         var cleared = new ArrayList<Extent>();
         for (var extent : ended.getCopiedList().stream().filter(one -> !Runs.badExtent(one)).map(Extent::of).toList()) {
             cleared.addAll(job.unspoiled.within(extent.start(), extent.end(), Integer.MAX_VALUE));
             copiedBytes += extent.count() * job.copy.space().blockBytes();
         }
         if (!cleared.isEmpty()) {
-            maps.change(draft, ChunkMapDelta.newBuilder().addCleared(ChunkMap.message(job.copy, cleared)));
+            clear(draft, List.of(ChunkMap.message(job.copy, cleared)));
         }
-        if (ended.getTrouble().isEmpty()) {
+        if (ended.getTrouble().isEmpty() || (ended.getUnreadableCount() > 0 && !ended.getTargetFailed())) {
             troubles.remove(job.copy);
         } else {
             long end = Extent.of(job.message.getTarget().getBlocksList().getLast()).end();
@@ -286,17 +347,31 @@ final class CopyDesk {
         }
     }
 
+    /// The source is verified when repair has ended, which heals the blocks or names their files. Until then jobs prefer other sources.
+    private void unreadable(DecisionDraft draft, Job job, CopyBlocks failed, long nowNanos) {
+        var source = Copy.of(failed.getCopy());
+        for (var blocks : failed.getBlocksList().stream().filter(one -> !Runs.badExtent(one)).map(Extent::of).toList()) {
+            var device = maps.map().device(source.device());
+            if (device != null && job.unspoiled.overlaps(blocks) && errors.add(source, blocks, nowNanos) && ChunkMap.isOwned(device)
+                    && !device.getVerifyAll()) {
+                maps.change(draft, ChunkMapDelta.newBuilder().addDevices(ChunkMap.unverified(device, true)));
+            }
+        }
+    }
+
     // ---- drops
 
     /// Drops the leaving copies of each chunk whose other copies are in and complete, and have been so since a settled version. A write
-    /// under an earlier version may be on the leaving copy alone.
-    void dropLeaving(DecisionDraft draft) {
+    /// under an earlier version may be on the leaving copy alone. They have to be verified, too: the leaving one may be the good one.
+    void dropLeaving(DecisionDraft draft, VerificationDesk verification) {
         var map = maps.map();
         long settled = maps.settledVersion();
         var change = ChunkMapDelta.newBuilder();
         for (var chunk : map.chunksWithLeavingCopies()) {
             if (!chunk.staying().isEmpty() && chunk.staying().stream().allMatch(
-                    copy -> map.isIn(copy) && !map.missesAny(copy, chunk.blocks()) && maps.unchangedSince(copy) <= settled)) {
+                    copy -> map.isIn(copy) && !map.missesAny(copy, chunk.blocks()) && maps.unchangedSince(copy) <= settled)
+                    && verification.awaitedBy(chunk).isEmpty()) {
+                verification.dropping(draft, chunk);
                 change.addChunks(chunk.with(chunk.staying(), List.of()).toMessage());
             }
         }

@@ -14,6 +14,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.function.LongPredicate;
 import java.util.function.LongSupplier;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
@@ -52,6 +53,8 @@ final class DeviceDesk {
     private record Fence(long version, long sinceTick) {}
 
     private final NodeTable nodes;
+    private final ServerState state;
+    private final LongPredicate works;
     private final MapDesk maps;
     private final DeviceFaults faults;
     private final Duration tick;
@@ -64,7 +67,9 @@ final class DeviceDesk {
     /// Begins at 1, for the last commits of the former term.
     private long writes = 1;
 
-    DeviceDesk(ServerState state, MapDesk maps, NodeTable nodes, ServerSettings settings, LongSupplier unixSeconds) {
+    DeviceDesk(ServerState state, MapDesk maps, NodeTable nodes, ServerSettings settings, LongPredicate works, LongSupplier unixSeconds) {
+        this.state = state;
+        this.works = works;
         this.maps = maps;
         this.unixSeconds = unixSeconds;
         tick = settings.tick();
@@ -147,7 +152,10 @@ final class DeviceDesk {
     }
 
     GatesWanted heard(DecisionDraft draft, DevicesHeard report) {
-        nodes.misses(report.getNodeId(), report.getUnreachedList());
+        // What a clone cannot reach must not get its original expelled.
+        if (report.getDevicesCount() == 0 || report.getDevicesList().stream().anyMatch(heard -> known(heard.getDevice()).isPresent())) {
+            nodes.misses(report.getNodeId(), report.getUnreachedList());
+        }
         var wanted = GatesWanted.newBuilder();
         for (var heard : report.getDevicesList()) {
             known(heard.getDevice()).ifPresent(device -> {
@@ -175,10 +183,19 @@ final class DeviceDesk {
         }
     }
 
-    /// A second node that reports a device which is in use has a clone of it, and is not listened to.
     private Optional<VolumeDevice> known(VolumeDevice reported) {
         return maps.map().devices().stream().filter(device -> ChunkMap.isOwned(device) && device.getUuid().equals(reported.getUuid())
-                && !reported.getNodeId().isEmpty() && (device.getOut() || device.getNodeId().equals(reported.getNodeId()))).findFirst();
+                && !reported.getNodeId().isEmpty() && !isClone(device, reported)).findFirst();
+    }
+
+    /// A node at another place has a clone of the device while the owner reports it, and is not listened to. An older clone would cost
+    /// the device its copies, so that one is refused also while only the owner's mount is heard.
+    private boolean isClone(VolumeDevice device, VolumeDevice reported) {
+        boolean elsewhere = !device.getNodeId().equals(reported.getNodeId()) || !device.getLinkAddress().equals(reported.getLinkAddress())
+                || Incarnations.areCopies(device.getNodeIncarnation(), reported.getNodeIncarnation());
+        return elsewhere && (!device.getOut() || !nodes.isOut(device) || (reported.getGeneration() < device.getGeneration()
+                && state.mounts().values().stream().anyMatch(mount -> mount.nodeId.equals(device.getNodeId())
+                        && mount.nodeIncarnation == device.getNodeIncarnation() && works.test(mount.rid))));
     }
 
     private void follow(DecisionDraft draft, VolumeDevice device, DevicesHeard.Device heard) {
@@ -193,7 +210,7 @@ final class DeviceDesk {
         }
         watch.gateVersion = Math.max(watch.gateVersion, heard.getGateVersion());
         if (!heard.getFailure().isEmpty()) {
-            if (!device.getOut()) {
+            if (!device.getOut() && !(heard.getStalled() && maps.map().isNeeded(device.getNr()))) {
                 failed(draft, device, heard.getFailure());
             }
         } else if (nodes.isExpelled(device.getNodeId())) {
@@ -229,10 +246,10 @@ final class DeviceDesk {
         }
     }
 
-    /// The device's copies miss whatever another device has.
+    /// The device's copies miss whatever another device has. The rest is left to the checksums.
     private void outdated(DecisionDraft draft, int nr) {
         var map = maps.map();
-        var change = ChunkMapDelta.newBuilder();
+        var change = ChunkMapDelta.newBuilder().addDevices(ChunkMap.unverified(map.device(nr), true));
         for (var chunk : Stream.of(Role.values()).flatMap(space -> map.chunks(space).stream()).toList()) {
             var others = chunk.copies().stream().filter(copy -> copy.device() != nr).toList();
             chunk.copies().stream().filter(copy -> copy.device() == nr)

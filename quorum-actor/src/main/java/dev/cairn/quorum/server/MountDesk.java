@@ -49,7 +49,9 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
                 // The request is repeated until that mount has spoken or is silent: a state directory may also have been moved.
                 if (leases.runsBeside(mount.rid, register.getNodeIncarnation()))
                     draft.refuse(request, Refused.Kind.IN_USE, ("another running node has the id %s, so one state directory is a copy. "
-                            + "Delete the file node_id in this node's state directory").formatted(mount.nodeId));
+                            + (state.chunks().devices().stream().anyMatch(device -> device.getNodeId().equals(mount.nodeId))
+                                    ? "Keep this node off, or let it join with an empty state directory and blank disks"
+                                    : "Delete the file node_id in this node's state directory")).formatted(mount.nodeId));
                 return;
             }
         }

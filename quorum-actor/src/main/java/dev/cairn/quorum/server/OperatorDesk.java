@@ -39,13 +39,16 @@ final class OperatorDesk {
     private final ServerState state;
     private final MapDesk maps;
     private final MirrorDesk mirror;
+    private final CopyDesk copies;
     private final ProtectionDesk protection;
     private final LongSupplier unixSeconds;
 
-    OperatorDesk(ServerState state, MapDesk maps, MirrorDesk mirror, ProtectionDesk protection, LongSupplier unixSeconds) {
+    OperatorDesk(ServerState state, MapDesk maps, MirrorDesk mirror, CopyDesk copies, ProtectionDesk protection,
+            LongSupplier unixSeconds) {
         this.state = state;
         this.maps = maps;
         this.mirror = mirror;
+        this.copies = copies;
         this.protection = protection;
         this.unixSeconds = unixSeconds;
     }
@@ -100,6 +103,9 @@ final class OperatorDesk {
         }
         if (!order.getDryRun() && (change.hasPolicy() || change.getDevicesCount() > 0)) {
             maps.change(draft, change);
+        }
+        if (!order.getDryRun() && order.getForce()) {
+            copies.giveUpUnreadable(draft, order.getRemoveList());
         }
         return CopiesReport.newBuilder().setShortfallBytes(shortfallBytes).setDataCopiesAfter(spread.domainsWanted(Role.DATA)).build();
     }
@@ -183,8 +189,8 @@ final class OperatorDesk {
         boolean needsRoom = removed.stream().anyMatch(device -> !device.getOut()) || after.getDataCopies() > before.getDataCopies()
                 || after.getMetadataCopies() > before.getMetadataCopies();
         if (shortfallBytes > 0 && needsRoom && !order.getForce()) {
-            throw new Refusal("the copies would not fit: the devices lack %d MiB; add a device or delete files first, or go on with --force"
-                    .formatted(Math.ceilDiv(shortfallBytes, 1 << 20)));
+            throw new Refusal(("the copies would not fit: the devices lack %d MiB, and small gaps between files do not count; "
+                    + "add a device or delete files first, or go on with --force").formatted(Math.ceilDiv(shortfallBytes, 1 << 20)));
         }
         return shortfallBytes;
     }

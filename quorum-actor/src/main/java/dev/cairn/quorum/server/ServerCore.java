@@ -280,7 +280,7 @@ public final class ServerCore {
             leases.fenceAll(draft, nowNanos);
             handovers.fenceAll(draft, nowNanos);
         }
-        chunks.tick(draft);
+        chunks.tick(draft, nowNanos);
         mounts.endFenced(draft);
         archive.tick(draft, nowNanos);
         freeing.tick(draft, nowNanos);

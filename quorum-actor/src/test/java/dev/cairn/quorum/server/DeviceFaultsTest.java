@@ -8,6 +8,7 @@ import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.VolumeDevice;
 import java.time.Duration;
 import java.util.List;
+import java.util.stream.IntStream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.EnumSource;
@@ -112,6 +113,35 @@ class DeviceFaultsTest {
         volume.returns(SICK);
         volume.devices.slow(volume.draft, List.of(SICK));
         assertThat(sick().getOut()).isTrue();
+    }
+
+    @Test
+    void a_stalled_disk_stays_in_while_it_has_a_last_copy() {
+        cluster(0.3, "b");
+        var stalled = DevicesHeard.newBuilder()
+                .addDevices(DevicesHeard.Device.newBuilder().setDevice(sick()).setFailure("no answer").setStalled(true)).build();
+        volume.setOut(0, true);
+        volume.devices.heard(volume.draft, stalled);
+        assertThat(sick().getOut()).isFalse();
+        volume.setOut(0, false);
+        volume.devices.heard(volume.draft, stalled);
+        assertThat(sick().getOut()).isTrue();
+    }
+
+    @Test
+    void a_clone_changes_nothing_until_the_owner_is_silent() {
+        cluster(0.3, "b");
+        report(sick().toBuilder().setGeneration(9), "");
+        var clone = sick().toBuilder().setLinkAddress("elsewhere").setOpening(2).setGeneration(5);
+        for (boolean out : List.of(false, true)) {
+            volume.setOut(SICK, out);
+            long version = volume.map.version();
+            report(clone, "");
+            assertThat(volume.map.version()).isEqualTo(version);
+        }
+        IntStream.range(0, 10).forEach(_ -> volume.nodes.tick());
+        report(clone, "");
+        assertThat(sick().getLinkAddress()).isEqualTo("elsewhere");
     }
 
     private void fault() {

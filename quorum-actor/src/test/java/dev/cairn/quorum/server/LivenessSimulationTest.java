@@ -238,7 +238,8 @@ class LivenessSimulationTest {
             if (server != null && !server.member.equals(term)) {
                 term = server.member;
                 table = new NodeTable(volume.state, ServerSettings.DEFAULT);
-                devices = new DeviceDesk(volume.state, volume.maps, table, ServerSettings.DEFAULT, () -> step / STEPS_PER_SECOND);
+                devices = new DeviceDesk(volume.state, volume.maps, table, ServerSettings.DEFAULT, _ -> true,
+                        () -> step / STEPS_PER_SECOND);
             }
         }
 

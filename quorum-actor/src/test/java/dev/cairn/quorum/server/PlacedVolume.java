@@ -14,10 +14,12 @@ import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.CopyJobEnded;
 import dev.cairn.proto.DevicesHeard;
+import dev.cairn.proto.FollowMap;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.Verification;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.state.ServerState;
@@ -38,12 +40,16 @@ final class PlacedVolume {
     final DecisionDraft draft = new DecisionDraft(state);
     final MapDesk maps = new MapDesk(state, _ -> true);
     final NodeTable nodes = new NodeTable(state, ServerSettings.DEFAULT);
-    final DeviceDesk devices = new DeviceDesk(state, maps, nodes, ServerSettings.DEFAULT, this::seconds);
+    final DeviceDesk devices = new DeviceDesk(state, maps, nodes, ServerSettings.DEFAULT, _ -> true, this::seconds);
     final CopyDesk copies = new CopyDesk(state, maps, devices, _ -> true);
+    final VerificationDesk verification = new VerificationDesk(state, maps, copies, _ -> true, this::seconds);
+    /// The mount ends each pass as soon as it is asked for.
+    boolean verifies = true;
     long nowNanos;
     private final PlacementDesk placement = new PlacementDesk(state, maps, this::seconds);
-    private final ProtectionDesk protection = new ProtectionDesk(state, copies, placement, ServerSettings.DEFAULT, this::seconds);
-    private final OperatorDesk operators = new OperatorDesk(state, maps, new MirrorDesk(state, maps), protection, this::seconds);
+    private final ProtectionDesk protection =
+            new ProtectionDesk(state, copies, placement, verification, ServerSettings.DEFAULT, this::seconds);
+    private final OperatorDesk operators = new OperatorDesk(state, maps, new MirrorDesk(state, maps), copies, protection, this::seconds);
     private final List<Extent> usedMetadata = new ArrayList<>();
 
     /// One device of machine `a` with one copy of a little metadata and data.
@@ -120,13 +126,22 @@ final class PlacedVolume {
         nowNanos += ServerSettings.DEFAULT.tick().toNanos();
         maps.settled(RID, map.version());
         maps.tick(draft);
-        copies.tick(draft);
+        copies.tick(draft, nowNanos);
         placement.tick(draft);
         if (maps.placesAreFree()) {
-            copies.dropLeaving(draft);
+            copies.dropLeaving(draft, verification);
+        }
+        verification.tick(draft);
+        if (verifies) {
+            List.copyOf(map.devices()).forEach(this::verified);
         }
         protection.tick();
         draft.take();
+    }
+
+    void verified(VolumeDevice asked) {
+        verification.heard(draft, RID, FollowMap.newBuilder().setVerifies(true)
+                .addVerified(Verification.newBuilder().setDevice(asked.getNr()).setVersion(asked.getVerifyVersion())).build());
     }
 
     /// Lets the planner take a step or two, and runs no job.

@@ -155,9 +155,12 @@ class PlacementTest {
         assertThat(chunksOfRefill(volume, 8)).isNotEmpty().allMatch(one -> one.isOn(3));
     }
 
-    @Test
-    void while_programs_use_the_volume_a_disk_gets_one_job_at_a_time_and_that_job_yields() {
-        var volume = cluster("b", "c");
+    @ParameterizedTest
+    @ValueSource(ints = {2, 3})
+    void while_programs_use_the_volume_a_disk_gets_one_job_at_a_time_which_yields_unless_one_copy_is_left(int copies) {
+        var volume = cluster("b", "c", "d");
+        volume.order(ManageCopies.newBuilder().setPolicy(CopyPolicy.newBuilder().setDataCopies(copies)));
+        volume.settle();
         volume.fill(0.5);
         volume.map.chunks(Role.DATA).stream().filter(chunk -> !volume.state.pools().dataFree().overlaps(chunk.blocks())).toList()
                 .forEach(chunk -> chunk.copies().stream().filter(copy -> copy.device() == 3).forEach(copy -> volume.maps
@@ -169,7 +172,7 @@ class PlacementTest {
         volume.tick();
 
         volume.copies.inUse(volume.nowNanos);
-        assertThat(volume.copies.claim(8, volume.nowNanos).orElseThrow().getYields()).isTrue();
+        assertThat(volume.copies.claim(8, volume.nowNanos).orElseThrow().getYields()).isEqualTo(copies > 2);
         assertThat(volume.copies.claim(9, volume.nowNanos + 2_000_000_000L)).isEmpty();
         assertThat(volume.copies.claim(9, volume.nowNanos + 60_000_000_000L).orElseThrow().getYields()).isFalse();
     }
@@ -285,12 +288,13 @@ class PlacementTest {
     }
 
     @Test
-    void a_rebuild_asks_for_a_scrub_and_a_move_does_not() {
+    void a_rebuild_asks_older_nodes_for_a_scrub_too() {
         var volume = cluster("b");
         volume.fill(0.5);
         volume.add("c", 2 * GIB);
         volume.settle();
         assertThat(volume.map.devices()).noneMatch(VolumeDevice::getUnscrubbed);
+        volume.verifies = false;
         volume.setOut(2, true);
         waitForRebuild(volume);
         volume.settle();
@@ -346,6 +350,38 @@ class PlacementTest {
 
         assertThat(volume.totalBytes(Role.METADATA)).isBetween(600 * MIB, 616 * MIB);
         assertThat(volume.totalBytes(Role.DATA)).isLessThan(data);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void scattered_free_space_makes_room_for_a_removal_and_a_rebuild(boolean dead) {
+        var volume = cluster("b", "c");
+        var pools = volume.state.pools();
+        for (long block = 5; block + 2000 < pools.end(Role.DATA); block += 2001) {
+            for (var file : pools.dataFree().within(block, block + 900, 10)) {
+                pools.grant(HolderId.mount(PlacedVolume.RID), List.of(), List.of(file));
+                pools.useData(HolderId.mount(PlacedVolume.RID), file);
+            }
+        }
+        if (dead) {
+            volume.setOut(3, true);
+            waitForRebuild(volume);
+        } else {
+            assertThat(volume.order(ManageCopies.newBuilder().addRemove(3)).getRefused().getWhy()).isEmpty();
+        }
+        volume.settle();
+        assertThat(volume.bytesOf(Role.DATA, chunk -> chunk.isOn(3))).isZero();
+        assertThat(volume.report().getFewestMachines()).isEqualTo(2);
+        assertThat(volume.totalBytes(Role.DATA)).isGreaterThan(1700 * MIB);
+    }
+
+    @Test
+    void a_time_with_one_copy_costs_no_room() {
+        var volume = cluster("b", "c");
+        long metadata = volume.totalBytes(Role.METADATA);
+        volume.order(ManageCopies.newBuilder().setPolicy(CopyPolicy.newBuilder().setDataCopies(1)));
+        volume.settle();
+        assertThat(volume.totalBytes(Role.METADATA)).isEqualTo(metadata);
     }
 
     static LongStream seeds() {

@@ -24,7 +24,7 @@ final class CopiesCommand extends Cairn.Subcommand {
     @Option(names = "--metadata", paramLabel = "N", description = "Copies of metadata, at least 2. Default: 3 where there is room.")
     Integer metadata;
 
-    @Option(names = "--rate", paramLabel = "SIZE", description = "Repair copies at most this much per second in all. Default: 200M.")
+    @Option(names = "--rate", paramLabel = "SIZE", description = "What repair may copy per second in all. Default: 200M for each device.")
     String rate;
 
     @Option(names = "--rebuild-after", paramLabel = "SECONDS", converter = Seconds.class,
@@ -58,6 +58,10 @@ final class CopiesCommand extends Cairn.Subcommand {
                 + setting("--rebuild-after", "rebuild_after", rebuildAfterSeconds) + (rate == null ? "" : "&rate=" + rate(rate));
         var dir = environment().absolute(dirArgument);
         var copies = order(NodeClient.mountedAt(environment(), dir), settings.isEmpty() ? "do=list" : "do=set&force=" + force + settings);
+        if (data != null && data == 1 && copies.getOwnDisks()) {
+            progress().warn("with one copy, each bad sector or dead disk costs files; "
+                    + "the other copies are dropped when a scrub has verified the one that stays");
+        }
         if (json) {
             json(copies);
             return;

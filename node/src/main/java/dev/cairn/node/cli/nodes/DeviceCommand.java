@@ -147,16 +147,16 @@ final class DeviceCommand extends Cairn.Group {
     abstract static class Removal extends Action {
         private static final Duration ASK_EVERY = Duration.ofMillis(500);
         /// Dropped copies make room within seconds.
-        private static final int LOOKS_WITHOUT_ROOM_MAX = 60;
+        private static final int STUCK_LOOKS_MAX = 60;
 
-        @Option(names = "--force", description = "Go on if the copies do not fit, or if a dead device has the last copy of something.")
+        @Option(names = "--force", description = "Go on if the copies do not fit, or if the last copy of something is dead or unreadable.")
         boolean force;
 
         @Option(names = "--no-wait", description = "Return when the removal has begun.")
         boolean noWait;
 
         private ClusterCopies latest = ClusterCopies.getDefaultInstance();
-        private int looksWithoutRoom;
+        private int stuckLooks;
 
         /// @param names separated by commas
         List<Integer> numbers(NodeClient node, String names) throws IOException {
@@ -178,8 +178,7 @@ final class DeviceCommand extends Cairn.Group {
         }
 
         void remove(NodeClient node, List<Integer> numbers, boolean dryRun) throws IOException {
-            var begun = CopiesCommand.order(node, "do=remove&force=%s&dry_run=%s&device=%s".formatted(force, dryRun,
-                    numbers.stream().map(String::valueOf).collect(Collectors.joining(","))));
+            var begun = order(node, numbers, dryRun);
             var devices = (numbers.size() == 1 ? "device " : "devices ")
                     + numbers.stream().map(String::valueOf).collect(Collectors.joining(", "));
             if (!json) {
@@ -193,8 +192,7 @@ final class DeviceCommand extends Cairn.Group {
             }
             latest = begun;
             if (!dryRun && !noWait) {
-                progress().follow(() -> "emptying " + devices + (latest.hasRepair() ? ": " + CopiesText.repair(latest.getRepair()) : ""),
-                        () -> hasEnded(node, numbers));
+                progress().follow(() -> "emptying " + devices + activity(), () -> hasEnded(node, numbers));
             }
             if (json) {
                 json(latest.toBuilder().clearRemoved().addAllRemoved(numbers).setShortfallBytes(begun.getShortfallBytes()));
@@ -204,18 +202,36 @@ final class DeviceCommand extends Cairn.Group {
             }
         }
 
+        private String activity() {
+            return latest.hasRepair() ? ": " + CopiesText.repair(latest.getRepair())
+                    : latest.getUnverifiedDevicesCount() > 0 ? ": a scrub verifies the copies that stay" : "";
+        }
+
+        private ClusterCopies order(NodeClient node, List<Integer> numbers, boolean dryRun) throws IOException {
+            return CopiesCommand.order(node, "do=remove&force=%s&dry_run=%s&device=%s".formatted(force, dryRun,
+                    numbers.stream().map(String::valueOf).collect(Collectors.joining(","))));
+        }
+
         private boolean hasEnded(NodeClient node, List<Integer> numbers) {
             LockSupport.parkNanos(ASK_EVERY.toNanos());
             try {
-                latest = CopiesCommand.order(node, "do=list");
+                // Force gives up only the blocks that are known to be unreadable by then. For a device that is out it gives up more.
+                boolean again = force && latest.getUnreadableBytes() > 0 && !latest.hasRepair()
+                        && latest.getDevicesList().stream().allMatch(one -> !numbers.contains(one.getNr()) || one.getWhyOut().isEmpty());
+                latest = again ? order(node, numbers, false) : CopiesCommand.order(node, "do=list");
             } catch (CommandFailure _) {
                 // There is no server at the moment. The next one goes on with the removal.
                 return false;
             } catch (IOException e) {
                 throw new UncheckedIOException(e);
             }
-            looksWithoutRoom = latest.getLacksRoom() && !latest.hasRepair() ? looksWithoutRoom + 1 : 0;
-            if (looksWithoutRoom > LOOKS_WITHOUT_ROOM_MAX) {
+            stuckLooks = (latest.getLacksRoom() || latest.getUnreadableBytes() > 0) && !latest.hasRepair() ? stuckLooks + 1 : 0;
+            if (stuckLooks > STUCK_LOOKS_MAX && latest.getUnreadableBytes() > 0) {
+                throw new CommandFailure(("%s cannot be read from any copy; the removal goes on by itself when the files that "
+                        + "'cairn scrub status DIR' lists are deleted, or 'cairn device remove --force NR DIR' gives those blocks up")
+                        .formatted(Bytes.human(latest.getUnreadableBytes())));
+            }
+            if (stuckLooks > STUCK_LOOKS_MAX) {
                 throw new CommandFailure("the other devices have no room for the remaining copies; the removal goes on by itself after "
                         + "'cairn device add PATH DIR'");
             }

@@ -1,0 +1,109 @@
+package dev.cairn.it.copies;
+
+import static dev.cairn.it.copies.Block.CELL_BYTES;
+
+import dev.cairn.block.BlockDevice;
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.ForwardingDevice;
+import dev.cairn.chunks.ChunkIo;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Copy;
+import dev.cairn.it.copies.Violation.Kind;
+import dev.cairn.node.Condition;
+import dev.cairn.node.cluster.CopiesView;
+import dev.cairn.proto.CopiesReport;
+import dev.cairn.proto.SlotReport;
+import dev.cairn.proto.VolumeDevice;
+import java.lang.foreign.MemorySegment;
+import java.lang.foreign.ValueLayout;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.HashMap;
+import java.util.List;
+import java.util.function.Function;
+
+/// Holds what `status` says against the disks: takes away what `survives` says may go, and reads everything from what is durable on the
+/// rest. Damage excuses a failure only if no reader or probe has met it, or if all copies are bad, which the reader is told by EIO.
+final class Claims {
+    private static final List<SlotReport> SLOTS = Collections.nCopies(5, SlotReport.newBuilder().setUp(true).setVotes(true).build());
+
+    private final History history;
+    private final Oracle oracle;
+
+    Claims(History history) {
+        this.history = history;
+        oracle = history.oracle;
+    }
+
+    void check(CopiesReport report) {
+        var view = new CopiesView(report, SLOTS, List.of(), 0);
+        boolean failed = view.conditions().stream().anyMatch(found -> found.name().severity == Condition.Severity.CRITICAL);
+        var said = view.copies();
+        if (failed != said.getSurvives().startsWith("nothing")) {
+            throw new Violation(Kind.FALSE_CLAIM, "it survives %s, and has %s".formatted(said.getSurvives(), view.conditions()));
+        }
+        if (failed) {
+            history.count("claims of failed health");
+            return;
+        }
+        boolean machines = history.random.nextBoolean();
+        Function<VolumeDevice, Object> unit = machines ? VolumeDevice::getNodeId : VolumeDevice::getNr;
+        var units = new ArrayList<>(oracle.map.devices().stream().filter(device -> !device.getOut()).map(unit).distinct().toList());
+        Collections.shuffle(units, history.random);
+        var gone = units.subList(0, machines ? said.getSurvivesMachines() : said.getSurvivesDevices());
+        history.count(gone.isEmpty() ? "claims of no loss" : "claims of survival");
+        var map = oracle.map.toMessage().toBuilder();
+        var media = new HashMap<Integer, BlockDevice>();
+        for (var device : map.getDevicesBuilderList()) {
+            device.setOut(device.getOut() || gone.contains(unit.apply(device.build())));
+            media.put(device.getNr(), medium(history.disk(device.getUuid())));
+        }
+        var io = ChunkIo.of(ChunkMap.of(map.build()), media);
+        for (var block : oracle.blocks()) {
+            var left = io.chunks().route(block.space(), block.extent()).targets().stream().map(target -> target.copy()).toList();
+            if (left.isEmpty() || !(reads(io, block) || isExcused(block, left))) {
+                throw new Violation(Kind.FALSE_CLAIM, "it survives %s, but without %s nobody can read %s"
+                        .formatted(said.getSurvives(), gone, block));
+            }
+        }
+    }
+
+    private boolean isExcused(Block block, List<Copy> left) {
+        history.count("failed reads under a claim");
+        return oracle.soundCopies(block).isEmpty() || left.stream().anyMatch(copy -> oracle.disk(copy).erased != null
+                || !oracle.disk(copy).hasMet(Oracle.cell(copy, block.nr()), block));
+    }
+
+    private static boolean reads(ChunkIo io, Block block) {
+        try {
+            return io.device(block.space()).readChecked(block.read(false, block::matches)).accepted();
+        } catch (DeviceException _) {
+            return false;
+        }
+    }
+
+    private static BlockDevice medium(Disk disk) {
+        return new ForwardingDevice(null) {
+            @Override
+            public boolean isRemote() {
+                return false;
+            }
+
+            @Override
+            public boolean readWithoutWaiting(long byteOffset, MemorySegment into) {
+                return false;
+            }
+
+            @Override
+            public void read(long byteOffset, MemorySegment into) throws DeviceException {
+                for (long at = 0; at < into.byteSize(); at += CELL_BYTES) {
+                    int cell = (int) ((byteOffset + at) / CELL_BYTES);
+                    if (disk.unreadable.get(cell)) {
+                        throw new DeviceException("a sector cannot be read");
+                    }
+                    into.set(ValueLayout.JAVA_INT_UNALIGNED, at, disk.durable[cell]);
+                }
+            }
+        };
+    }
+}
