@@ -33,8 +33,8 @@ import picocli.CommandLine.Spec;
 @Command(name = "cairn",
         description = "Cairn, a clustered archival file system.",
         synopsisSubcommandLabel = "COMMAND",
-        footer = {"", "'cairn COMMAND --help' explains a command. A command that fails says why in one line and exits with 1,",
-            "or with 2 after a usage error; CAIRN_DEBUG=1 adds the stack trace."})
+        footer = {"", "'cairn COMMAND --help' explains a command. A command that fails says why in",
+            "one line and exits with 1, or with 2 after a usage error. CAIRN_DEBUG=1 adds", "the stack trace."})
 public final class Cairn implements Callable<Integer> {
     public static final int OK = 0, FAILED = 1, USAGE = 2, NOT_RUNNING = 3;
 
@@ -121,6 +121,7 @@ public final class Cairn implements Callable<Integer> {
             describe(subcommand);
             subcommand.getSubcommands().values().forEach(Cairn::describe);
         }
+        CommandIndex.addTo(line);
         return line;
     }
 

@@ -3,7 +3,7 @@ package dev.cairn.node.cli.files;
 import dev.cairn.node.cli.Cairn;
 import java.util.List;
 
-/// The subcommands of this package, in the order of `cairn --help`.
+/// The subcommands of this package. Each also has a line in `CommandIndex`.
 public final class FileCommands {
     public static final List<Class<? extends Cairn.Subcommand>> ALL = List.of(
             DfCommand.class, StatCommand.class, FiemapCommand.class, ChangesCommand.class, FindCommand.class, WalkInodesCommand.class,

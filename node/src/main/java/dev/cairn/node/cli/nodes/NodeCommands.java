@@ -3,7 +3,7 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.node.cli.Cairn;
 import java.util.List;
 
-/// The subcommands of this package, in the order of `cairn --help`.
+/// The subcommands of this package. Each also has a line in `CommandIndex`.
 public final class NodeCommands {
     public static final List<Class<? extends Cairn.Subcommand>> ALL = List.of(
             UpCommand.class, InviteCommand.class, DownCommand.class, StatusCommand.class, MkfsCommand.class, NodeCommand.class,
