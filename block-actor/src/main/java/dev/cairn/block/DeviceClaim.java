@@ -9,8 +9,6 @@ import java.security.SecureRandom;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.UUID;
-import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -55,7 +53,7 @@ final class DeviceClaim implements AutoCloseable {
     private final Place place;
     private final Duration interval;
     private final long holder = new SecureRandom().nextLong() | 1;
-    private final CountDownLatch closing = new CountDownLatch(1);
+    private final Worker renewer;
     private volatile long validUntilNanos = System.nanoTime();
     private long renewals;
     private String lost;
@@ -65,6 +63,7 @@ final class DeviceClaim implements AutoCloseable {
         this.fsid = fsid;
         this.place = place;
         this.interval = interval;
+        renewer = new Worker("claim", interval, this::renew);
     }
 
     /// Blocks for several intervals if another machine has not released the devices.
@@ -76,7 +75,7 @@ final class DeviceClaim implements AutoCloseable {
         claim.write(claim.holder);
         claim.pause(interval.dividedBy(RACE_PART));
         claim.renew();
-        Thread.ofPlatform().daemon().name("cairn-claim").start(claim::keep);
+        claim.renewer.startAfter(interval);
         return claim;
     }
 
@@ -114,25 +113,6 @@ final class DeviceClaim implements AutoCloseable {
         }
     }
 
-    private void keep() {
-        String logged = null;
-        try {
-            while (!closing.await(interval.toNanos(), TimeUnit.NANOSECONDS)) {
-                try {
-                    renew();
-                    logged = null;
-                } catch (DeviceException e) {
-                    if (!e.getMessage().equals(logged)) {
-                        LOG.error("this node cannot renew its claim of the devices: {}", e.getMessage());
-                    }
-                    logged = e.getMessage();
-                }
-            }
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        }
-    }
-
     /// To be called before each write to the volume's devices.
     void check() throws DeviceException {
         // The renewal's own write passes here, too.
@@ -142,7 +122,7 @@ final class DeviceClaim implements AutoCloseable {
     }
 
     private synchronized void renew() throws DeviceException {
-        if (closing.getCount() == 0) {
+        if (renewer.isClosed()) {
             return;
         }
         long beganNanos = System.nanoTime();
@@ -191,7 +171,7 @@ final class DeviceClaim implements AutoCloseable {
 
     @Override
     public synchronized void close() {
-        if (closing.getCount() == 0) {
+        if (renewer.isClosed()) {
             return;
         }
         try {
@@ -200,7 +180,7 @@ final class DeviceClaim implements AutoCloseable {
         } catch (DeviceException e) {
             LOG.warn("the devices are not marked as released: {}", e.getMessage());
         } finally {
-            closing.countDown();
+            renewer.close();
         }
     }
 }

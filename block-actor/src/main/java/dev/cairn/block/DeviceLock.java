@@ -3,7 +3,6 @@ package dev.cairn.block;
 import dev.cairn.linux.DiskCalls;
 import dev.cairn.linux.Libc;
 import java.time.Duration;
-import java.util.concurrent.locks.LockSupport;
 
 /// Keeps two Cairn processes of one machine from using a device in conflicting ways. A lock lasts until its descriptor is closed.
 ///
@@ -24,13 +23,7 @@ final class DeviceLock {
         }
         check(name, DiskCalls.tryLock(fd, exclusive));
         // udev lets go soon. A partitioning tool or a node of an earlier version does not, and must keep us out.
-        long deadline = System.nanoTime() + PROBE_TIMEOUT.toNanos();
-        int answer = Libc.flock(fd, flock);
-        while (answer == -Libc.EAGAIN && System.nanoTime() - deadline < 0) {
-            LockSupport.parkNanos(RETRY_INTERVAL.toNanos());
-            answer = Libc.flock(fd, flock);
-        }
-        check(name, answer);
+        check(name, new Poll(PROBE_TIMEOUT, RETRY_INTERVAL).until(() -> Libc.flock(fd, flock), answer -> answer != -Libc.EAGAIN));
         check(name, Libc.flock(fd, LOCK_UN));
         requireImageUnlocked(name, KernelUse.backingFile(stat));
     }

@@ -96,7 +96,7 @@ public final class DiskSearch {
         if (running != null) {
             return running;
         }
-        Thread.ofPlatform().daemon().name("cairn-disk-search").start(() -> {
+        Threads.start("cairn-disk-search", () -> {
             try {
                 result.complete(read(device).map(label -> label.part(label.role()).uuid()));
             } finally {

@@ -1,10 +1,8 @@
 package dev.cairn.block;
 
 import java.io.IOException;
-import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 
 /// One node's own copy of the label of a volume with owned devices. The file is a [LabelArea] and nothing else.
 public final class LabelFile extends VolumeLabels implements AutoCloseable {
@@ -17,20 +15,13 @@ public final class LabelFile extends VolumeLabels implements AutoCloseable {
 
     /// Makes or replaces the file, whole or not at all. Only its owner can read it, because it has the secret.
     public static void create(Path path, DeviceLabel label) throws IOException {
-        var fresh = Files.createTempFile(path.getParent(), "label", ".new");
-        try {
+        AtomicFile.store(path, fresh -> {
             // The file is not sparse, so that it can be changed on a full disk.
             Files.write(fresh, new byte[(int) LabelArea.BYTES]);
             try (var file = openFile(fresh)) {
                 LabelArea.write(file, label);
             }
-            Files.move(fresh, path, StandardCopyOption.ATOMIC_MOVE);
-        } finally {
-            Files.deleteIfExists(fresh);
-        }
-        try (var directory = FileChannel.open(path.getParent())) {
-            directory.force(true);
-        }
+        });
     }
 
     /// Opens the file for this process alone.

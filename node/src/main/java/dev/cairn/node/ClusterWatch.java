@@ -1,6 +1,7 @@
 package dev.cairn.node;
 
 import dev.cairn.block.Formats;
+import dev.cairn.block.Threads;
 import dev.cairn.block.Worker;
 import dev.cairn.node.cluster.ClusterView;
 import dev.cairn.node.cluster.ClusterView.ServerAnswer;
@@ -29,11 +30,8 @@ import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.function.Supplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -72,7 +70,7 @@ final class ClusterWatch implements AutoCloseable {
         var _ = refresh();
     });
     /// A disk that hangs must not stop the summaries that say so.
-    private final ExecutorService disk = Executors.newSingleThreadExecutor(Thread.ofPlatform().name("cairn-summary-io").daemon().factory());
+    private final ExecutorService disk = Threads.pool("cairn-summary-io", 1);
     private volatile Optional<Heard> server = Optional.empty();
     private volatile Optional<Copies> copies = Optional.empty();
     private volatile Optional<NodeSummary.Tiers> tiers = Optional.empty();
@@ -136,7 +134,7 @@ final class ClusterWatch implements AutoCloseable {
 
     /// See [Departure#awaitOthers].
     void awaitOtherMounts() {
-        guarded(() -> departure.awaitOthers(() -> await(exchange(true), ANSWER_WITHIN)));
+        guarded(() -> departure.awaitOthers(() -> Threads.await(exchange(true), ANSWER_WITHIN)));
     }
 
     /// Asks the server, the volume and, from a node without a slot, a slot. A slot has heard from the others within the last second.
@@ -197,7 +195,7 @@ final class ClusterWatch implements AutoCloseable {
     /// This node's report with all that the slots, the server and the other nodes say.
     NodeReport.Builder look() {
         long currentNanos = System.nanoTime() - slack().toNanos();
-        await(refresh(), ANSWER_WITHIN);
+        Threads.await(refresh(), ANSWER_WITHIN);
         var own = status.get().report();
         publish(own);
         var answer = server.map(heard ->
@@ -276,16 +274,6 @@ final class ClusterWatch implements AutoCloseable {
                         .setCopiedBytes(total.map(counts -> counts.getCounts(Total.BYTES)).orElse(0L)).build());
     }
 
-    private static void await(CompletableFuture<Void> answers, Duration within) {
-        try {
-            answers.get(within.toMillis(), TimeUnit.MILLISECONDS);
-        } catch (ExecutionException | TimeoutException e) {
-            LOG.debug("not everybody has answered; the report says what is unknown", e);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        }
-    }
-
     /// Tells the others that this node ends, so that they show neither its last conditions nor its silence as trouble.
     @Override
     public void close() {
@@ -296,6 +284,6 @@ final class ClusterWatch implements AutoCloseable {
             closed = true;
         }
         var saved = CompletableFuture.runAsync(disk::shutdown, disk);
-        await(CompletableFuture.allOf(saved, send(false)), FAREWELL_WITHIN);
+        Threads.await(CompletableFuture.allOf(saved, send(false)), FAREWELL_WITHIN);
     }
 }

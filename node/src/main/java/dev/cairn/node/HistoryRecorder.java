@@ -1,5 +1,6 @@
 package dev.cairn.node;
 
+import dev.cairn.block.Worker;
 import dev.cairn.proto.HistoryReport;
 import dev.cairn.proto.Space;
 import io.micrometer.core.instrument.Counter;
@@ -8,23 +9,17 @@ import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
 import io.micrometer.core.instrument.Timer;
 import java.time.Duration;
-import java.util.concurrent.Executors;
-import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Supplier;
-import org.slf4j.Logger;
-import org.slf4j.LoggerFactory;
 
 /// Takes a sample of the node every few seconds into its [History].
 final class HistoryRecorder implements AutoCloseable {
-    private static final Logger LOG = LoggerFactory.getLogger(HistoryRecorder.class);
     private static final Duration INTERVAL = Duration.ofSeconds(5), KEPT = Duration.ofHours(1);
 
     private final Supplier<NodeStatus> status;
     private final MeterRegistry meters;
     private final History history = new History((int) (KEPT.toSeconds() / INTERVAL.toSeconds()), (int) INTERVAL.toSeconds());
-    private final ScheduledExecutorService clock =
-            Executors.newSingleThreadScheduledExecutor(Thread.ofPlatform().name("cairn-history").daemon(true).factory());
+    private final Worker worker = new Worker("history", INTERVAL, this::sample);
 
     HistoryRecorder(Supplier<NodeStatus> status, MeterRegistry meters) {
         this.status = status;
@@ -32,7 +27,7 @@ final class HistoryRecorder implements AutoCloseable {
     }
 
     void start() {
-        clock.scheduleAtFixedRate(this::sample, 0, INTERVAL.toMillis(), TimeUnit.MILLISECONDS);
+        worker.start();
     }
 
     HistoryReport since(long millis) {
@@ -40,23 +35,18 @@ final class HistoryRecorder implements AutoCloseable {
     }
 
     private void sample() {
-        try {
-            var now = status.get();
-            var space = now.report().getSpace();
-            Space metadata = space.getMetadata(), data = space.getData();
-            history.add(System.currentTimeMillis(),
-                    metadata.getTotal(), metadata.getUsed(), metadata.getFree(), metadata.getReserved(), metadata.getHeld(),
-                    data.getTotal(), data.getUsed(), data.getFree(), data.getReserved(), data.getHeld(),
-                    space.getInodeCount(), now.servingMounts(),
-                    count("cairn.commit"), micros("cairn.commit"), count("cairn_fuse_requests"), micros("cairn_fuse_requests"),
-                    gauges("cairn.operation.waiting"), gauges("cairn.merge.debt"),
-                    (long) meters.find("cairn.enospc").counters().stream().mapToDouble(Counter::count).sum(),
-                    gauges("cairn.files.blocks", "where", "online"), gauges("cairn.files.blocks", "where", "offline"), gauges("cairn.contents.waits"),
-                    tier("copied"), tier("released"), tier("staged"));
-        } catch (RuntimeException e) {
-            // A gap in the picture; an exception would end the schedule.
-            LOG.warn("could not take a sample for the node's status page", e);
-        }
+        var now = status.get();
+        var space = now.report().getSpace();
+        Space metadata = space.getMetadata(), data = space.getData();
+        history.add(System.currentTimeMillis(),
+                metadata.getTotal(), metadata.getUsed(), metadata.getFree(), metadata.getReserved(), metadata.getHeld(),
+                data.getTotal(), data.getUsed(), data.getFree(), data.getReserved(), data.getHeld(),
+                space.getInodeCount(), now.servingMounts(),
+                count("cairn.commit"), micros("cairn.commit"), count("cairn_fuse_requests"), micros("cairn_fuse_requests"),
+                gauges("cairn.operation.waiting"), gauges("cairn.merge.debt"),
+                (long) meters.find("cairn.enospc").counters().stream().mapToDouble(Counter::count).sum(),
+                gauges("cairn.files.blocks", "where", "online"), gauges("cairn.files.blocks", "where", "offline"), gauges("cairn.contents.waits"),
+                tier("copied"), tier("released"), tier("staged"));
     }
 
     private long count(String timer) {
@@ -77,6 +67,6 @@ final class HistoryRecorder implements AutoCloseable {
 
     @Override
     public void close() {
-        clock.shutdownNow();
+        worker.close();
     }
 }

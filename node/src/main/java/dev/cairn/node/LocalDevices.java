@@ -8,6 +8,7 @@ import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
 import dev.cairn.block.SlotTable;
+import dev.cairn.block.Threads;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkService;
@@ -124,7 +125,7 @@ final class LocalDevices extends PairDevices implements DeviceSizes, SlotLabels 
                 }
             } while (shutOut != null);
             forgetFailures();
-        }, task -> Thread.ofPlatform().daemon().name("cairn-let-in").start(task));
+        }, Threads.each("cairn-let-in"));
     }
 
     @Override

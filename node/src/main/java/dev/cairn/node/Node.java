@@ -1,6 +1,7 @@
 package dev.cairn.node;
 
 import dev.cairn.block.Formats;
+import dev.cairn.block.Threads;
 import dev.cairn.block.Worker;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.text.Reason;
@@ -15,7 +16,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.CountDownLatch;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
@@ -44,7 +44,7 @@ final class Node implements AutoCloseable {
     private AdminHttp http;
     private volatile LocalVolume volume;
     private volatile ClusterWatch cluster;
-    private final CountDownLatch started = new CountDownLatch(1);
+    private final CompletableFuture<Void> started = new CompletableFuture<>();
     private boolean stopped;    // guarded by this: a second order to stop finds nothing to do
 
     private Node(NodeConfig config, StateDirectory state, MountPoints mountPoints) {
@@ -77,7 +77,7 @@ final class Node implements AutoCloseable {
                 LOG.info(stopped.getMessage());
                 state.reportFailure(stopped.getMessage());
             }
-            node.started.countDown();
+            node.started.complete(null);
             node.cluster.announce();
             node.cluster.refresh();
             node.agents.start(volume);
@@ -134,7 +134,7 @@ final class Node implements AutoCloseable {
 
     /// As [#unmount]; the process ends afterwards.
     Optional<String> stop(boolean lazy) throws IOException {
-        if (started.getCount() > 0 && volume != null) {
+        if (!started.isDone() && volume != null) {
             volume.cancelMounting();
             awaitStart(CANCELLED_WITHIN);
         }
@@ -214,7 +214,7 @@ final class Node implements AutoCloseable {
         var dir = wanted;
         if (dir != null && report.getMountsCount() == 0)
             conditions.add(lost ? new Condition(Condition.Name.MOUNT_ENDED, dir + " is not mounted any more") : starting(dir + " is being mounted"));
-        if (started.getCount() > 0) conditions.add(new Condition(Condition.Name.STARTING, "it is about to mount"));
+        if (!started.isDone()) conditions.add(new Condition(Condition.Name.STARTING, "it is about to mount"));
         else if (dir == null && !config.mounts().isEmpty())
             conditions.add(new Condition(Condition.Name.NOT_MOUNTED, "the volume is not mounted" + (cluster == null ? "" : cluster.departure.waitText())));
         return new NodeStatus(advice().complete(NodeStatus.of(report, conditions).report().toBuilder()).build());
@@ -226,11 +226,7 @@ final class Node implements AutoCloseable {
 
     /// Returns when the node has started, or the time is over.
     void awaitStart(Duration within) {
-        try {
-            started.await(within.toMillis(), TimeUnit.MILLISECONDS);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        }
+        Threads.await(started, within);
     }
 
     /// The [#status], and what slots, server and other nodes say of the whole volume.
@@ -258,7 +254,7 @@ final class Node implements AutoCloseable {
             if (stopped) return;
             stopped = true;
         }
-        started.countDown();
+        started.complete(null);
         history.close();
         agents.close();
         try {

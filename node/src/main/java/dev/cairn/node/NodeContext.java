@@ -3,6 +3,7 @@ package dev.cairn.node;
 import com.typesafe.config.ConfigFactory;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.SlotTable;
+import dev.cairn.block.Threads;
 import dev.cairn.link.Keyring;
 import dev.cairn.quorum.access.Neighbours;
 import dev.cairn.quorum.access.NodeIdentity;
@@ -36,7 +37,7 @@ final class NodeContext {
         this.meters = meters;
         identity = opened(NodeIdentity.take(state.dir()));
         system = CompletableFuture.supplyAsync(() -> QuorumNode.startMounts(ConfigFactory.empty()),
-                task -> Thread.ofPlatform().daemon().name("cairn-actors").start(task));
+                Threads.each("cairn-actors"));
         opened.addLast(() -> system().terminate());
     }
 

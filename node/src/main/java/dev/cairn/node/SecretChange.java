@@ -4,6 +4,8 @@ import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
+import dev.cairn.block.Poll;
+import dev.cairn.block.Threads;
 import dev.cairn.block.VolumeLabels;
 import dev.cairn.filesystem.client.Deadline;
 import dev.cairn.link.LinkRequest;
@@ -44,7 +46,7 @@ record SecretChange(SecretKeeper keeper, VolumeLabels devices, QuorumNode node, 
         if (asked.hasConfirm()) {
             request.reply(SecretConfirmed.newBuilder().setAllPorts(node.admitsOnly(keeper.keyring.current())).build());
         } else if (asked.hasChange()) {
-            Thread.ofPlatform().daemon().name("cairn-change-secret").start(() -> answer(request, asked.getChange()));
+            Threads.start("cairn-change-secret", () -> answer(request, asked.getChange()));
         } else {
             request.fail("a slot does not take this request");
         }
@@ -170,9 +172,6 @@ record SecretChange(SecretKeeper keeper, VolumeLabels devices, QuorumNode node, 
         }
         devices.changeSecret(label.secret(), label.secret(), without);
         var leaving = linked.stream().filter(one -> without.contains(one.who().getNodeId()) && !one.who().getServed()).toList();
-        long deadline = System.nanoTime() + ANSWER_WITHIN.toNanos();
-        while (!leaving.stream().allMatch(one -> one.link().hasEnded()) && System.nanoTime() - deadline < 0) {
-            LockSupport.parkNanos(LOOK_AGAIN.toNanos());
-        }
+        new Poll(ANSWER_WITHIN, LOOK_AGAIN).until(() -> leaving.stream().allMatch(one -> one.link().hasEnded()));
     }
 }

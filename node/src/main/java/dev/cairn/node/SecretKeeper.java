@@ -3,7 +3,9 @@ package dev.cairn.node;
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.LabelFile;
+import dev.cairn.block.Threads;
 import dev.cairn.block.VolumeDevices;
+import dev.cairn.block.Worker;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkRequest;
 import dev.cairn.link.LinkService;
@@ -17,7 +19,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -35,7 +36,8 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
     final SecretFiles files;
     final CompletableFuture<Void> leftOut = new CompletableFuture<>();
     private Secret stored;
-    private volatile boolean closed;
+    private BooleanSupplier isRefused;
+    private final Worker worker = new Worker("secret", FOLLOW_AGAIN, () -> follow(isRefused.getAsBoolean()));
 
     private SecretKeeper(long fsid, Keyring keyring, SecretFiles files) {
         this.fsid = fsid;
@@ -89,23 +91,8 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
     void start(BooleanSupplier refused) throws IOException {
         store();
         if (changesElsewhere()) {
-            Thread.ofPlatform().daemon().name("cairn-secret").start(() -> keepFollowing(refused));
-        }
-    }
-
-    private void keepFollowing(BooleanSupplier refused) {
-        String trouble = null;
-        while (!closed) {
-            try {
-                follow(refused.getAsBoolean());
-                trouble = null;
-            } catch (IOException | RuntimeException e) {
-                if (!closed && !e.toString().equals(trouble)) {
-                    LOG.warn("cannot follow the volume's secret: {}", e.getMessage());
-                }
-                trouble = e.toString();
-            }
-            LockSupport.parkNanos(FOLLOW_AGAIN.toNanos());
+            isRefused = refused;
+            worker.start();
         }
     }
 
@@ -136,7 +123,7 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
 
     @Override
     public void close() {
-        closed = true;
+        worker.close();
     }
 
     private static final class Fixed extends SecretKeeper {
@@ -207,7 +194,7 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
         @Override
         public void serve(LinkRequest request) throws InvalidProtocolBufferException {
             var next = new Secret(request.message(SecretRequest.parser()).getNext().getSecret().toByteArray());
-            Thread.ofPlatform().daemon().name("cairn-next-secret").start(() -> {
+            Threads.start("cairn-next-secret", () -> {
                 try {
                     expect(next);
                     request.reply(NextSecretStored.getDefaultInstance());

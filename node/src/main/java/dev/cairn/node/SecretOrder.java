@@ -1,5 +1,6 @@
 package dev.cairn.node;
 
+import dev.cairn.block.Poll;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.Link;
@@ -128,21 +129,7 @@ record SecretOrder(SecretKeeper keeper, List<QuorumSlot> slots, ServerQuestion s
         return future.copy().orTimeout(time.toMillis(), TimeUnit.MILLISECONDS).join();
     }
 
-    private interface Attempt<T> {
-        Optional<T> run() throws IOException;
-    }
-
-    private static <T> T await(String failure, Attempt<T> attempt) throws IOException {
-        long deadline = System.nanoTime() + STEP_WITHIN.toNanos();
-        while (true) {
-            var result = attempt.run();
-            if (result.isPresent()) {
-                return result.get();
-            }
-            if (System.nanoTime() - deadline > 0) {
-                throw new IOException(failure + REPEAT);
-            }
-            LockSupport.parkNanos(LOOK_AGAIN.toNanos());
-        }
+    private static <T> T await(String failure, Poll.Attempt<Optional<T>, IOException> attempt) throws IOException {
+        return new Poll(STEP_WITHIN, LOOK_AGAIN).until(attempt, Optional::isPresent).orElseThrow(() -> new IOException(failure + REPEAT));
     }
 }

@@ -1,11 +1,11 @@
 package dev.cairn.node;
 
+import dev.cairn.block.Poll;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.ServiceCalls;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Map;
-import java.util.concurrent.locks.LockSupport;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -13,8 +13,7 @@ import org.slf4j.LoggerFactory;
 final class ServiceManager {
     private static final Logger LOG = LoggerFactory.getLogger(ServiceManager.class);
     /// systemd's queue can be full during a boot, and a lost READY would leave the unit starting for ever.
-    private static final int RETRIES = 300;
-    private static final Duration RETRY_INTERVAL = Duration.ofMillis(100);
+    private static final Poll RETRIES = new Poll(Duration.ofSeconds(30), Duration.ofMillis(100));
 
     private final String socket;
 
@@ -34,11 +33,7 @@ final class ServiceManager {
         if (socket.isEmpty()) {
             return;
         }
-        int answer = ServiceCalls.sendDatagram(socket, message);
-        for (int retry = 0; answer == -Libc.EAGAIN && retry < RETRIES; retry++) {
-            LockSupport.parkNanos(RETRY_INTERVAL.toNanos());
-            answer = ServiceCalls.sendDatagram(socket, message);
-        }
+        int answer = RETRIES.until(() -> ServiceCalls.sendDatagram(socket, message), sent -> sent != -Libc.EAGAIN);
         if (answer < 0) {
             LOG.warn("cannot notify the service manager at {} (NOTIFY_SOCKET): {}", socket, Libc.reason(-answer));
         }

@@ -1,5 +1,6 @@
 package dev.cairn.node;
 
+import dev.cairn.block.Poll;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -31,11 +32,9 @@ final class Shutdown {
         if (!isUnderWay()) {
             return;
         }
-        long endNanos = System.nanoTime() + PROGRAMS_WITHIN.toNanos();
+        LockSupport.parkNanos(LOOK_AGAIN.toNanos());
         try {
-            do {
-                LockSupport.parkNanos(LOOK_AGAIN.toNanos());
-            } while (areProgramsEnding() && System.nanoTime() - endNanos < 0);
+            new Poll(PROGRAMS_WITHIN.minus(LOOK_AGAIN), LOOK_AGAIN).until(() -> !areProgramsEnding());
         } catch (IOException e) {
             LOG.info("cannot tell whether programs are still ending: {}", e.getMessage());
         }

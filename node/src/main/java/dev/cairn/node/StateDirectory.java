@@ -1,5 +1,7 @@
 package dev.cairn.node;
 
+import dev.cairn.block.AtomicFile;
+import dev.cairn.block.Poll;
 import dev.cairn.linux.TrustedPath;
 import dev.cairn.proto.RunningNode;
 import dev.cairn.quorum.journal.FileTree;
@@ -13,7 +15,6 @@ import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.security.SecureRandom;
@@ -22,7 +23,6 @@ import java.util.HexFormat;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
-import java.util.concurrent.locks.LockSupport;
 import java.util.regex.Pattern;
 
 /// What one node keeps between its starts, and how other processes find it while it runs.
@@ -77,15 +77,7 @@ public record StateDirectory(Path dir) {
 
     /// Replaces a file durably, whole or not at all. Only the owner can read it.
     public void store(String name, String text) throws IOException {
-        var fresh = Files.createTempFile(dir, name, ".new");    // with mode 600
-        try {
-            Files.writeString(fresh, text);
-            FileTree.sync(fresh);
-            Files.move(fresh, dir.resolve(name), StandardCopyOption.ATOMIC_MOVE);
-        } finally {
-            Files.deleteIfExists(fresh);
-        }
-        FileTree.sync(dir);
+        AtomicFile.store(dir.resolve(name), fresh -> Files.writeString(fresh, text));
     }
 
     /// Makes it, for its owner alone, when it does not exist. Refuses one that somebody else could have written or replaced.
@@ -164,13 +156,7 @@ public record StateDirectory(Path dir) {
 
     /// As [#lock], asking again until the time is over.
     Optional<FileLock> lockPatiently(Duration within) throws IOException {
-        long end = System.nanoTime() + within.toNanos();
-        var lock = lock();
-        while (lock.isEmpty() && System.nanoTime() < end) {
-            LockSupport.parkNanos(10_000_000);
-            lock = lock();
-        }
-        return lock;
+        return new Poll(within, Duration.ofMillis(10)).until(this::lock, Optional::isPresent);
     }
 
     /// Says where the node answers. Written whole or not at all: others may read at any moment.
@@ -296,8 +282,6 @@ public record StateDirectory(Path dir) {
 
     // Only the owner can read any of these.
     private void replace(String name, String text) throws IOException {
-        var fresh = Files.createTempFile(dir, name, ".new");    // createTempFile makes it rw-------
-        Files.writeString(fresh, text);
-        Files.move(fresh, dir.resolve(name), StandardCopyOption.ATOMIC_MOVE);
+        AtomicFile.replace(dir.resolve(name), Files.createTempFile(dir, name, ".new"), fresh -> Files.writeString(fresh, text));
     }
 }

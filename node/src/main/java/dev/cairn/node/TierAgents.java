@@ -1,14 +1,12 @@
 package dev.cairn.node;
 
+import dev.cairn.block.Worker;
 import dev.cairn.node.cluster.CommittedTiers;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.List;
 import java.util.Set;
-import java.util.concurrent.Executors;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -19,8 +17,8 @@ final class TierAgents implements AutoCloseable {
     private static final Duration INTERVAL = Duration.ofSeconds(5);
 
     private final StateDirectory state;
-    private final ScheduledExecutorService clock =
-            Executors.newSingleThreadScheduledExecutor(Thread.ofPlatform().name("cairn-agents").daemon().factory());
+    private final Worker worker = new Worker("tier-agents", INTERVAL, this::look);
+    private LocalVolume volume;
     // Guarded by this.
     private final Set<String> started = new HashSet<>();
     private boolean paused;
@@ -29,23 +27,20 @@ final class TierAgents implements AutoCloseable {
         this.state = state;
     }
 
-    void start(LocalVolume volume) {
-        var _ = clock.scheduleWithFixedDelay(() -> look(volume), 0, INTERVAL.toMillis(), TimeUnit.MILLISECONDS);
+    void start(LocalVolume opened) {
+        volume = opened;
+        worker.start();
     }
 
-    private void look(LocalVolume volume) {
-        try {
-            var unit = BootUnit.of(state);
-            var mount = volume.mounted().filter(mounted -> !mounted.isReadOnly());
-            if (unit.isEmpty() || mount.isEmpty()) {
-                keep(List.of());
-            } else if (mount.get().status().serving()) {
-                // A name that no tier can have must not reach systemctl.
-                keep(CommittedTiers.list(mount.get().committed().join()).stream().map(CommittedTiers.Listed::name)
-                        .filter(tier -> tier.matches("[a-z0-9-]+")).map(unit.get()::agent).toList());
-            }
-        } catch (IOException | RuntimeException e) {
-            LOG.warn("the tiers cannot be listed for their agents; trying again: {}", e.getMessage());
+    private void look() throws IOException {
+        var unit = BootUnit.of(state);
+        var mount = volume.mounted().filter(mounted -> !mounted.isReadOnly());
+        if (unit.isEmpty() || mount.isEmpty()) {
+            keep(List.of());
+        } else if (mount.get().status().serving()) {
+            // A name that no tier can have must not reach systemctl.
+            keep(CommittedTiers.list(mount.get().committed().join()).stream().map(CommittedTiers.Listed::name)
+                    .filter(tier -> tier.matches("[a-z0-9-]+")).map(unit.get()::agent).toList());
         }
     }
 
@@ -84,6 +79,6 @@ final class TierAgents implements AutoCloseable {
 
     @Override
     public void close() {
-        clock.shutdown();
+        worker.close();
     }
 }

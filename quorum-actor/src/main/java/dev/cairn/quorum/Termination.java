@@ -1,10 +1,8 @@
 package dev.cairn.quorum;
 
+import dev.cairn.block.Threads;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import org.apache.pekko.actor.ActorRef;
 import org.apache.pekko.actor.ExtendedActorSystem;
 import org.apache.pekko.actor.PoisonPill;
@@ -44,7 +42,7 @@ public final class Termination {
     public static void finish(ActorSystem<?> system) {
         system.terminate();
         var ended = system.getWhenTerminated().toCompletableFuture();
-        for (int aborts = 0; !await(ended, GRACE); aborts++) {
+        for (int aborts = 0; !Threads.await(ended, GRACE); aborts++) {
             if (aborts == ABORTS_MAX) {
                 LOG.warn("actor system {} did not end in time; the node goes on without it, and nothing is lost", system.name());
                 return;
@@ -52,17 +50,5 @@ public final class Termination {
             LOG.debug("aborting the streams of actor system {}", system.name());
             system.classicSystem().actorSelection("/system/Materializers/*/*").tell(PoisonPill.getInstance(), ActorRef.noSender());
         }
-    }
-
-    /// Whether it has completed in time, in whatever way.
-    public static boolean await(CompletableFuture<?> event, Duration within) {
-        try {
-            event.get(within.toMillis(), TimeUnit.MILLISECONDS);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        } catch (ExecutionException | TimeoutException e) {
-            LOG.trace("no orderly end yet", e);
-        }
-        return event.isDone();
     }
 }

@@ -1,5 +1,6 @@
 package dev.cairn.tier;
 
+import dev.cairn.block.Threads;
 import dev.cairn.filesystem.Digests;
 import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.fuse.admin.FileDigest;
@@ -114,7 +115,7 @@ final class MountedFiles {
         }
         var request = AdminRequest.newBuilder().setBringContents(BringContents.newBuilder().setLength(file.size()));
         var recall = new FutureTask<>(() -> volume.ask(file.ino(), request));
-        var thread = Thread.ofPlatform().name("tier-recall").daemon().start(() -> {
+        var thread = Threads.start("tier-recall", () -> {
             recall.run();
             RECALLS.release();
         });

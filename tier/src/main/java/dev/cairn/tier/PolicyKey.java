@@ -5,16 +5,13 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import com.typesafe.config.ConfigException;
 import com.typesafe.config.ConfigUtil;
 import com.typesafe.config.parser.ConfigDocumentFactory;
+import dev.cairn.block.AtomicFile;
 import dev.cairn.linux.TrustedPath;
 import dev.cairn.text.ConfigText;
 import dev.cairn.text.Reason;
 import java.io.IOException;
-import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
-import java.nio.file.StandardCopyOption;
-import java.nio.file.StandardOpenOption;
-import java.nio.file.attribute.PosixFilePermissions;
 
 /// Makes a policy name another key file, and keeps the operator's other settings and comments.
 public final class PolicyKey {
@@ -46,13 +43,6 @@ public final class PolicyKey {
     }
 
     private static void replace(Path file, String text) throws IOException {
-        var fresh = file.resolveSibling(file.getFileName() + ".new");
-        Files.deleteIfExists(fresh);
-        Files.createFile(fresh, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rw-------")));
-        Files.write(fresh, text.getBytes(UTF_8), StandardOpenOption.WRITE, StandardOpenOption.SYNC);
-        Files.move(fresh, file, StandardCopyOption.ATOMIC_MOVE);
-        try (var dir = FileChannel.open(file.getParent())) {
-            dir.force(true);
-        }
+        AtomicFile.store(file, fresh -> Files.writeString(fresh, text));
     }
 }

@@ -1,5 +1,6 @@
 package dev.cairn.fuse.cache;
 
+import dev.cairn.block.Threads;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.fuse.transport.KernelCache;
 import java.time.Duration;
@@ -13,7 +14,6 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -56,9 +56,7 @@ public final class Coherence {
     private final AtomicBoolean tellsLate = new AtomicBoolean();
     /// Threads that wait for the kernel to read a reply.
     private final AtomicInteger awaitingReplies = new AtomicInteger();
-    private final AtomicInteger threads = new AtomicInteger();
-    private final ExecutorService tellers = Executors.newCachedThreadPool(
-            task -> Thread.ofPlatform().daemon().name("cairn-fuse-drop-" + threads.getAndIncrement()).unstarted(task));
+    private final ExecutorService tellers = Threads.pool("cairn-fuse-drop");
     /// Ends of the lease of which [KnownInodes] has not heard yet.
     private final AtomicInteger lapses = new AtomicInteger();
     private boolean stopped;

@@ -1,5 +1,6 @@
 package dev.cairn.fuse.cache;
 
+import dev.cairn.block.Threads;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.FuseCalls;
 import dev.cairn.linux.Libc;
@@ -12,7 +13,6 @@ import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 
@@ -29,7 +29,7 @@ public final class KernelSizes {
     private final String mount;
     private final long device;
     private final Set<Integer> probes = ConcurrentHashMap.newKeySet();
-    private final Executor threads = Executors.newCachedThreadPool(Thread.ofPlatform().daemon().name("cairn-fuse-probe-", 0).factory());
+    private final Executor threads = Threads.pool("cairn-fuse-probe");
 
     /// @param device of the mount, as [Libc.Stat] has it
     public KernelSizes(String mount, long device) {

@@ -1,5 +1,6 @@
 package dev.cairn.fuse.cache;
 
+import dev.cairn.block.Threads;
 import dev.cairn.filesystem.Attributes;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.client.VolumeClient;
@@ -16,8 +17,6 @@ import java.util.Arrays;
 import java.util.Locale;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
-import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicInteger;
@@ -59,7 +58,7 @@ public final class Reclaimer {
     private final KnownInodes known;
     private final LongConsumer onUsed, onTruncated;
     /// Apart, so that small files do not queue behind large ones, and nothing behind deletions that wait for a silent machine.
-    private final Executor small = threads("small"), large = threads("large"), tails = threads("tails"), chores = threads("chores");
+    private final Executor small = Threads.pool("cairn-reclaim-small", THREADS_MAX), large = Threads.pool("cairn-reclaim-large", THREADS_MAX), tails = Threads.pool("cairn-reclaim-tails", THREADS_MAX), chores = Threads.pool("cairn-reclaim-chores", THREADS_MAX);
     private final AtomicBoolean makingRoom = new AtomicBoolean();
     /// Names that this mount may still remove before it looks whether too many are kept.
     private final AtomicLong namesUntilLook = new AtomicLong(NAMES_LOOK_MIN);
@@ -81,13 +80,6 @@ public final class Reclaimer {
         this.known = known;
         this.onUsed = onUsed;
         this.onTruncated = onTruncated;
-    }
-
-    private static Executor threads(String name) {
-        var pool = new ThreadPoolExecutor(THREADS_MAX, THREADS_MAX, 10, TimeUnit.SECONDS, new LinkedBlockingQueue<>(),
-                Thread.ofPlatform().daemon().name("cairn-reclaim-" + name + "-", 0).factory());
-        pool.allowCoreThreadTimeOut(true);
-        return pool;
     }
 
     // ---- files without a name

@@ -1,5 +1,6 @@
 package dev.cairn.fuse.cache;
 
+import dev.cairn.block.Threads;
 import dev.cairn.fuse.transport.KernelCache;
 import dev.cairn.linux.Libc;
 import java.io.IOException;
@@ -9,7 +10,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicReference;
@@ -30,8 +30,7 @@ public final class RefusedPages {
     private static final long POLL_NANOS = 100_000;
 
     private final KernelCache kernelCache;
-    private final ExecutorService threads =
-            Executors.newCachedThreadPool(Thread.ofPlatform().daemon().name("cairn-fuse-refused-", 0).factory());
+    private final ExecutorService threads = Threads.pool("cairn-fuse-refused");
 
     public RefusedPages(KernelCache kernelCache) {
         this.kernelCache = kernelCache;

@@ -1,5 +1,6 @@
 package dev.cairn.fuse.cache;
 
+import dev.cairn.block.Threads;
 import java.time.Duration;
 import java.util.HashSet;
 import java.util.LinkedHashMap;
@@ -7,7 +8,6 @@ import java.util.SequencedMap;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -25,7 +25,7 @@ public final class StalePages {
 
     private final Dropper dropper;
     private final Duration waitMax;
-    private final ExecutorService thread = Executors.newCachedThreadPool(task -> Thread.ofPlatform().daemon().name("cairn-fuse-teller").unstarted(task));
+    private final ExecutorService thread = Threads.pool("cairn-fuse-teller");
     // All guarded by this.
     private boolean oneWaits, dropping, stopped;
     /// What the one waits for; null when it is being dropped, or nobody waits.

@@ -1,6 +1,7 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.Threads;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Preallocation;
@@ -40,7 +41,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.ConcurrentSkipListSet;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.TimeUnit;
 import java.util.function.Consumer;
@@ -109,7 +109,7 @@ public final class Calls implements RequestHandler {
     final Semaphore waitingReaders;
     /// A thread for each call that waits. They are not virtual threads: one that waits for a disk in a native call keeps its carrier,
     /// so a stalled disk would stop every other call.
-    private final ExecutorService waiters = Executors.newCachedThreadPool(Thread.ofPlatform().daemon().name("cairn-fuse-call-", 0).factory());
+    private final ExecutorService waiters = Threads.pool("cairn-fuse-call");
     /// See [Request#replyAfter].
     private final Set<CompletableFuture<?>> replies = ConcurrentHashMap.newKeySet();
     /// Null when nothing is asked.

@@ -1,5 +1,6 @@
 package dev.cairn.fuse.calls;
 
+import dev.cairn.block.Worker;
 import dev.cairn.fuse.transport.ReplyLine;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.mount.MountEvent;
@@ -8,9 +9,6 @@ import java.time.Duration;
 import java.util.Collections;
 import java.util.Set;
 import java.util.WeakHashMap;
-import java.util.concurrent.Executors;
-import java.util.concurrent.ScheduledExecutorService;
-import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicLong;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -72,12 +70,11 @@ final class KillWatch {
 
     private final Set<Watched> requests = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
     private final Submitter submitter;
-    private final ScheduledExecutorService thread =
-            Executors.newSingleThreadScheduledExecutor(Thread.ofPlatform().daemon().name("cairn-fuse-kills").factory());
+    private final Worker worker = new Worker("fuse-kills", INTERVAL, this::look);
 
     KillWatch(Submitter submitter) {
         this.submitter = submitter;
-        var _ = thread.scheduleWithFixedDelay(this::look, INTERVAL.toMillis(), INTERVAL.toMillis(), TimeUnit.MILLISECONDS);
+        worker.start();
     }
 
     Watched watch(ReplyLine line) {
@@ -104,8 +101,7 @@ final class KillWatch {
     }
 
     /// @return false when it may still use the connection
-    boolean stop(Duration timeout) throws InterruptedException {
-        thread.shutdown();
-        return thread.awaitTermination(timeout.toMillis(), TimeUnit.MILLISECONDS);
+    boolean stop(Duration timeout) {
+        return worker.close(timeout);
     }
 }

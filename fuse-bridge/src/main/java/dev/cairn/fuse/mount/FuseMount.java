@@ -1,5 +1,6 @@
 package dev.cairn.fuse.mount;
 
+import dev.cairn.block.Threads;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountCalls;
 import dev.cairn.linux.MountNamespaces;
@@ -15,9 +16,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Collectors;
 import org.slf4j.Logger;
@@ -160,18 +158,8 @@ final class FuseMount {
     /// statfs(2), which always asks the file system: attributes might come from the kernel's cache of a dead mount. One
     /// that does not answer within some seconds is taken for alive: it is not ours to remove.
     private static int statfs(Path point) {
-        var answer = new CompletableFuture<Integer>();
-        Thread.ofPlatform().daemon().name("cairn-fuse-probe").start(() -> answer.complete(MountCalls.statfs(point.toString())));
-        try {
-            return answer.get(5, TimeUnit.SECONDS);
-        } catch (TimeoutException e) {
-            return 0;
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            return 0;
-        } catch (ExecutionException e) {
-            throw new IllegalStateException(e);
-        }
+        var answer = CompletableFuture.supplyAsync(() -> MountCalls.statfs(point.toString()), Threads.each("cairn-fuse-probe"));
+        return Threads.await(answer, Duration.ofSeconds(5)) ? answer.join() : 0;
     }
 
     /// The mount that covers `point` exactly; the uppermost when there are several; null when there is none.

@@ -1,5 +1,6 @@
 package dev.cairn.fuse.transport;
 
+import dev.cairn.block.Threads;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.linux.Libc;
@@ -45,7 +46,7 @@ public final class DeviceReaders implements ReplyLine {
     }
 
     public void start(int readers) {
-        for (int i = 0; i < readers; i++) Thread.ofPlatform().daemon().name("cairn-fuse-reader-" + i).start(this::read);
+        for (int i = 0; i < readers; i++) Threads.start("cairn-fuse-reader-" + i, this::read);
     }
 
     /// When no request is away any more.

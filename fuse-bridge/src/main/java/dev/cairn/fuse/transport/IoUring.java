@@ -27,7 +27,7 @@ final class IoUring implements AutoCloseable {
     // struct io_uring_params, and the offsets in it that the kernel answers with
     private static final int PARAMS_SQ_ENTRIES = 0, PARAMS_CQ_ENTRIES = 4, PARAMS_FLAGS = 8, PARAMS_FEATURES = 20,
             PARAMS_SQ_OFF = 40, PARAMS_CQ_OFF = 80, PARAMS_BYTES = 120;
-    private static final int OFF_HEAD = 0, OFF_TAIL = 4, OFF_MASK = 8, OFF_ENTRIES = 12, CQ_OFF_CQES = 20;
+    private static final int OFF_HEAD = 0, OFF_TAIL = 4, OFF_MASK = 8, CQ_OFF_CQES = 20;
     private static final int SETUP_CLAMP = 1 << 4, SETUP_SQE128 = 1 << 10, SETUP_SINGLE_ISSUER = 1 << 12,
             SETUP_DEFER_TASKRUN = 1 << 13, SETUP_NO_SQARRAY = 1 << 16;
     private static final int FEATURE_SINGLE_MMAP = 1, ENTER_GETEVENTS = 1, ENTER_REGISTERED_RING = 1 << 4;

@@ -1,24 +1,24 @@
 package dev.cairn.fuse.transport;
 
+import dev.cairn.block.Worker;
 import dev.cairn.linux.CpuCalls;
 import java.io.File;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
-import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.TimeUnit;
+import java.time.Duration;
 import org.agrona.collections.IntHashSet;
 
 /// Keeps each ring's thread on the CPU of its queue, and only that thread. A thread begins on the CPUs of the one that starts
 /// it, so whatever a ring's thread starts (a worker of some pool) would stay on that one CPU for ever. One look a second lets
 /// such threads go everywhere again; it takes some 50 µs.
-final class RingPins implements Runnable {
+final class RingPins {
     private static final File THREADS = new File("/proc/self/task");
-    private static final long EVERY_MILLIS = 1_000;
     /// Threads of rings, of all mounts of this process; guarded by itself, together with their affinity.
     private static final IntHashSet PINNED = new IntHashSet();
 
-    private final CountDownLatch stop = new CountDownLatch(1);
+    /// Its last look is for what was started since the one before.
+    private final Worker worker = new Worker("fuse-pins", Duration.ofSeconds(1), RingPins::look).endingWith(RingPins::look);
 
     /// The calling thread stays on this CPU from now on. Before it ends it has to [#unpin]: another may get its number.
     ///
@@ -36,23 +36,21 @@ final class RingPins implements Runnable {
         }
     }
 
-    void stop() {
-        stop.countDown();
+    void start() {
+        worker.start();
     }
 
-    @Override
-    public void run() {
+    void stop() {
+        worker.close();
+    }
+
+    private static void look() {
         try (var arena = Arena.ofConfined()) {
             var everywhere = arena.allocate(CpuCalls.CPU_MASK_BYTES, 8);
             var mask = arena.allocate(CpuCalls.CPU_MASK_BYTES, 8);
             // The process's first thread has what the process was given.
             if (CpuCalls.affinity((int) ProcessHandle.current().pid(), everywhere) < 0 || cpus(everywhere) < 2) return;
-            do {
-                letGo(everywhere, mask);
-            } while (!stop.await(EVERY_MILLIS, TimeUnit.MILLISECONDS));
-            letGo(everywhere, mask);        // what was started since the last look
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
+            letGo(everywhere, mask);
         }
     }
 

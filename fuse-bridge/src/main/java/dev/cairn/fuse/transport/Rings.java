@@ -1,5 +1,6 @@
 package dev.cairn.fuse.transport;
 
+import dev.cairn.block.Threads;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -49,10 +50,10 @@ public final class Rings {
         if (!possible.isEmpty()) threads.add(new RingThread(-1, List.copyOf(possible), 1));
         var rings = new Rings(threads, pins);
         for (int i = 0; i < threads.size(); i++)
-            Thread.ofPlatform().daemon().name("cairn-fuse-ring-" + i).start(threads.get(i));
+            Threads.start("cairn-fuse-ring-" + i, threads.get(i));
         try {
             all(threads, t -> t.opened);
-            Thread.ofPlatform().daemon().name("cairn-fuse-pins").start(pins);
+            pins.start();
             return rings;
         } catch (IOException e) {
             rings.discard();

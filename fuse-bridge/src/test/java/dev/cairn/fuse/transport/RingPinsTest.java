@@ -35,7 +35,7 @@ class RingPinsTest {
             return CpuCalls.threadId();
         });
         assertThat(cpusOf(started.join())).isEqualTo(1);
-        Thread.ofPlatform().daemon().start(pins);
+        pins.start();
         Awaitility.await().untilAsserted(() -> assertThat(cpusOf(started.join())).isGreaterThan(1));
         assertThat(cpusOf(ring)).isEqualTo(1);
     }

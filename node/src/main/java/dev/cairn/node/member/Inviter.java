@@ -3,6 +3,7 @@ package dev.cairn.node.member;
 import com.google.protobuf.ByteString;
 import com.google.protobuf.MessageLite;
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.Threads;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkRequest;
 import dev.cairn.link.LinkSettings;
@@ -104,7 +105,7 @@ public final class Inviter {
             request.fail(SPENT);
             return;
         }
-        Thread.ofPlatform().daemon().name("cairn-admit").start(() -> {
+        Threads.start("cairn-admit", () -> {
             try {
                 request.reply(work.call());
             } catch (Exception e) {

@@ -6,8 +6,10 @@ import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Disk;
 import dev.cairn.block.DiskSearch;
+import dev.cairn.block.Poll;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
+import dev.cairn.block.Worker;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.GatesWanted;
@@ -30,9 +32,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
-import java.util.concurrent.Executors;
-import java.util.concurrent.RejectedExecutionException;
-import java.util.concurrent.ScheduledExecutorService;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.Consumer;
@@ -64,15 +63,14 @@ public final class OwnDisks implements AutoCloseable {
     private final Consumer<DeviceGate> onGate;
     private final Map<ByteString, DiskKeeper> keepers = new ConcurrentHashMap<>();
     /// The second one waits for the server, which the first one must never do.
-    private final ScheduledExecutorService reporter = thread("cairn-disk-reports");
-    private final ScheduledExecutorService comparer = thread("cairn-disk-list");
+    private final Worker reporter = new Worker("disk-reports", REPORT_EVERY, this::report);
+    private final Worker comparer = new Worker("disk-list", COMPARE_EVERY, this::compareIfDue);
     /// Written under this lock.
     private volatile Member member;
     private volatile Optional<SlotMark> mark = Optional.empty();
     /// The disks that the server has named in its last answer.
     private volatile Set<ByteString> listed = Set.of();
     private volatile String trouble;
-    private volatile boolean reporting;
     /// The first comparison finishes a growth that was interrupted.
     private boolean compared;
 
@@ -87,7 +85,7 @@ public final class OwnDisks implements AutoCloseable {
         self = VolumeDevice.newBuilder().setNodeId(identity.nodeId()).setNodeIncarnation(identity.incarnation()).setHost(hostName())
                 .setLinkAddress(member.getAddress()).setLinkPort(QuorumSlot.linkPort(member.getPort())).build();
         surroundings = new DiskKeeper.Surroundings(label.fsid(), MemberFile.slot(member, label.slots()),
-                () -> member.getDisksList().stream().map(file::path).toList(), () -> mark, this::reportSoon);
+                () -> member.getDisksList().stream().map(file::path).toList(), () -> mark, reporter::wake);
     }
 
     /// Nobody can call a disk before the server has heard of it: see [#startReporting].
@@ -110,10 +108,6 @@ public final class OwnDisks implements AutoCloseable {
         return Files.readString(Path.of("/proc/sys/kernel/hostname")).strip();
     }
 
-    private static ScheduledExecutorService thread(String name) {
-        return Executors.newSingleThreadScheduledExecutor(Thread.ofPlatform().daemon().name(name).factory());
-    }
-
     private DiskKeeper keep(Member.Disk disk) {
         var uuid = MemberFile.uuid(disk);
         var path = DiskSearch.locate(file.path(disk), uuid, disk.getSerial());
@@ -130,19 +124,8 @@ public final class OwnDisks implements AutoCloseable {
 
     /// To be called when other nodes can reach the disks.
     public void startReporting() {
-        var _ = reporter.scheduleWithFixedDelay(this::report, 0, REPORT_EVERY.toMillis(), TimeUnit.MILLISECONDS);
-        var _ = comparer.scheduleWithFixedDelay(this::compareIfDue, 0, COMPARE_EVERY.toMillis(), TimeUnit.MILLISECONDS);
-        reporting = true;
-    }
-
-    private void reportSoon() {
-        try {
-            if (reporting) {
-                reporter.execute(this::report);
-            }
-        } catch (RejectedExecutionException e) {
-            LOG.debug("the node has stopped reporting its disks", e);
-        }
+        reporter.start();
+        comparer.start();
     }
 
     /// A report that gets no answer needs no handling: the next one follows.
@@ -153,7 +136,7 @@ public final class OwnDisks implements AutoCloseable {
         if (sent.getDevicesCount() == 0) {
             listed = Set.of();
         } else {
-            server.report(sent, ANSWER_WITHIN).thenAcceptAsync(wanted -> follow(sent, wanted), reporter);
+            server.report(sent, ANSWER_WITHIN).thenAccept(wanted -> follow(sent, wanted));
         }
     }
 
@@ -169,7 +152,7 @@ public final class OwnDisks implements AutoCloseable {
         listed = gates.keySet();
     }
 
-    private void compareIfDue() {
+    private void compareIfDue() throws IOException {
         boolean due = !compared || member.getReplacedDevicesCount() > 0 || member.getDisksList().stream()
                 .anyMatch(disk -> !disk.getAdded() || !listed.contains(key(disk)) || !withPresentPath(disk).equals(disk));
         try {
@@ -178,7 +161,8 @@ public final class OwnDisks implements AutoCloseable {
                 compared = true;
             }
             trouble = null;
-        } catch (IOException | RuntimeException e) {
+        } catch (QuorumException e) {
+            // Other conditions say that there is no server.
             if (!String.valueOf(e.getMessage()).equals(trouble)) {
                 LOG.info("this node's disks cannot be compared with the volume's yet: {}", e.getMessage());
             }
@@ -315,10 +299,7 @@ public final class OwnDisks implements AutoCloseable {
     /// The operator names the new path of a missing disk.
     private VolumeDevice takeBack(DiskKeeper keeper, Path path) throws IOException {
         keeper.lookAt(path);
-        long deadline = System.nanoTime() + REOPENED_WITHIN.toNanos();
-        while (keeper.trouble().isPresent() && System.nanoTime() - deadline < 0) {
-            LockSupport.parkNanos(REPORT_EVERY.toNanos());
-        }
+        new Poll(REOPENED_WITHIN, REPORT_EVERY).until(() -> keeper.trouble().isEmpty());
         var uuid = MemberFile.bytes(keeper.uuid);
         awaitIn(Set.of(uuid));
         compare();
@@ -345,7 +326,8 @@ public final class OwnDisks implements AutoCloseable {
                 }
                 why = out.get().trouble().map(stall -> stall + ": stop what else keeps the disk busy, or look at the kernel's log for it")
                         .orElse("%s: the volume does not use it yet%s"
-                                .formatted(out.get().gate.name(), trouble == null ? "" : " (" + trouble + ")"));
+                                .formatted(out.get().gate.name(), comparer.status().failure().or(() -> Optional.ofNullable(trouble))
+                                        .map(" (%s)"::formatted).orElse("")));
             } catch (QuorumException e) {
                 why = e.getMessage();
             }
@@ -390,8 +372,8 @@ public final class OwnDisks implements AutoCloseable {
 
     @Override
     public void close() {
-        reporter.shutdownNow();
-        comparer.shutdown();
+        reporter.close();
+        comparer.close();
         keepers.values().forEach(DiskKeeper::close);
         keepers.values().forEach(keeper -> keeper.awaitClosed(DISK_WITHIN));
     }

@@ -1,5 +1,6 @@
 package dev.cairn.node.member;
 
+import dev.cairn.block.Poll;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkService;
@@ -21,7 +22,6 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.Function;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
@@ -94,13 +94,7 @@ public final class PortProbe {
     }
 
     private static Optional<String> lastingFailure(Port port) {
-        long deadline = System.nanoTime() + OPEN_WITHIN.minus(TRY_AGAIN).toNanos();
-        var failure = failure(port, OPEN_WITHIN);
-        while (failure.isPresent() && System.nanoTime() - deadline < 0) {
-            LockSupport.parkNanos(TRY_AGAIN.toNanos());
-            failure = failure(port, OPEN_WITHIN);
-        }
-        return failure;
+        return new Poll(OPEN_WITHIN.minus(TRY_AGAIN), TRY_AGAIN).until(() -> failure(port, OPEN_WITHIN), Optional::isEmpty);
     }
 
     private static Optional<String> failure(Port port, Duration within) {

@@ -1,6 +1,7 @@
 package dev.cairn.quorum.access;
 
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.Threads;
 import dev.cairn.proto.Introduce;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.server.Fencing;
@@ -115,6 +116,6 @@ public final class NodeFencing implements Fencing {
             } catch (QuorumException e) {
                 throw new QuorumException(where + " does not answer, and " + e.getMessage(), e);
             }
-        }, task -> Thread.ofPlatform().daemon().name("cairn-fence").start(task));
+        }, Threads.each("cairn-fence"));
     }
 }

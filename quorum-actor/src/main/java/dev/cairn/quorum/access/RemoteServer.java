@@ -2,6 +2,7 @@ package dev.cairn.quorum.access;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import dev.cairn.block.CallingThread;
+import dev.cairn.block.Threads;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.Link;
 import dev.cairn.link.LinkClient;
@@ -64,7 +65,7 @@ public final class RemoteServer implements LinkService {
         server.connect(client);
         return () -> {
             server.actor.tell(new Stop());
-            Thread.ofPlatform().daemon().name("cairn-link-close").start(client::close);
+            Threads.start("cairn-link-close", client::close);
         };
     }
 

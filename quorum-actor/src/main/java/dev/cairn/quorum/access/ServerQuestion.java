@@ -2,6 +2,8 @@ package dev.cairn.quorum.access;
 
 import com.google.protobuf.ByteString;
 import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.block.Poll;
+import dev.cairn.block.Threads;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.FenceMount;
@@ -27,7 +29,6 @@ import dev.cairn.proto.SlotsHeard;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.server.ServerCore;
-import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.Total;
 import java.security.SecureRandom;
@@ -35,10 +36,6 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.CompletionStage;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.TimeoutException;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.LongConsumer;
 import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.ActorSystem;
@@ -99,17 +96,11 @@ public final class ServerQuestion {
     }
 
     private ServerReply reply(ServerRequest.Builder body, Duration within) {
-        try {
-            return ask(body, within).toCompletableFuture().get(2 * within.toMillis(), TimeUnit.MILLISECONDS);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            throw new QuorumException("interrupted", e);
-        } catch (ExecutionException e) {
-            if (e.getCause() instanceof QuorumException why) throw why;
-            throw new QuorumException("the server has not answered, so the outcome is unknown; repeating the command is safe", e.getCause());
-        } catch (TimeoutException e) {
-            throw new QuorumException("the server has not answered, so the outcome is unknown; repeating the command is safe", e);
-        }
+        var reply = ask(body, within).toCompletableFuture();
+        if (Threads.await(reply, within.multipliedBy(2)) && !reply.isCompletedExceptionally()) return reply.join();
+        var failure = reply.isCompletedExceptionally() ? reply.exceptionNow() : null;
+        if (failure instanceof QuorumException why) throw why;
+        throw new QuorumException("the server has not answered, so the outcome is unknown; repeating the command is safe", failure);
     }
 
     /// Whether the server knows the mount and has not given it up.
@@ -135,12 +126,7 @@ public final class ServerQuestion {
         return answer(ServerRequest.newBuilder().setGiveUpNodes(GiveUpNodes.newBuilder().addAllNodeIds(nodeIds)), within).getMountsSeen();
     }
 
-    /// All that the server knows, journalled.
-    public ServerState state() {
-        return ServerState.restore(snapshot(_ -> {}));
-    }
-
-    /// The same as it is stored.
+    /// All that the server knows, as it is journalled.
     ///
     /// @param received hears how many bytes have come so far, and may throw
     public ServerSnapshot snapshot(LongConsumer received) {
@@ -194,12 +180,7 @@ public final class ServerQuestion {
     /// Passes on an operator's confirmation that a machine is off. It waits until the server has stopped hearing the machine.
     public void fence(FenceMount machine, Duration within) {
         var request = ServerRequest.newBuilder().setFenceMount(machine);
-        long latestNanos = System.nanoTime() + SILENT_WITHIN.toNanos();
-        var reply = reply(request, within);
-        while (reply.getRefused().getKind() == Refused.Kind.IN_USE && System.nanoTime() - latestNanos < 0) {
-            LockSupport.parkNanos(FENCE_AGAIN.toNanos());
-            reply = reply(request, within);
-        }
-        unlessRefused(reply);
+        unlessRefused(new Poll(SILENT_WITHIN, FENCE_AGAIN)
+                .until(() -> reply(request, within), reply -> reply.getRefused().getKind() != Refused.Kind.IN_USE));
     }
 }

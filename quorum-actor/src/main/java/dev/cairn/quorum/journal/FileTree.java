@@ -1,5 +1,7 @@
 package dev.cairn.quorum.journal;
 
+import dev.cairn.block.AtomicFile;
+import dev.cairn.block.Threads;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -8,7 +10,6 @@ import java.nio.file.Files;
 import java.nio.file.NoSuchFileException;
 import java.nio.file.Path;
 import java.nio.file.SimpleFileVisitor;
-import java.nio.file.StandardCopyOption;
 import java.nio.file.StandardOpenOption;
 import java.nio.file.attribute.BasicFileAttributes;
 import java.util.ArrayList;
@@ -74,15 +75,7 @@ public final class FileTree {
 
     /// As [#replace], for a caller that fsyncs the directory later.
     static void writeAndRename(Path file, String temporaryName, byte[]... parts) throws IOException {
-        var temporary = file.resolveSibling(temporaryName);
-        try {
-            write(temporary, parts);
-        } catch (IOException e) {
-            // A full disk must not be made fuller by what could not be written.
-            Files.deleteIfExists(temporary);
-            throw e;
-        }
-        Files.move(temporary, file, StandardCopyOption.ATOMIC_MOVE);
+        AtomicFile.replace(file, file.resolveSibling(temporaryName), temporary -> write(temporary, parts));
     }
 
     /// The names in a directory that match the pattern; none when there is no such directory.
@@ -100,9 +93,7 @@ public final class FileTree {
 
     /// Fsyncs one file or directory.
     public static void sync(Path path) throws IOException {
-        try (var opened = FileChannel.open(path, StandardOpenOption.READ)) {
-            opened.force(true);
-        }
+        AtomicFile.sync(path);
     }
 
     /// Fsyncs a file, or a directory with everything below it.
@@ -133,7 +124,7 @@ public final class FileTree {
             } catch (IOException e) {
                 failure.compareAndSet(null, e);
             }
-        }, Thread.ofPlatform().daemon().name("journal-sync")::start)).toList();
+        }, Threads.each("journal-sync"))).toList();
         synced.forEach(CompletableFuture::join);
         if (failure.get() != null) throw failure.get();
     }

@@ -1,8 +1,8 @@
 package dev.cairn.quorum.journal;
 
+import dev.cairn.block.Poll;
 import java.io.IOException;
 import java.time.Duration;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto;
 import org.apache.ratis.proto.RaftProtos.AppendEntriesReplyProto.AppendResult;
@@ -148,12 +148,8 @@ final class PeerGate implements ServerInterceptor {
         }
 
         private void await(BooleanSupplier written) throws IOException {
-            long deadline = System.nanoTime() + WRITTEN_WITHIN.toNanos();
-            while (!written.getAsBoolean()) {
-                if (!peer.isOpen() || System.nanoTime() - deadline > 0) {
-                    throw new IOException("a write has not finished within %d s".formatted(WRITTEN_WITHIN.toSeconds()));
-                }
-                LockSupport.parkNanos(POLL.toNanos());
+            if (!new Poll(WRITTEN_WITHIN, POLL).until(written::getAsBoolean, done -> done || !peer.isOpen())) {
+                throw new IOException("a write has not finished within %d s".formatted(WRITTEN_WITHIN.toSeconds()));
             }
         }
 

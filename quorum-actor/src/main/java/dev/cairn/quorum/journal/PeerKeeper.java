@@ -3,6 +3,7 @@ package dev.cairn.quorum.journal;
 import dev.cairn.block.Formats;
 import dev.cairn.block.SlotMark;
 import dev.cairn.block.SlotMark.Health;
+import dev.cairn.block.Worker;
 import dev.cairn.quorum.journal.SlotCore.Holding;
 import dev.cairn.quorum.journal.SlotCore.Phase;
 import java.io.IOException;
@@ -12,8 +13,6 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
-import java.util.concurrent.CountDownLatch;
-import java.util.concurrent.TimeUnit;
 import org.apache.ratis.protocol.RaftGroup;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -29,8 +28,10 @@ final class PeerKeeper {
     private final SlotLabels labels;
     private final RaftGroup group;
     private final Runnable onFailure;
-    private final CountDownLatch closing = new CountDownLatch(1);
-    private final Thread thread = Thread.ofPlatform().daemon().name("journal-keeper").unstarted(this::run);
+    private final Worker worker = new Worker("journal-peer", TICK, () -> {
+        keepPeer();
+        exchangeMarks();
+    });
     /// Exists from the discovery of a loss to the end of the recovery: a half recovered log may already satisfy the mark.
     private final Path recoveringFlag;
     /// The operator creates it.
@@ -69,7 +70,10 @@ final class PeerKeeper {
             throw new JournalException("the journal in %s cannot start: %s. Free space or repair the disk"
                     .formatted(settings.directory(), RatisJournal.reason(e)), e);
         }
-        thread.start();
+        worker.endingWith(() -> {
+            peer.close(CLOSED_WITHIN);
+            exchangeMarks();
+        }).startAfter(TICK);
     }
 
     private void startPeer() throws IOException {
@@ -123,19 +127,6 @@ final class PeerKeeper {
         }
     }
 
-    private void run() {
-        try {
-            while (!closing.await(TICK.toMillis(), TimeUnit.MILLISECONDS)) {
-                keepPeer();
-                exchangeMarks();
-            }
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-        }
-        peer.close(CLOSED_WITHIN);
-        exchangeMarks();
-    }
-
     private void keepPeer() {
         try {
             if (!peer.secret.equals(labels.secret())) {
@@ -155,13 +146,13 @@ final class PeerKeeper {
                     LOG.info("the journal of slot {} has caught up", settings.self());
                     catchingUp = false;
                 }
-            } else if (peer.close(CLOSED_WITHIN) && closing.getCount() > 0) {
+            } else if (peer.close(CLOSED_WITHIN) && !worker.isClosed()) {
                 startPeer();
             }
         } catch (IOException | RuntimeException e) {
             if (peer.isOpen()) {
                 peer.fail(e);
-            } else if (closing.getCount() > 0) {
+            } else if (!worker.isClosed()) {
                 failed(e);
             }
         }
@@ -172,13 +163,13 @@ final class PeerKeeper {
         var answers = new ArrayList<Holding>();
         var silent = new ArrayList<String>();
         for (var slot : slots) {
-            if (slot.nr() != settings.self() && closing.getCount() > 0) {
+            if (slot.nr() != settings.self() && !worker.isClosed()) {
                 Survey.ask(slot, settings.fsid(), peer.tls).ifPresentOrElse(answers::add, () -> silent.add("slot " + slot.nr()));
             }
         }
         boolean acceptLoss = Files.exists(acceptLossFlag);
         peer.core.surveyed(slots.size(), answers, acceptLoss);
-        if (closing.getCount() == 0) {
+        if (worker.isClosed()) {
             return;
         }
         if (peer.core.phase() != Phase.SURVEYING) {
@@ -231,7 +222,7 @@ final class PeerKeeper {
                 }
             }
             others = List.copyOf(found);
-            write(next.with(own().filter(_ -> closing.getCount() > 0).map(SlotTrouble::health).orElse(Health.SOUND)));
+            write(next.with(own().filter(_ -> !worker.isClosed()).map(SlotTrouble::health).orElse(Health.SOUND)));
         } catch (IOException | RuntimeException e) {
             warnOnce("slot %d cannot note its progress on the metadata device: %s".formatted(settings.self(), RatisJournal.reason(e)));
         }
@@ -289,15 +280,11 @@ final class PeerKeeper {
     }
 
     void close() {
-        closing.countDown();
+        worker.close();
         // The thread may be waiting for a device.
         peer.close(Duration.ZERO);
-        try {
-            if (!thread.join(CLOSED_WITHIN)) {
-                LOG.warn("the journal in {} did not close within {} s; nothing is lost", settings.directory(), CLOSED_WITHIN.toSeconds());
-            }
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
+        if (!worker.close(CLOSED_WITHIN)) {
+            LOG.warn("the journal in {} did not close within {} s; nothing is lost", settings.directory(), CLOSED_WITHIN.toSeconds());
         }
     }
 }

@@ -4,6 +4,7 @@ import com.google.protobuf.CodedInputStream;
 import com.google.protobuf.UnsafeByteOperations;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
+import dev.cairn.block.Threads;
 import dev.cairn.link.Secret;
 import dev.cairn.proto.JournalEntry;
 import dev.cairn.proto.JournalImage;
@@ -133,7 +134,7 @@ final class RatisJournal extends Journal {
     // Nobody waits for it: gRPC takes seconds to close a connection to a silent machine.
     private synchronized void closeClient() {
         var former = client;
-        if (former != null) Thread.ofPlatform().daemon().name("journal-close").start(() -> {
+        if (former != null) Threads.start("journal-close", () -> {
             try {
                 former.close();
             } catch (IOException e) {
@@ -259,7 +260,7 @@ final class RatisJournal extends Journal {
         if (!keeper.peer().core.mayStandForElection()) return;
         if (voters().stream().mapToInt(QuorumSlot::nr).filter(other -> other != slot).min().orElse(-1) != settings.self()) return;
         // Ratis flushes its own vote before it returns.
-        Thread.ofPlatform().daemon().name("journal-election").start(() -> succeed(slot));
+        Threads.start("journal-election", () -> succeed(slot));
     }
 
     private void succeed(int slot) {
@@ -457,7 +458,7 @@ final class RatisJournal extends Journal {
             if (answer.isDone()) return;
             if (goesOn.getAsBoolean()) expiring(answer, period, goesOn);
             // Not on the JDK's one timer thread: what follows may close a connection, which takes seconds.
-            else Thread.ofPlatform().daemon().name("journal-timeout").start(() -> answer.completeExceptionally(new TimeoutException()));
+            else Threads.start("journal-timeout", () -> answer.completeExceptionally(new TimeoutException()));
         });
         return answer;
     }

@@ -1,6 +1,7 @@
 package dev.cairn.quorum.journal;
 
 import dev.cairn.block.SlotTable;
+import dev.cairn.block.Threads;
 import dev.cairn.link.Secret;
 import java.io.IOException;
 import java.io.UncheckedIOException;
@@ -14,8 +15,6 @@ import java.util.Optional;
 import java.util.OptionalLong;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.Executor;
-import java.util.concurrent.LinkedBlockingQueue;
-import java.util.concurrent.ThreadPoolExecutor;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicBoolean;
 import java.util.concurrent.atomic.AtomicLong;
@@ -117,9 +116,7 @@ final class SlotPeer {
     // One thread hears what the other slots say. Ratis looks at who speaks first, and writes what he says later: with several threads, entries
     // of a former leader could replace those that this slot has just confirmed to the present one (SlotPeerTest).
     private static Executor listener() {
-        var thread = new ThreadPoolExecutor(1, 1, 10, TimeUnit.SECONDS, new LinkedBlockingQueue<>(), task -> Thread.ofPlatform().daemon().name("journal-listener").unstarted(task));
-        thread.allowCoreThreadTimeOut(true);
-        return thread;
+        return Threads.pool("journal-listener", 1);
     }
 
     /// Ratis that cannot write its vote at start neither fails nor tries again: it just never leads.
@@ -319,7 +316,7 @@ final class SlotPeer {
     // new server waits for.
     private static void later(Duration time, Runnable what) {
         CompletableFuture.delayedExecutor(time.toMillis(), TimeUnit.MILLISECONDS,
-                task -> Thread.ofPlatform().daemon().name("journal-peers").start(task)).execute(what);
+                Threads.each("journal-peers")).execute(what);
     }
 
     private void connectLater() {

@@ -1,11 +1,11 @@
 package dev.cairn.quorum.server;
 
+import dev.cairn.block.Threads;
 import dev.cairn.chunks.DeviceDirectory;
 import java.util.Optional;
 import java.util.Set;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.Executors;
 import java.util.function.IntSupplier;
 import java.util.function.LongSupplier;
 
@@ -21,7 +21,7 @@ public final class JournalDisks implements JournalStore {
 
     /// @param slotCount of the volume, as the label has it now
     public JournalDisks(DeviceDirectory directory, IntSupplier slotCount) {
-        this(directory, slotCount, Executors.newCachedThreadPool(Thread.ofPlatform().daemon().name("cairn-journal-replica").factory()),
+        this(directory, slotCount, Threads.pool("cairn-journal-replica"),
                 System::nanoTime);
     }
 

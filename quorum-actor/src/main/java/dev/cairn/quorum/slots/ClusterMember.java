@@ -2,6 +2,7 @@ package dev.cairn.quorum.slots;
 
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigFactory;
+import dev.cairn.block.Threads;
 import dev.cairn.block.Worker;
 import dev.cairn.link.Secret;
 import dev.cairn.quorum.Termination;
@@ -124,7 +125,7 @@ final class ClusterMember {
     private void leaveCluster() {
         if (ending.isDone()) return;
         CoordinatedShutdown.get(system).runAll(CoordinatedShutdown.clusterLeavingReason());
-        Termination.await(ending, LEFT_WITHIN);
+        Threads.await(ending, LEFT_WITHIN);
     }
 
     /// Whether the cluster's port, if it is open, has no session of another secret.

@@ -5,6 +5,7 @@ import com.typesafe.config.ConfigFactory;
 import dev.cairn.block.Formats;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
+import dev.cairn.block.Threads;
 import dev.cairn.block.Worker;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkSettings;
@@ -154,7 +155,7 @@ public final class QuorumNode implements ServerAccess {
         var ofJournal = new Journal.Settings(settings.journalDirectory, settings.fsid(), settings.self(), settings.slots, JOURNAL_TIMEOUT, settings.labels);
         boolean onDevices = settings.single() && settings.server.geometry().getFormat() >= Formats.V4;
         var opening = CompletableFuture.supplyAsync(() -> onDevices ? Journal.openWithoutFiles(ofJournal) : Journal.open(ofJournal),
-                task -> Thread.ofPlatform().daemon().name("journal-open").start(task));
+                Threads.each("journal-open"));
         QuorumNode node = null;
         try {
             node = new QuorumNode(settings, opening, mounts);

@@ -1,13 +1,13 @@
 package dev.cairn.tier.agent;
 
 import com.typesafe.config.ConfigFactory;
+import dev.cairn.block.Threads;
 import dev.cairn.tier.Core;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.function.Consumer;
 import org.apache.pekko.actor.typed.ActorSystem;
 import org.apache.pekko.actor.typed.Behavior;
@@ -27,7 +27,7 @@ public final class Actors implements AutoCloseable {
 
     private final ActorSystem<Void> system = ActorSystem.create(Behaviors.empty(), "tier",
             ConfigFactory.parseString(SETTINGS).withFallback(ConfigFactory.defaultReference()));
-    private final ExecutorService threads = Executors.newCachedThreadPool(Thread.ofPlatform().daemon().name("tier-", 0).factory());
+    private final ExecutorService threads = Threads.pool("tier");
     private final CompletableFuture<Void> failure = new CompletableFuture<>();
 
     /// Starts an actor, and returns the way to send it events. An empty message is a tick of its timer.

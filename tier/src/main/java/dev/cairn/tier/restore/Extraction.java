@@ -5,6 +5,7 @@ import static java.nio.file.StandardOpenOption.CREATE;
 import static java.nio.file.StandardOpenOption.CREATE_NEW;
 import static java.nio.file.StandardOpenOption.WRITE;
 
+import dev.cairn.block.Threads;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
@@ -35,7 +36,6 @@ import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
 import java.util.Map;
 import java.util.Set;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicLong;
 
@@ -150,7 +150,7 @@ public final class Extraction {
 
     private void extractAll(List<Path> paths) throws IOException {
         var turns = new Semaphore(2 * FILES_AT_ONCE);
-        try (var threads = Executors.newFixedThreadPool(FILES_AT_ONCE, Thread.ofPlatform().daemon().name("extract-", 0).factory())) {
+        try (var threads = Threads.pool("extract", FILES_AT_ONCE)) {
             var unknown = new Selection(tree, paths).walk((path, inode) -> {
                 throwIfFatal();
                 listener.progress(summary());

@@ -1,5 +1,6 @@
 package dev.cairn.tier.stage;
 
+import dev.cairn.block.Threads;
 import dev.cairn.proto.StatMoreReply;
 import dev.cairn.tier.PartSums;
 import dev.cairn.tier.TierCopy;
@@ -15,7 +16,6 @@ import java.util.LinkedHashSet;
 import java.util.Map;
 import java.util.SequencedSet;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicLong;
 
@@ -27,7 +27,7 @@ public final class BulkThaw implements AutoCloseable {
 
     private final Map<TierDirectory, ObjectStore> stores = new HashMap<>();
     private final SequencedSet<String> requested = new LinkedHashSet<>();
-    private final ExecutorService threads = Executors.newCachedThreadPool(Thread.ofPlatform().daemon().name("thaw-", 0).factory());
+    private final ExecutorService threads = Threads.pool("thaw");
     private final Semaphore turns = new Semaphore(REQUESTS_AT_ONCE);
     private final AtomicLong thawing = new AtomicLong();
     private volatile StoreException failure;

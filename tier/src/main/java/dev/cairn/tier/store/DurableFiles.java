@@ -1,9 +1,9 @@
 package dev.cairn.tier.store;
 
 import static java.nio.file.StandardOpenOption.CREATE_NEW;
-import static java.nio.file.StandardOpenOption.READ;
 import static java.nio.file.StandardOpenOption.WRITE;
 
+import dev.cairn.block.AtomicFile;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
@@ -59,8 +59,8 @@ final class DurableFiles {
     }
 
     static void flushDirectory(Path dir) throws IOException {
-        try (var channel = FileChannel.open(dir, READ)) {
-            channel.force(true);
+        try {
+            AtomicFile.sync(dir);
         } catch (IOException e) {
             // Some network file systems cannot flush a directory, because their server stores each change of a name at once.
             if (!is(e, "invalid argument")) {

@@ -2,6 +2,7 @@ package dev.cairn.tier.store;
 
 import static dev.cairn.tier.store.ObjectStore.PART_BYTES;
 
+import dev.cairn.block.Threads;
 import dev.cairn.tier.store.ObjectStore.Contents;
 import java.io.IOException;
 import java.io.InterruptedIOException;
@@ -9,7 +10,6 @@ import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayDeque;
 import java.util.concurrent.ExecutionException;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 
 /// Turns [Contents] into a stream. Several threads read and prepare parts, and the caller's thread takes them in their order.
@@ -38,8 +38,7 @@ final class ReadAhead {
             }
             return;
         }
-        var factory = Thread.ofPlatform().daemon().name("read-ahead-", 0).factory();
-        try (var arena = Arena.ofShared(); var threads = Executors.newFixedThreadPool(THREADS, factory)) {
+        try (var arena = Arena.ofShared(); var threads = Threads.pool("read-ahead", THREADS)) {
             var buffers = new ArrayDeque<MemorySegment>();
             var coming = new ArrayDeque<Future<T>>();
             try {

@@ -3,6 +3,7 @@ package dev.cairn.tier.store;
 import static dev.cairn.tier.store.ObjectStore.PART_BYTES;
 
 import com.google.protobuf.UnsafeByteOperations;
+import dev.cairn.block.Threads;
 import dev.cairn.tier.store.StoreException.Kind;
 import java.io.IOException;
 import java.lang.foreign.Arena;
@@ -13,7 +14,6 @@ import java.util.ArrayList;
 import java.util.Base64;
 import java.util.List;
 import java.util.concurrent.ExecutorService;
-import java.util.concurrent.Executors;
 import java.util.concurrent.Future;
 import java.util.concurrent.FutureTask;
 import java.util.concurrent.Semaphore;
@@ -45,7 +45,7 @@ final class S3Upload implements StreamingStore.Sink {
     private final String fullKey;
     private final long partBytes;
     private final List<Future<CompletedPart>> sent = new ArrayList<>();
-    private final ExecutorService threads = Executors.newCachedThreadPool(Thread.ofPlatform().daemon().name("s3-part-", 0).factory());
+    private final ExecutorService threads = Threads.pool("s3-part");
     private final List<CompletedPart> arrived = new ArrayList<>();
     private volatile boolean anyArrived;
     private String uploadId;

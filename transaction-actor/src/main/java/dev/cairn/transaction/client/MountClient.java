@@ -3,6 +3,7 @@ package dev.cairn.transaction.client;
 import dev.cairn.block.CallingThread;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceUser;
+import dev.cairn.block.Threads;
 import dev.cairn.chunks.ChunkIo;
 import dev.cairn.chunks.DeviceDirectory;
 import dev.cairn.chunks.MountChunks;
@@ -65,12 +66,12 @@ public final class MountClient implements Submitter {
     private volatile MountStatus status = MountStatus.unknown(0);
 
     private MountClient(ActorSystem<?> system, Options options) {
-        io = Executors.newFixedThreadPool(options.ioThreads(), Thread.ofPlatform().name("cairn-io-", 0).daemon(true).factory());
+        io = Threads.pool("cairn-io", options.ioThreads());
         background = Executors.newSingleThreadExecutor(Thread.ofPlatform().name("cairn-merge").daemon(true).priority(Thread.MIN_PRIORITY)
                 .factory());
-        copying = Executors.newSingleThreadExecutor(Thread.ofPlatform().name("cairn-copy").daemon(true).factory());
-        var writing = Executors.newCachedThreadPool(Thread.ofPlatform().name("cairn-write-", 0).daemon(true).factory());
-        soon = new ScheduledThreadPoolExecutor(1, Thread.ofPlatform().name("cairn-soon").daemon(true).factory());
+        copying = Threads.pool("cairn-copy", 1);
+        var writing = Threads.pool("cairn-write");
+        soon = new ScheduledThreadPoolExecutor(1, Threads.factory("cairn-soon"));
         soon.setRemoveOnCancelPolicy(true);
         var reader = ChunkIo.reading(() -> chunks, options.devices(), READER, io::isShutdown).device(Role.METADATA);
         var cache = new BlockCache(reader, options.fsid(), options.cacheBytesMax(), options.meters(), Tags.empty());

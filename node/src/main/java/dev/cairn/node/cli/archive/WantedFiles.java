@@ -1,6 +1,7 @@
 package dev.cairn.node.cli.archive;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.block.Threads;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.node.cli.CommandFailure;
@@ -100,8 +101,8 @@ final class WantedFiles {
     boolean bring(Progress progress) {
         long began = System.nanoTime();
         // They end with the process, whatever they wait for.
-        var threads = IntStream.range(0, (int) Math.min(AT_ONCE, count)).mapToObj(n -> Thread.ofPlatform().daemon().name("stage-" + n).start(this::bringSome)).toList();
-        if (count > AT_ONCE) Thread.ofPlatform().daemon().name("stage-thaw").start(this::thawWhenStalled);
+        var threads = IntStream.range(0, (int) Math.min(AT_ONCE, count)).mapToObj(n -> Threads.start("stage-" + n, this::bringSome)).toList();
+        if (count > AT_ONCE) Threads.start("stage-thaw", this::thawWhenStalled);
         progress.follow(() -> {
             long here = bytesCame.get() + onTheirWay.stream().mapToLong(this::here).sum();
             return "%d of %d files, %s of %s, %s/s".formatted(came.get(), count, Bytes.human(here), Bytes.human(bytes),

@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
 import dev.cairn.block.LocalDevice;
+import dev.cairn.block.Threads;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.node.DiskSet;
 import dev.cairn.node.LogSetup;
@@ -135,7 +136,7 @@ final class RepairRun {
 
     private <T> T withProgress(Callable<T> work) throws IOException {
         var task = new FutureTask<>(work);
-        Thread.ofPlatform().name("cairn-repair").daemon().start(task);
+        Threads.start("cairn-repair", task);
         command.progress().follow(() -> step, task::isDone);
         if (task.state() == FutureTask.State.SUCCESS) {
             return task.resultNow();

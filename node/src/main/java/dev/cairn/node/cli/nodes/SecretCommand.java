@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.block.Threads;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.StoppedVolume;
 import dev.cairn.node.VolumeSecret;
@@ -59,7 +60,7 @@ final class SecretCommand extends StateCommand.Printing {
     private SecretChanged changeAt(StateDirectory state) throws Exception {
         var node = new NodeClient(state.running().orElseThrow(() -> new CommandFailure("the node has just ended; start it, and try again")));
         var order = new FutureTask<>(() -> node.changeSecret(without, dryRun, WITHIN));
-        Thread.ofPlatform().daemon().name("cairn-secret").start(order);
+        Threads.start("cairn-secret", order);
         progress().follow(() -> "waiting for the nodes to take the new secret", order::isDone);
         try {
             return order.get();

@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.block.Threads;
 import dev.cairn.linux.MountCalls;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.NodeConfig;
@@ -70,7 +71,7 @@ final class StaleMounts {
     // statfs(2) always asks the file system; attributes might still come from the kernel's memory.
     static boolean dead(Path dir) {
         var answer = new CompletableFuture<Boolean>();
-        Thread.ofPlatform().daemon().start(() -> {
+        Threads.start("cairn-mount-probe", () -> {
             try {
                 answer.complete(Files.getFileStore(dir).getTotalSpace() < 0);
             } catch (IOException notConnected) {

@@ -2,6 +2,7 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
+import dev.cairn.block.Threads;
 import dev.cairn.node.Format1Conversion;
 import dev.cairn.node.LogSetup;
 import dev.cairn.node.NodeConfig;
@@ -82,7 +83,7 @@ final class UpgradeCommand extends StateCommand.Printing {
         if (where.isEmpty()) Relocation.settle(state().config(), progress());
         var state = stateOption != null || where.isEmpty() ? state() : stateOf(StoppedVolume.label(devices));
         var upgrade = new FutureTask<>(() -> StoppedVolume.upgrade(devices, state));
-        Thread.ofPlatform().daemon().name("cairn-upgrade").start(upgrade);
+        Threads.start("cairn-upgrade", upgrade);
         progress().follow(() -> Format1Conversion.progress().orElse("opening the volume"), upgrade::isDone);
         try {
             return upgrade.get();
