@@ -195,6 +195,33 @@ final class ChunkReader {
                 : new Findings(accepted, healedBlocks, route.away().isEmpty() ? 0 : route.blocks().count());
     }
 
+    boolean readOneCopy(Copy copy, long byteOffset, MemorySegment into) throws DeviceException {
+        try {
+            for (long done = 0; done < into.byteSize(); ) {
+                var route = route(byteOffset + done, into.asSlice(done));
+                if (route == null) {
+                    io.pauseFor(List.of());
+                    continue;
+                }
+                if (route.away().stream().anyMatch(away -> away.copy().equals(copy))) {
+                    return false;
+                }
+                var piece = ChunkedDevice.piece(route, byteOffset + done, into.asSlice(done));
+                var target = route.targets().stream().filter(in -> in.copy().equals(copy)).findAny().orElse(null);
+                switch (target == null ? null : readCopy(route, target, byteOffset + done, piece, true)) {
+                    case null -> done += piece.fill((byte) 0).byteSize();
+                    case Outcome.Plain.DONE -> done += piece.byteSize();
+                    case Outcome.Plain.STALE -> io.pauseFor(List.of());
+                    case Outcome.Failed(var why) -> throw why;
+                    default -> throw new DeviceException(ChunkIo.describe(target.device()) + " has gone out");
+                }
+            }
+            return true;
+        } finally {
+            io.endWait();
+        }
+    }
+
     void probe(long byteOffset, MemorySegment block) throws DeviceException {
         var route = route(byteOffset, block);
         if (route == null || !route.away().isEmpty()) {

@@ -114,6 +114,11 @@ public final class ChunkedDevice implements BlockDevice {
         return reader.readChecked(read);
     }
 
+    /// Reads one copy past the caches. Blocks that it misses, or no longer has, read as zeros. Returns false while its device is out.
+    public boolean readCopy(Copy copy, long firstBlock, MemorySegment into) throws DeviceException {
+        return reader.readOneCopy(copy, firstBlock * space.blockBytes(), into);
+    }
+
     @Override
     public void probe(long byteOffset, MemorySegment block) throws DeviceException {
         reader.probe(byteOffset, block);

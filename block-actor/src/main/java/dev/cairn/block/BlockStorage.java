@@ -23,6 +23,8 @@ final class BlockStorage {
     private static final Duration TICK = Duration.ofMillis(100);
     /// A fence that waits for so long gets a line in the log, and another one each time as long.
     private static final Duration STUCK = Duration.ofSeconds(5);
+    /// The latency is a moving average over about so many calls.
+    private static final int LATENCY_CALLS = 32;
     /// No fence may refuse a write-back, because the writes of all users wait for it.
     private static final DeviceCall WRITE_BACK = new DeviceCall(new DeviceUser(0, 0), new DeviceOperation.StartWriteBack(), Duration.ZERO);
 
@@ -56,6 +58,7 @@ final class BlockStorage {
         private volatile DeviceHealth.Failures failures = DeviceHealth.Failures.NONE;
         private volatile Optional<DeviceQueue.Entry> oldest = Optional.empty();
         private volatile DeviceHealth.Progress progress = DeviceHealth.Progress.NONE;
+        volatile long latencyNanos;
 
         DeviceHealth health(Function<DeviceCall, String> words) {
             return new DeviceHealth(failures, oldest.map(call -> new DeviceHealth.Ongoing(words.apply(call.call()), call.sinceNanos())),
@@ -111,6 +114,7 @@ final class BlockStorage {
             case Ended(var transfer, var failure) -> {
                 queue.ended(transfer, failure, System.nanoTime());
                 status.failures = queue.failures();
+                noteLatency(transfer);
                 if (queue.wantsWriteBack()) {
                     // Nobody needs the reply, because the next flush meets a failure again.
                     queue.submit(new Transfer(new Ask(WRITE_BACK, writeBackThreads, new CompletableFuture<>())));
@@ -134,6 +138,14 @@ final class BlockStorage {
         }
         status.oldest = queue.oldest();
         status.progress = queue.progress();
+    }
+
+    /// A write ends in the page cache, so it says nothing about the disk.
+    private void noteLatency(Transfer ended) {
+        if (ended.call().operation() instanceof DeviceOperation.Read || ended.call().operation() instanceof DeviceOperation.Flush) {
+            long mean = status.latencyNanos;
+            status.latencyNanos = mean + (System.nanoTime() - ended.sinceNanos - mean) / (mean == 0 ? 1 : LATENCY_CALLS);
+        }
     }
 
     private void keepRunning(Timer timer, Duration interval) {

@@ -183,6 +183,11 @@ public final class DeviceGate implements DeviceAccess {
         return status.health(call -> name + ": " + call.operation().describe(blockBytes));
     }
 
+    /// The mean of the latest reads and flushes, with their time in the queue.
+    public Duration latency() {
+        return Duration.ofNanos(status.latencyNanos);
+    }
+
     /// Of the device, for messages.
     public String name() {
         return name;

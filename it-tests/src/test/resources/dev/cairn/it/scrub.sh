@@ -33,6 +33,8 @@ device.flush()' "$state/$1.img" "$2" "$3"; }
 put() { head -c "$2" /dev/urandom > "$work/$1"; cp "$work/$1" "$mount/$1"; sync "$mount/$1"; }
 
 found() {
+    says 0 'every 30 days' cairn scrub schedule "$mount"
+    says 0 'does not scrub itself' cairn scrub schedule --days 0 "$mount"
     put read 20000
     put unread 3000000
     put database 1048576
@@ -144,6 +146,7 @@ repaired() {
 
 upgraded() {
     put old 5000000
+    says 1 'upgrade' cairn scrub schedule --days 7 "$mount"
     says 0 '1221 blocks have no checksum' cairn scrub start --wait "$mount"
     cairn upgrade "$mount"
     cairn scrub start --rate 64K "$mount"

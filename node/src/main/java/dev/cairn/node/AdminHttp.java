@@ -212,6 +212,7 @@ final class AdminHttp implements AutoCloseable {
                 Optional.ofNullable(query.get("data")).map(Integer::valueOf).ifPresent(policy::setDataCopies);
                 Optional.ofNullable(query.get("metadata")).map(Integer::valueOf).ifPresent(policy::setMetadataCopies);
                 Optional.ofNullable(query.get("rebuild_after")).map(Integer::valueOf).ifPresent(policy::setRebuildAfterSeconds);
+                Optional.ofNullable(query.get("scrub_days")).map(Integer::valueOf).ifPresent(policy::setScrubEveryDays);
                 bytes(query, "rate").ifPresent(policy::setRepairBytesPerSecond);
                 return policy;
             }, flag(query, "force"));

@@ -9,6 +9,8 @@ import dev.cairn.node.cluster.CommittedTiers;
 import dev.cairn.node.cluster.CopiesView;
 import dev.cairn.node.cluster.LastScrub;
 import dev.cairn.node.member.RemoteDisks;
+import dev.cairn.node.scrub.Scrubber;
+import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.MountWait;
@@ -63,6 +65,9 @@ final class ClusterWatch implements AutoCloseable {
     private final Supplier<Advice> advice;
     private final String howToStart;
     private final NodeSummaries summaries;
+    private final DiskReports disks;
+    private final AutomaticScrubs scrubs;
+    private final Worker scheduler = new Worker("scrub-schedule", INTERVAL, this::tendScrubs);
     private final LastScrub lastScrub;
     private final Worker heartbeat = new Worker("heartbeat", INTERVAL, this::beat);
     private final Worker refresher = new Worker("status", REFRESH_INTERVAL, () -> {
@@ -88,10 +93,13 @@ final class ClusterWatch implements AutoCloseable {
                 .orElse("'cairn up --state STATE DIR' starts slot " + volume.config.slot().orElse(0));
         summaries = volume.summaries;
         lastScrub = new LastScrub(volume.config.state().resolve("last-scrub-" + volume.devices().label().fsidText() + ".json"), disk);
+        scrubs = new AutomaticScrubs(volume, summaries, lastScrub);
+        disks = new DiskReports(volume.devices());
     }
 
     void start() {
         heartbeat.start();
+        scheduler.start();
         refresher.startAfter(REFRESH_INTERVAL);
     }
 
@@ -111,7 +119,7 @@ final class ClusterWatch implements AutoCloseable {
 
     private void beat() {
         if (mayBeCluster()) {
-            askCopies().thenRun(this::scrubIfRebuilt);
+            var _ = askCopies();
         }
         if (isJournalSlow()) {
             var _ = askMounts();
@@ -164,11 +172,12 @@ final class ClusterWatch implements AutoCloseable {
                 .thenAccept(seen -> server = Optional.of(new Heard(seen, System.nanoTime())));
     }
 
-    private void scrubIfRebuilt() {
-        var report = copies.orElseThrow().report;
-        if (RebuildScrub.isDue(report, summaries.nodeId())) {
-            volume.mounted().ifPresent(mount -> disk.execute(() -> guarded(() -> RebuildScrub.start(report, mount.scrubber, volume))));
-        }
+    private void tendScrubs() {
+        volume.mounted().ifPresent(mount -> scrubs.look(copies().map(CopiesView::report), mount.scrubber));
+    }
+
+    Optional<Condition> scrubOverdue() {
+        return copies.flatMap(last -> scrubs.overdue(last.report));
     }
 
     private boolean mayBeCluster() {
@@ -187,7 +196,13 @@ final class ClusterWatch implements AutoCloseable {
         return copies.filter(last -> System.nanoTime() - last.atNanos < current.toNanos()).map(last -> view(last.report));
     }
 
-    CopiesView view(CopiesReport report) {
+    ClusterCopies describe(CopiesReport report) {
+        var described = view(report).copies().toBuilder().setScrubEveryDays(scrubs.everyDays(report));
+        disks.addTo(described, report, summaries.all());
+        return described.build();
+    }
+
+    private CopiesView view(CopiesReport report) {
         var paths = volume.config.volume().paths().stream().map(Path::toString).toList();
         return new CopiesView(report, health.slots(), paths, Instant.now().getEpochSecond());
     }
@@ -208,7 +223,7 @@ final class ClusterWatch implements AutoCloseable {
         advice.get().complete(report);
         var view = new ClusterView(summaries.nodeId(), report.build(), volume.slotTable().all(), summaries.all(), answer);
         var cluster = view.report().toBuilder();
-        copies().filter(_ -> cluster.getServerAnswers()).map(CopiesView::copies)
+        copies().filter(_ -> cluster.getServerAnswers()).map(CopiesView::report).map(this::describe)
                 .ifPresent(found -> cluster.setCopies(found.toBuilder().setImprovement(advice.get().complete(found.getImprovement()))));
         return report.setCluster(cluster);
     }
@@ -226,12 +241,14 @@ final class ClusterWatch implements AutoCloseable {
             summary.setSlot(own.getSlot()).addAllSlots(health.slots()).setHowToStart(advice.get().complete(howToStart));
         }
         departure.addTo(summary);
+        copies.ifPresent(last -> summary.putAllDisks(disks.own(last.report)));
         long nowSeconds = Instant.now().getEpochSecond();
         volume.mounted().ifPresent(mount -> {
             summary.addAllWaits(waits(mount.status()));
+            mount.scrubber.describeMount(summary);
             var scrub = mount.scrubber.status();
             lastScrub.consider(summaries.nodeId(), scrub, nowSeconds);
-            if (scrub.getState() != ScrubReport.State.NEVER_RUN && scrub.getState() != ScrubReport.State.FINISHED) {
+            if (scrub.getState() != ScrubReport.State.NEVER_RUN && !Scrubber.isComplete(scrub)) {
                 summary.setScrub(LastScrub.summary(summaries.nodeId(), scrub));
             }
             tiers.ifPresent(summary::setTiers);
@@ -278,6 +295,7 @@ final class ClusterWatch implements AutoCloseable {
     @Override
     public void close() {
         heartbeat.close();
+        scheduler.close();
         refresher.close();
         synchronized (this) {
             guarded(() -> summaries.publish(summary(status.get().report()).setStopped(true).clearConditions()));

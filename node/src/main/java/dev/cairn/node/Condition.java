@@ -64,6 +64,8 @@ public record Condition(Name name, String what, String action) {
                 + "'cairn device add PATH DIR', or enlarge the device and run 'cairn resize DIR'"),
         DATA_LOW(Severity.WARNING, "writing new data fails with ENOSPC: delete something, add a disk with "
                 + "'cairn device add PATH DIR', or enlarge the device and run 'cairn resize DIR'"),
+        SCRUB_OVERDUE(Severity.WARNING, "bring back devices that are out, and run 'cairn scrub start DIR'; "
+                + "'cairn scrub schedule --days 90 DIR' allows more time"),
         WRITE_BACK_FAILED(Severity.WARNING, "remove the cause, then check or restore the files; the log names each of them"),
         LIMIT_EXCEEDED(Severity.WARNING, "nothing is refused yet: delete something, or raise the limit; 'cairn quota list DIR' shows all limits"),
         SNAPSHOT_MISSED(Severity.WARNING, "do what the message says; the server keeps trying"),

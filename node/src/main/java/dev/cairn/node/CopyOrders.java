@@ -1,6 +1,5 @@
 package dev.cairn.node;
 
-import dev.cairn.node.cluster.CopiesView;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.CopyPolicy;
@@ -13,7 +12,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// An operator's orders about devices and copies. Each returns when the server has taken it; copies move afterwards.
-record CopyOrders(LocalVolume volume, Function<CopiesReport, CopiesView> view) {
+record CopyOrders(LocalVolume volume, Function<CopiesReport, ClusterCopies> view) {
     private static final Logger LOG = LoggerFactory.getLogger(CopyOrders.class);
     private static final Duration ANSWERED_WITHIN = Duration.ofSeconds(20);
 
@@ -22,12 +21,12 @@ record CopyOrders(LocalVolume volume, Function<CopiesReport, CopiesView> view) {
     }
 
     ClusterCopies list(boolean withUsage) {
-        return view.apply(ask(ManageCopies.newBuilder().setWantsUsage(withUsage))).copies();
+        return view.apply(ask(ManageCopies.newBuilder().setWantsUsage(withUsage)));
     }
 
     ClusterCopies setPolicy(UnaryOperator<CopyPolicy.Builder> change, boolean force) {
         var policy = change.apply(ask(ManageCopies.newBuilder()).getPolicy().toBuilder());
-        return view.apply(ask(ManageCopies.newBuilder().setPolicy(policy).setForce(force))).copies();
+        return view.apply(ask(ManageCopies.newBuilder().setPolicy(policy).setForce(force)));
     }
 
     ClusterCopies remove(List<Integer> numbers, boolean force, boolean dryRun) {
@@ -35,6 +34,6 @@ record CopyOrders(LocalVolume volume, Function<CopiesReport, CopiesView> view) {
         if (!dryRun) {
             LOG.info("the operator removes the devices {}{}", numbers, force ? " by force" : "");
         }
-        return view.apply(report).copies().toBuilder().addAllRemoved(numbers).build();
+        return view.apply(report).toBuilder().addAllRemoved(numbers).build();
     }
 }

@@ -10,10 +10,12 @@ import dev.cairn.block.SlotMark;
 import dev.cairn.block.SlotTable;
 import dev.cairn.block.Threads;
 import dev.cairn.block.VolumeDevices;
+import dev.cairn.chunks.ChunkMap;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkService;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.proto.Resize;
+import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.FencingCommand;
@@ -137,6 +139,11 @@ final class LocalDevices extends PairDevices implements DeviceSizes, SlotLabels 
     @Override
     DeviceGate gate(DeviceLabel.Role role) {
         return DeviceGate.start(node.system(), role == DeviceLabel.Role.METADATA ? files.metadata() : files.data());
+    }
+
+    @Override
+    Optional<DeviceGate> ownGate(VolumeDevice device) {
+        return Optional.of(device.getNr() == ChunkMap.METADATA_DEVICE ? metadata() : data());
     }
 
     @Override

@@ -78,7 +78,8 @@ final class LocalMount {
                     new FuseSession.Locks(registered.listener(), registered.mount()::leaseEndNanos, volume.devices().label().exclusive()));
             var session = FuseSession.start(settings, registered.mount(), meters,
                     _ -> made.thenAccept(LocalMount::sessionEnded));
-            var scrubber = Scrubber.open(registered.mount(), session::isReadOnly, volume.scrubState(), meters);
+            var scrubber = Scrubber.open(registered.mount(), session::isReadOnly, volume.scrubState(), meters,
+                    volume.summaries.nodeId(), device -> volume.devices().remoteDisks().orElseThrow().link(device));
             session.onDamage(damage -> scrubber.suspect(damage.ino(), damage.offset()));
             var self = new LocalMount(mount, registered, session, scrubber, meters, before, onEnd);
             made.complete(self);

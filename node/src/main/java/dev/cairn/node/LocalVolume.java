@@ -5,6 +5,7 @@ import dev.cairn.block.SlotTable;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkService;
 import dev.cairn.link.LinkSettings;
+import dev.cairn.node.scrub.Sweeps;
 import dev.cairn.proto.Introduce;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.NodeService;
@@ -65,6 +66,7 @@ final class LocalVolume {
         summaries = new NodeSummaries(node.identity.nodeId(), node.identity.incarnation(), System::nanoTime);
         var service = new NodeService(() -> new NodeService.Description(devices.label(), server), node.neighbours, devices::fence, summaries);
         services.put(NodeService.NUMBER, service);
+        services.put(Sweeps.SERVICE, Sweeps.service(() -> mounted().map(mounted -> mounted.scrubber)));
         door = devices.listen(server, new LinkSettings(secrets.fsid, secrets.keyring, services)).map(node::opened);
         presence = presence(service);
         followSlots();

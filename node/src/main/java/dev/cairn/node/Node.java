@@ -209,6 +209,7 @@ final class Node implements AutoCloseable {
         health.addFacts(report);
         var conditions = new ArrayList<>(health.conditions());
         Optional.ofNullable(cluster).flatMap(ClusterWatch::copies).ifPresent(copies -> conditions.addAll(copies.conditions()));
+        Optional.ofNullable(cluster).flatMap(ClusterWatch::scrubOverdue).ifPresent(conditions::add);
         Worker.all().stream().filter(worker -> worker.state() == Worker.State.FAILED).forEach(worker -> conditions.add(new Condition(
                 Condition.Name.TASK_FAILED, Redaction.withDetails("the task " + worker.name() + " keeps failing", worker.failure().orElseThrow()))));
         var dir = wanted;
@@ -238,7 +239,7 @@ final class Node implements AutoCloseable {
     CopyOrders copyOrders() {
         var watching = cluster;
         if (watching == null) throw new IllegalStateException("the node is still opening its devices and journal");
-        return new CopyOrders(volume(), watching::view);
+        return new CopyOrders(volume(), watching::describe);
     }
 
     /// Completes the commands in what this node says.

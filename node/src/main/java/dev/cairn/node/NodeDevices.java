@@ -9,6 +9,7 @@ import dev.cairn.chunks.DeviceDirectory;
 import dev.cairn.link.LinkService;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.node.member.RemoteDisks;
+import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.ServerAccess;
 import dev.cairn.quorum.access.ServerQuestion;
@@ -115,6 +116,11 @@ abstract class NodeDevices implements AutoCloseable {
 
     /// The devices whose health this node answers for.
     abstract List<DeviceGate> gates();
+
+    /// Empty unless this node opens the device itself.
+    Optional<DeviceGate> ownGate(VolumeDevice device) {
+        return Optional.empty();
+    }
 
     abstract DeviceLabel label();
 

@@ -20,6 +20,7 @@ import dev.cairn.node.member.PortProbe;
 import dev.cairn.node.member.RemoteDisks;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.Member;
+import dev.cairn.proto.VolumeDevice;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.ServerAccess;
@@ -147,6 +148,11 @@ final class OwnedDevices extends NodeDevices implements DeviceSizes, SlotLabels 
     @Override
     List<DeviceGate> gates() {
         return disks.gates();
+    }
+
+    @Override
+    Optional<DeviceGate> ownGate(VolumeDevice device) {
+        return Optional.ofNullable(disks.gate(device.getUuid()));
     }
 
     @Override

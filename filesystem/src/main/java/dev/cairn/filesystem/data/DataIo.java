@@ -74,7 +74,7 @@ public final class DataIo {
     }
 
     /// The index of the first block that does not match its sum, or -1. Clears the bytes that were never written.
-    private static int firstBad(MemorySegment blocks, long[] sums, int sumsAt) {
+    static int firstBad(MemorySegment blocks, long[] sums, int sumsAt) {
         var bytes = blocks.asByteBuffer();
         for (int i = 0; i < bytes.capacity() / BLOCK; i++) {
             long sum = sums[sumsAt + i];

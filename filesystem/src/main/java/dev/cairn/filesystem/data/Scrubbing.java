@@ -8,6 +8,7 @@ import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Keys;
+import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.values.Outcome;
 import dev.cairn.filesystem.values.Sizes;
@@ -16,6 +17,7 @@ import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Items;
 import java.lang.foreign.MemorySegment;
+import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
 import java.util.function.LongConsumer;
@@ -66,14 +68,40 @@ public final class Scrubbing {
         return inode;
     }
 
-    /// Whether `other` has the blocks of a read in the same place of the same file.
-    public static boolean shares(ReadTx other, DataPlan read) {
-        other.lockToRead(read.ino);
-        var inode = Inodes.loadOrNull(other, read.ino);
-        return inode != null && inode.size >= read.end() && read.stored.stream().allMatch(part -> {
-            var there = Extents.at(other, inode, part.first());
-            return there != null && there.end() >= part.end() && there.slice(part.first(), part.end()).equals(part);
-        });
+    /// The next online extent between `offset` and the file's end, or null.
+    public static Mapping nextOnline(ReadTx tx, Inode inode, long offset) {
+        long first = Extents.blocks(offset);
+        long end = Extents.blocks(inode.size);
+        if (first >= end) return null;
+        var walk = new Extents.Walk(tx, inode, first);
+        var mapping = walk.nextBefore(end);
+        while (mapping != null && !mapping.online()) mapping = walk.nextBefore(end);
+        return mapping == null ? null : mapping.slice(Math.max(first, mapping.first()), Math.min(end, mapping.end()));
+    }
+
+    public static long[] sums(ReadTx tx, long ino, Mapping part) {
+        return Checksums.get(tx, ino, part.first(), part.end());
+    }
+
+    /// Whether each block that has a checksum matches it. Clears the bytes that were never written.
+    public static boolean matches(MemorySegment blocks, long[] sums) {
+        return DataIo.firstBad(blocks, sums, 0) < 0;
+    }
+
+    public static boolean lacksAny(long[] sums) {
+        return Arrays.stream(sums).anyMatch(sum -> sum == Checksums.NONE);
+    }
+
+    /// Whether `other` has these blocks in the same place of the same file.
+    public static boolean shares(ReadTx other, long ino, long sizeMin, Mapping part) {
+        var inode = Inodes.loadOrNull(other, ino);
+        var there = inode == null || inode.size < sizeMin ? null : Extents.at(other, inode, part.first());
+        return there != null && there.end() >= part.end() && there.slice(part.first(), part.end()).equals(part);
+    }
+
+    /// The block of the data space at which a read begins.
+    public static long firstPlace(DataPlan read) {
+        return read.stored.getFirst().place();
     }
 
     /// How many blocks of a plan from [#planNext] have no checksum.

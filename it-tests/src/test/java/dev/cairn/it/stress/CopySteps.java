@@ -6,6 +6,7 @@ import dev.cairn.it.OwnedCluster.Machine;
 import dev.cairn.it.TestVolume;
 import dev.cairn.it.posix.Linux;
 import dev.cairn.proto.ClusterDevice;
+import dev.cairn.proto.DiskScrub;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -46,9 +47,12 @@ final class CopySteps {
         Run.awaiting("a scrub after the rebuild").untilAsserted(() -> {
             long latest = 0;
             for (int node = 0; node < nodes.count(); node++) {
-                latest = Math.max(latest, nodes.orders(node).scrub("status").getStartedSec());
+                var report = nodes.orders(node).scrub("status");
+                assertThat(report.getVerificationsList()).as("verifications").allMatch(DiskScrub::getFinished);
+                latest = report.getVerificationsList().stream().mapToLong(DiskScrub::getStartedSec)
+                        .reduce(Math.max(latest, report.getStartedSec()), Math::max);
             }
-            assertThat(latest).as("start of the latest scrub").isGreaterThanOrEqualTo(nodes.rebuildSecond);
+            assertThat(latest).as("start of the latest scrub or verification").isGreaterThanOrEqualTo(nodes.rebuildSecond);
         });
         nodes.rebuildSecond = 0;
     }

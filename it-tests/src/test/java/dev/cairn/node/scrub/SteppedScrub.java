@@ -1,28 +1,57 @@
 package dev.cairn.node.scrub;
 
 import dev.cairn.block.DeviceException;
+import dev.cairn.chunks.ChunkMap;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.ScrubProgress;
+import dev.cairn.proto.SweepStep;
 import dev.cairn.transaction.client.MountClient;
 import java.util.ArrayList;
 import java.util.List;
 
-/// A pass of the scrub that a test runs one step at a time.
+/// A pass over the data device that a test runs one step at a time. A step ends with the transfer that completes 128 KiB.
 public final class SteppedScrub {
     public final List<Damage> found = new ArrayList<>();
-    private final Pass pass;
+    public int readingSteps;
+    private final ScrubView mount;
+    private final Inspection inspection;
+    private final long heapBytesMax;
+    private final SweepStep.Builder order = SweepStep.newBuilder().setBytesMax(128 << 10);
+    private Sweep sweep;
+    private ScrubProgress reached = ScrubProgress.getDefaultInstance();
 
     public SteppedScrub(MountClient client) {
-        var mount = new ScrubView(client, () -> false);
-        pass = new Pass(mount, new Repair(mount), ScrubProgress.getDefaultInstance(), found::add);
+        this(client, Long.MAX_VALUE);
+    }
+
+    public SteppedScrub(MountClient client, long heapBytesMax) {
+        this.heapBytesMax = heapBytesMax;
+        mount = new ScrubView(client, () -> false);
+        inspection = new Inspection(mount, new Repair(mount), found::add);
+        order.getDiskBuilder().setDevice(ChunkMap.DATA_DEVICE);
+        restartReader();
+    }
+
+    public void restartReader() {
+        sweep = new Sweep(mount, 0);
     }
 
     /// False when the pass is complete.
     public boolean step() throws DeviceException {
-        return pass.step();
+        var swept = sweep.step(order.build(), heapBytesMax);
+        for (var suspect : swept.getSuspectsList()) {
+            inspection.inspect(suspect);
+        }
+        swept.getSoundList().forEach(inspection::record);
+        readingSteps += swept.getReadBytes() > 0 ? 1 : 0;
+        reached = swept.getReached();
+        if (swept.getEndsWindow()) {
+            order.getDiskBuilder().setResume(reached);
+        }
+        return !swept.getFinished();
     }
 
     public ScrubProgress progress() {
-        return pass.progress();
+        return reached;
     }
 }

@@ -72,6 +72,13 @@ public record ClusterMetrics(Supplier<ClusterReport> cluster) implements MultiCo
             gauges.add("cairn_volume_device_placed_bytes", "Room that chunks take", labels, (double) device.getPlacedBytes());
             gauges.add("cairn_volume_device_missing_bytes", "What the device has yet to get", labels, (double) device.getMissingBytes());
             gauges.add("cairn_volume_device_bad_blocks", "Blocks that were healed, ever", labels, (double) device.getBadBlocks());
+            if (device.hasDisk()) {
+                var disk = device.getDisk();
+                var named = labels.add("model", disk.getModel()).add("serial", disk.getSerial());
+                gauges.add("cairn_volume_device_errors", "Calls that have failed since its node started", named, (double) disk.getErrors());
+                gauges.add("cairn_volume_device_latency_seconds", "Mean of its latest reads and flushes", named,
+                        disk.getLatencyMicros() / 1e6);
+            }
         }
     }
 

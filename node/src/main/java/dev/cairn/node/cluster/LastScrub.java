@@ -45,12 +45,15 @@ public final class LastScrub {
         var summary = ScrubSummary.newBuilder().setNode(node).setState(report.getState().name().toLowerCase(Locale.ROOT))
                 .setFiles(report.getProgress().getFiles()).setDoneBytes(report.getProgress().getDoneBytes())
                 .setTotalBytes(report.getProgress().getTotalBytes()).setDamaged(Scrubber.unrepaired(report));
-        return summary.setFinishedSec(report.getState() == ScrubReport.State.FINISHED ? report.getFinishedSec() : 0).build();
+        if (report.getState() == ScrubReport.State.FINISHED && !Scrubber.isComplete(report)) {
+            summary.setState("incomplete");
+        }
+        return summary.setStartedSec(report.getStartedSec()).setFinishedSec(Scrubber.isComplete(report) ? report.getFinishedSec() : 0).build();
     }
 
     /// Takes note of this node's own scrubber. Once that has begun another pass, it knows only when the last one ended.
     public void consider(String node, ScrubReport report, long nowSeconds) {
-        consider(report.getState() == ScrubReport.State.FINISHED ? summary(node, report)
+        consider(Scrubber.isComplete(report) ? summary(node, report)
                 : ScrubSummary.newBuilder().setNode(node).setState("finished").setFinishedSec(report.getFinishedSec()).build(), nowSeconds);
     }
 

@@ -8,6 +8,7 @@ import dev.cairn.block.ForwardingDevice;
 import dev.cairn.chunks.ChunkIo;
 import dev.cairn.chunks.DeviceDirectory;
 import dev.cairn.link.Keyring;
+import dev.cairn.link.Link;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.link.RemoteDisk;
@@ -16,6 +17,7 @@ import dev.cairn.proto.VolumeDevice;
 import java.net.InetSocketAddress;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ConcurrentHashMap;
 import org.apache.pekko.actor.typed.ActorSystem;
 
@@ -70,6 +72,14 @@ public final class RemoteDisks implements DeviceDirectory, AutoCloseable {
         }
         var peer = peers.get(device.getNodeIncarnation());
         return (peer != null ? peer : peers.computeIfAbsent(device.getNodeIncarnation(), _ -> new Peer(device))).gate(device);
+    }
+
+    /// To the node that owns the device.
+    public CompletionStage<Link> link(VolumeDevice device) {
+        var peer = peers.computeIfAbsent(device.getNodeIncarnation(), _ -> new Peer(device));
+        // A sweep ends a link only together with a gate.
+        peer.gate(device);
+        return peer.client.link();
     }
 
     /// The incarnations of the nodes that have been called, and have no link now.

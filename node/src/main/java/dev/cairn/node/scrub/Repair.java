@@ -49,7 +49,7 @@ final class Repair {
     }
 
     /// One entry for the live file and for each snapshot in which the block is on the device and is damaged.
-    List<Damage> examine(long ino, long offset) {
+    synchronized List<Damage> examine(long ino, long offset) {
         while (true) {
             long rid = mount.rid();
             var found = new ArrayList<Damage>();
@@ -96,7 +96,7 @@ final class Repair {
     }
 
     /// Drops what was fetched from tiers, and their errors.
-    void forgetCopies() {
+    synchronized void forgetCopies() {
         copies.clear();
     }
 

@@ -2,7 +2,13 @@ package dev.cairn.node.scrub;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
 import dev.cairn.block.FencedException;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Copy;
+import dev.cairn.chunks.MountChunks;
+import dev.cairn.chunks.Route;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.client.WriteCaller;
@@ -16,14 +22,17 @@ import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
+import dev.cairn.transaction.SnapshotTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.client.MountClient;
 import dev.cairn.transaction.mount.Operation;
 import dev.cairn.transaction.mount.Operation.Hold;
 import java.lang.foreign.MemorySegment;
+import java.time.Duration;
 import java.util.List;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -31,6 +40,7 @@ import java.util.function.Function;
 /// What the scrub looks at: the live volume, or one snapshot ([#inOrNull]). `cairn status` shows its waits under the name "scrub".
 final class ScrubView {
     private static final String NAME = "scrub";
+    private static final Duration LOOK_AGAIN = Duration.ofMillis(10);
 
     final BooleanSupplier readOnly;
     /// 0: the live volume.
@@ -119,6 +129,42 @@ final class ScrubView {
             // The block cache has logged which block it is.
             throw Errno.EIO.failure();
         }
+    }
+
+    /// What is committed, for a long look without locks.
+    ///
+    /// @param newest on all mounts; a block that cannot be read is damaged then, and not freed by a merge
+    ReadTx committed(boolean newest) {
+        return snapshot != null ? snapshot : get(tx -> new SnapshotTx(newest ? tx.committed().salvaging() : tx.committed(),
+                newest ? tx.horizon() : 0, null, tx.space(), 0, tx.format()));
+    }
+
+    MountChunks chunks() {
+        return mount.chunks();
+    }
+
+    /// Looks at the map. A mount that has just registered has none yet, so this may wait.
+    <T> T map(Function<ChunkMap, T> question) {
+        return await(chunks -> chunks.isBehind() ? null : chunks).look(question);
+    }
+
+    Route route(Role space, Extent blocks) {
+        return await(chunks -> chunks.route(space, blocks));
+    }
+
+    private <T> T await(Function<MountChunks, T> answerOrNull) {
+        while (!closed.get()) {
+            var answer = answerOrNull.apply(chunks());
+            if (answer != null) return answer;
+            requireWorking();
+            LockSupport.parkNanos(LOOK_AGAIN.toNanos());
+        }
+        throw new CancellationException("the mount has ended");
+    }
+
+    /// False while the copy's device is out.
+    boolean readCopy(Copy copy, long firstBlock, MemorySegment into) throws DeviceException {
+        return mount.reading().device(copy.space()).readCopy(copy, firstBlock, into);
     }
 
     /// Runs an operation on the live volume. False when the file has changed, or the volume is full or read-only.

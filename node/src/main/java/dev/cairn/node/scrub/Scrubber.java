@@ -1,11 +1,17 @@
 package dev.cairn.node.scrub;
 
+import dev.cairn.block.Worker;
 import dev.cairn.filesystem.Attributes;
+import dev.cairn.link.Link;
 import dev.cairn.linux.FileNames;
 import dev.cairn.proto.Damage;
+import dev.cairn.proto.DiskScrub;
+import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.ScrubProgress;
 import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.ScrubReport.State;
+import dev.cairn.proto.ScrubReportOrBuilder;
+import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.journal.FileTree;
 import dev.cairn.text.Json;
 import dev.cairn.text.Redaction;
@@ -15,6 +21,7 @@ import dev.cairn.transaction.client.MountClient;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.Gauge;
 import io.micrometer.core.instrument.MeterRegistry;
+import io.micrometer.core.instrument.Timer;
 import java.io.IOException;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
@@ -28,26 +35,21 @@ import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 import java.util.SequencedSet;
-import java.util.concurrent.CancellationException;
-import java.util.concurrent.TimeUnit;
-import java.util.concurrent.locks.LockSupport;
+import java.util.TreeMap;
+import java.util.concurrent.CompletionStage;
 import java.util.function.BooleanSupplier;
+import java.util.function.Function;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 import org.slf4j.event.Level;
 
-/// Runs the scrub of one mount at a bounded rate, and keeps the list of the damage that the scrub and readers have found.
+/// Takes the orders for the scrub of one mount, and keeps the list of the damage that scrubs, verifications and readers have found.
+/// A scrub that is running when the node ends goes on with the next mount.
 ///
-///     NEVER_RUN, FINISHED --start--> RUNNING --> FINISHED        a scrub that is RUNNING when the node ends goes on with the next mount
-///     STOPPED, FAILED --start, resumes--^ '--> STOPPED, FAILED
-///
-/// One thread does all reading and repairing, and holds no monitor meanwhile: orders are answered at once, also when a device hangs.
+/// Threads of its own do all reading and repairing without this monitor: orders are answered at once, also when a device hangs.
 public final class Scrubber implements AutoCloseable {
     private static final Logger log = LoggerFactory.getLogger(Scrubber.class);
-    /// About half of what one hard disk reads.
-    private static final long DEFAULT_BYTES_PER_SECOND = 100 << 20;
-    /// A step that only looks at an inode takes time from users too.
-    private static final long STEP_BYTES_MIN = 4096;
+    private static final Duration TEND_EVERY = Duration.ofMillis(250);
     private static final int LISTED_MAX = 1000;
     /// How often the state is saved, and damaged files are looked at for whether they have been replaced.
     private static final Duration TIDY_EVERY = Duration.ofSeconds(5);
@@ -70,48 +72,70 @@ public final class Scrubber implements AutoCloseable {
         }
     }
 
+    final Sweeps sweeps;
+    private final MountClient client;
+    private final MeterRegistry meters;
+    private final Pace pace = new Pace(System.nanoTime());
+    private final DiskPass.Surroundings around;
     private final ScrubView mount;
     private final Repair repair;
     private final Path stateFile;
     private final Counter repaired;
     private final Counter failedReads;
-    private final Thread thread = Thread.ofPlatform().name("cairn-scrub").daemon().unstarted(this::work);
+    private final Worker repairer = new Worker("damage", TIDY_EVERY, this::work);
+    /// Apart from the repairer, which may wait for a tier.
+    private final Worker tender = new Worker("scrub", TEND_EVERY, this::tendPasses);
     private final Object saving = new Object();
     private ScrubReport saved;
     private volatile boolean closed;
-    /// The damaged blocks have been looked for in the snapshots up to this one. Only the thread uses it.
+    /// The damaged blocks have been looked for in the snapshots up to this one. Only the repairer uses these three.
     private int examinedSnapshot;
+    private long tidiedNanos = System.nanoTime();
+    private long retriedNanos = tidiedNanos;
 
     // Guarded by this.
-    private final ScrubReport.Builder report;
+    private final Verifications verifications;
     private final Map<Place, Damage> damage = new LinkedHashMap<>();
     /// Data blocks that wait to be examined.
     private final SequencedSet<Suspect> suspects = new LinkedHashSet<>();
     private Pass pass;
-    private long stepDueNanos;
-    private long countedNanos;
+    private boolean reviewing;
+    private long devicesIn = Long.MAX_VALUE;
+    private long unlisted;
+    private long scheduledSinceSeconds;
 
-    private Scrubber(MountClient client, BooleanSupplier readOnly, Path stateFile, MeterRegistry meters) {
+    private Scrubber(MountClient client, BooleanSupplier readOnly, Path stateFile, MeterRegistry meters, String node,
+            Function<VolumeDevice, CompletionStage<Link>> links) {
+        this.client = client;
+        this.meters = meters;
         mount = new ScrubView(client, readOnly);
         repair = new Repair(mount);
         this.stateFile = stateFile;
         saved = load(stateFile);
         saved.getDamageList().forEach(one -> damage.put(Place.of(one), one));
-        report = saved.toBuilder().clearDamage().clearRemainingSeconds();
+        unlisted = saved.getDamageUnlisted();
+        scheduledSinceSeconds = saved.getScheduledSinceSec();
+        sweeps = new Sweeps(mount);
+        around = new DiskPass.Surroundings(node, mount, sweeps, links, pace, tender::wake);
+        pass = new Pass(around, this::newInspection, saved);
+        verifications = new Verifications(around, this::newInspection, saved.getVerificationsList());
         repaired = Counter.builder("cairn.data.repaired.blocks").description("Damaged blocks replaced from a tier").register(meters);
         failedReads = Counter.builder("cairn.data.checksum.errors").description("Requests that met a wrong checksum").register(meters);
     }
 
     /// Resumes the scrub that `stateFile` describes, if it was running.
-    public static Scrubber open(MountClient client, BooleanSupplier readOnly, Path stateFile, MeterRegistry meters) {
-        var scrubber = new Scrubber(client, readOnly, stateFile, meters);
+    ///
+    /// @param links to the node that owns a device
+    public static Scrubber open(MountClient client, BooleanSupplier readOnly, Path stateFile, MeterRegistry meters, String node,
+            Function<VolumeDevice, CompletionStage<Link>> links) {
+        var scrubber = new Scrubber(client, readOnly, stateFile, meters, node, links);
         Gauge.builder("cairn.damage", scrubber, self -> (double) unrepaired(self.status()))
                 .description("Damaged blocks and files that this node has found and not repaired").register(meters);
         Gauge.builder("cairn.scrub.finished.timestamp.seconds", scrubber, self -> (double) self.status().getFinishedSec())
                 .description("When this node last finished a scrub; 0: never").register(meters);
-        if (scrubber.report.getState() == State.RUNNING) scrubber.resume();
         scrubber.retryRepairs();
-        scrubber.thread.start();
+        scrubber.repairer.start();
+        scrubber.tender.start();
         return scrubber;
     }
 
@@ -121,42 +145,59 @@ public final class Scrubber implements AutoCloseable {
     /// @param fromBeginning  do not resume
     public ScrubReport start(long bytesPerSecond, boolean fromBeginning) {
         synchronized (this) {
-            if (fromBeginning || report.getState() == State.NEVER_RUN || report.getState() == State.FINISHED) {
-                pass = null;
-                report.setProgress(ScrubProgress.getDefaultInstance()).setStartedSec(Instant.now().getEpochSecond()).clearRunningMillis()
-                        .clearDamageUnlisted().setRateBytesPerSecond(DEFAULT_BYTES_PER_SECOND);
+            var last = pass.status();
+            if (fromBeginning || last.getState() == State.NEVER_RUN || last.getState() == State.FINISHED) {
+                pass.cancel();
+                pass = new Pass(around, this::newInspection, ScrubReport.newBuilder().setProgress(ScrubProgress.getDefaultInstance())
+                        .setStartedSec(Instant.now().getEpochSecond()).setFinishedSec(last.getFinishedSec()).build());
+                unlisted = 0;
                 damage.values().removeIf(one -> isRepaired(one) || one.getKind() != Damage.Kind.DATA_BLOCK);
             }
-            if (bytesPerSecond > 0) report.setRateBytesPerSecond(bytesPerSecond);
             retryRepairs();
-            resume();
+            // The known damage is looked at first, so that the scrub does not end with entries that no longer hold.
+            reviewing = !suspects.isEmpty();
+            pass.resume(bytesPerSecond);
         }
-        LockSupport.unpark(thread);
+        repairer.wake();
+        tender.wake();
         return save();
     }
 
-    private synchronized void resume() {
-        if (pass == null) pass = new Pass(mount, repair, report.getProgress(), this::found);
-        report.setState(State.RUNNING).clearFailure();
-        stepDueNanos = System.nanoTime();
-        countedNanos = stepDueNanos;
+    private Inspection newInspection() {
+        return new Inspection(mount, repair, this::found);
     }
 
     public ScrubReport stop() {
         synchronized (this) {
-            if (report.getState() == State.RUNNING) report.setState(State.STOPPED);
+            pass.stop();
         }
         return save();
     }
 
     public synchronized ScrubReport status() {
-        var status = report.clone().addAllDamage(damage.values());
-        if (report.getState() == State.RUNNING) {
-            long done = report.getProgress().getDoneBytes();
-            double secondsPerByte = Math.max(1.0 / report.getRateBytesPerSecond(), done == 0 ? 0 : report.getRunningMillis() / 1e3 / done);
-            status.setRemainingSeconds(Math.round(Math.max(0, report.getProgress().getTotalBytes() - done) * secondsPerByte));
-        }
-        return status.build();
+        return pass.status().addAllDamage(damage.values()).setDamageUnlisted(unlisted).addAllVerifications(verifications.states())
+                .setScheduledSinceSec(scheduledSinceSeconds).build();
+    }
+
+    /// Whether the scrub has finished and has skipped nothing.
+    public static boolean isComplete(ScrubReportOrBuilder report) {
+        return report.getState() == State.FINISHED && report.getProgress().getAwayBlocks() == 0
+                && report.getDisksList().stream().noneMatch(DiskScrub::hasSkippedFrom);
+    }
+
+    /// A volume that no scrub has read counts its days from the first such call.
+    public synchronized void beginSchedule(long nowSeconds) {
+        if (scheduledSinceSeconds == 0 || scheduledSinceSeconds > nowSeconds) scheduledSinceSeconds = nowSeconds;
+    }
+
+    /// Adds what the scrubs of other nodes go by.
+    public void describeMount(NodeSummary.Builder summary) {
+        summary.setIdle(pace.isIdleHere(System.nanoTime())).setReadOnly(mount.readOnly.getAsBoolean());
+    }
+
+    /// @param work programs on other machines, or a repair, need the disks
+    public void othersWork(boolean work) {
+        pace.othersWork(work);
     }
 
     /// A request has met a wrong checksum in the block at this offset. Does not wait.
@@ -168,7 +209,7 @@ public final class Scrubber implements AutoCloseable {
         // In a snapshot a repair leaves the block as it is, so every read meets it again.
         boolean isNew = known == null || (isRepaired(known) && place.snapshot == 0);
         if (isNew && suspects.size() < LISTED_MAX) suspects.add(new Suspect(place.ino, offset));
-        LockSupport.unpark(thread);
+        repairer.wake();
     }
 
     /// One line about the damage that is not repaired, if there is any.
@@ -208,82 +249,71 @@ public final class Scrubber implements AutoCloseable {
 
     @Override
     public void close() {
-        closed = true;
+        var passes = new ArrayList<DiskPass>();
+        synchronized (this) {
+            closed = true;
+            passes.addAll(pass.cancel());
+            passes.addAll(verifications.cancel());
+        }
+        tender.close();
+        repairer.close();
         mount.close();
-        LockSupport.unpark(thread);
         try {
-            if (!thread.join(ENDS_WITHIN)) log.warn("the scrub still waits for a device, a tier or the server; unmounting anyway");
+            long endNanos = System.nanoTime() + ENDS_WITHIN.toNanos();
+            boolean ended = repairer.close(ENDS_WITHIN);
+            for (var one : passes) ended &= one.join(Duration.ofNanos(endNanos - System.nanoTime()));
+            if (!ended) log.warn("the scrub still waits for a device, a tier or the server; unmounting anyway");
         } catch (InterruptedException e) {
             Thread.currentThread().interrupt();
         }
         save();
     }
 
-    // ---- on the thread
+    // ---- on the threads
 
     private void work() {
-        long tidied = System.nanoTime();
-        long retried = tidied;
-        while (!closed) {
-            try {
-                long now = System.nanoTime();
-                if (now - retried > RETRY_EVERY.toNanos()) {
-                    retried = now;
-                    retryRepairs();
-                }
-                if (now - tidied >= TIDY_EVERY.toNanos()) {
-                    tidied = now;
-                    save();
-                    reviewChangedFiles();
-                }
-                examineSuspects();
-                LockSupport.parkNanos(Math.min(step(), TIDY_EVERY.toNanos()));
-            } catch (CancellationException ended) {
-                return;
-            } catch (IOException | RuntimeException e) {
-                failed(e);
+        try {
+            long now = System.nanoTime();
+            if (now - retriedNanos > RETRY_EVERY.toNanos()) {
+                retriedNanos = now;
+                retryRepairs();
             }
+            if (now - tidiedNanos >= TIDY_EVERY.toNanos()) {
+                tidiedNanos = now;
+                save();
+                sweeps.forgetUnused();
+                if (status().getState() != State.RUNNING) repair.forgetCopies();
+                reviewChangedFiles();
+            }
+            examineSuspects();
+        } finally {
+            endReview();
         }
     }
 
-    private synchronized void failed(Exception why) {
-        log.error("scrubbing or repairing failed", why);
-        if (report.getState() == State.RUNNING) report.setState(State.FAILED).setFailure(String.valueOf(why.getMessage()));
-        // Its step may be half done.
-        pass = null;
+    private synchronized void endReview() {
+        reviewing &= !suspects.isEmpty();
     }
 
-    /// Makes a step of the pass if one is due. Returns the nanoseconds until the next one.
-    private long step() throws IOException {
-        Pass current;
-        long began = System.nanoTime();
-        synchronized (this) {
-            if (!suspects.isEmpty()) return 0;
-            if (report.getState() != State.RUNNING) return Long.MAX_VALUE;
-            if (stepDueNanos - began > 0) return stepDueNanos - began;
-            current = pass;
-        }
-        long before = movedBytes(current.progress());
-        boolean more = current.step();
-        synchronized (this) {
-            if (current != pass) return 0;
-            long bytes = Math.max(STEP_BYTES_MIN, movedBytes(current.progress()) - before);
-            stepDueNanos = began + TimeUnit.SECONDS.toNanos(bytes) / report.getRateBytesPerSecond();
-            long millis = TimeUnit.NANOSECONDS.toMillis(System.nanoTime() - countedNanos);
-            countedNanos += TimeUnit.MILLISECONDS.toNanos(millis);
-            report.setProgress(current.progress()).setRunningMillis(report.getRunningMillis() + millis);
-            if (more) return 0;
-            pass = null;
-            report.setState(State.FINISHED).setFinishedSec(Instant.now().getEpochSecond())
-                    .getProgressBuilder().setTotalBytes(current.progress().getDoneBytes());
-        }
-        repair.forgetCopies();
-        log.info("the scrub has read {} files; {} places are damaged", current.progress().getFiles(), unrepaired(save()));
-        return 0;
+    private void tendPasses() {
+        pace.countRequests(meters.find("cairn_fuse_requests").timers().stream().mapToLong(Timer::count).sum(), System.nanoTime());
+        if (tend()) save();
     }
 
-    private static long movedBytes(ScrubProgress progress) {
-        return progress.getDoneBytes() + progress.getDefragmentedBytes();
+    /// Returns whether the scrub's state has changed.
+    private synchronized boolean tend() {
+        var chunks = mount.chunks();
+        if (closed || chunks.isBehind()) return false;
+        var devices = new TreeMap<Integer, VolumeDevice>();
+        chunks.look(map -> List.copyOf(map.devices())).forEach(device -> devices.put(device.getNr(), device));
+        long in = devices.values().stream().filter(device -> !device.getOut()).count();
+        // A device that has returned may have a good copy.
+        if (in > devicesIn) retryRepairs();
+        devicesIn = in;
+        var before = status();
+        verifications.tend(devices, unrepaired(before) > 0);
+        if (!reviewing) pass.tend(devices, client.status().space());
+        return pass.status().getState() != before.getState();
     }
 
     private synchronized void retryRepairs() {
@@ -299,6 +329,7 @@ public final class Scrubber implements AutoCloseable {
             suspects.clear();
         }
         if (blocks.isEmpty()) return;
+        repair.forgetCopies();
         for (var block : blocks) examined(block, repair.examine(block.ino, block.offset));
         repair.forgetCopies();
         save();
@@ -352,7 +383,7 @@ public final class Scrubber implements AutoCloseable {
         }
         if (known == null && !isRepaired(one) && !hasRoomFor(one)) damage.values().removeIf(Scrubber::isRepaired);
         if (known != null || hasRoomFor(one)) damage.put(place, one);
-        else if (!isRepaired(one)) report.setDamageUnlisted(report.getDamageUnlisted() + 1);
+        else if (!isRepaired(one)) unlisted++;
     }
 
     /// Many snapshots of one damaged file do not crowd out the live files, and every damaged snapshot is named.

@@ -1,5 +1,6 @@
-/// Finds damage before a reader does, and repairs it from a tier: docs/integrity.md.
+/// Finds damage before a reader does, and repairs it from another copy or a tier: docs/internals/scrub.md.
 ///
-/// Start at [Scrubber], which has the thread, the pace and the saved state. [Pass] reads a volume step by step, and [Repair] deals with
-/// one damaged block. Both work through [ScrubView], never through the kernel: a node that uses its own mount hangs when it is killed.
+/// Start at [Scrubber], which takes the orders and keeps the damage and the saved state. A [DiskPass] has a device's node [Sweep] it,
+/// [Inspection] judges what that finds, and [Repair] deals with one damaged block. All work through [ScrubView], never through the
+/// kernel: a node that uses its own mount hangs when it is killed.
 package dev.cairn.node.scrub;

@@ -2,6 +2,7 @@ package dev.cairn.quorum.server;
 
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
+import dev.cairn.block.Formats;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Placement;
 import dev.cairn.chunks.Spread;
@@ -113,6 +114,15 @@ final class OperatorDesk {
     /// A pair can get a second copy of its metadata, and nothing else.
     private void changePair(DecisionDraft draft, ManageCopies order) throws Refusal {
         var policy = checked(order.getPolicy());
+        if (policy.hasScrubEveryDays() && policy.toBuilder().clearScrubEveryDays().build().equals(CopyPolicy.getDefaultInstance())) {
+            if (state.format() < Formats.V4) {
+                throw new Refusal("a volume of an older format has no schedule of scrubs; run 'cairn upgrade DIR' first");
+            }
+            if (!order.getDryRun()) {
+                maps.change(draft, ChunkMapDelta.newBuilder().setPolicy(policy));
+            }
+            return;
+        }
         if (order.getAddCount() > 0 || order.getRemoveCount() > 0 || policy.getDataCopies() > 1
                 || policy.getMetadataCopies() != Spread.METADATA_COPIES_MIN) {
             throw new Refusal("the volume has only the two devices that it was made with; give it a disk with 'cairn device add PATH DIR', "
@@ -166,6 +176,9 @@ final class OperatorDesk {
         if (effective.getDataCopies() < 1 || effective.getDataCopies() > COPIES_MAX
                 || effective.getMetadataCopies() < Spread.METADATA_COPIES_MIN || effective.getMetadataCopies() > COPIES_MAX) {
             throw new Refusal("data can have 1 to %d copies, and metadata 2 to %d".formatted(COPIES_MAX, COPIES_MAX));
+        }
+        if (policy.getScrubEveryDays() < 0) {
+            throw new Refusal("the number of days between scrubs is negative");
         }
         if (effective.getRepairBytesPerSecond() < 0 || effective.getRebuildAfterSeconds() < 0) {
             throw new Refusal("the rate of repair or the time before a rebuild is too large");

@@ -62,6 +62,7 @@ public final class MountClient implements Submitter {
     private final ExecutorService copying;
     /// Of the current mount. The cache outlives mounts, and reads by this.
     private volatile MountChunks chunks = new MountChunks();
+    private final ChunkIo reading;
     private final ScheduledThreadPoolExecutor soon;
     private volatile MountStatus status = MountStatus.unknown(0);
 
@@ -73,7 +74,8 @@ public final class MountClient implements Submitter {
         var writing = Threads.pool("cairn-write");
         soon = new ScheduledThreadPoolExecutor(1, Threads.factory("cairn-soon"));
         soon.setRemoveOnCancelPolicy(true);
-        var reader = ChunkIo.reading(() -> chunks, options.devices(), READER, io::isShutdown).device(Role.METADATA);
+        reading = ChunkIo.reading(() -> chunks, options.devices(), READER, io::isShutdown);
+        var reader = reading.device(Role.METADATA);
         var cache = new BlockCache(reader, options.fsid(), options.cacheBytesMax(), options.meters(), Tags.empty());
         var meters = new CoordinatorMeters(options.meters());
         coordinator = system.systemActorOf(Coordinator.create(options, rid -> {
@@ -110,6 +112,11 @@ public final class MountClient implements Submitter {
     @Override
     public MountChunks chunks() {
         return chunks;
+    }
+
+    /// For reads that need neither a lock nor the lease, because the reader checks what it gets.
+    public ChunkIo reading() {
+        return reading;
     }
 
     public MountStatus status() {

@@ -5,6 +5,7 @@ import dev.cairn.block.DeviceException;
 import java.lang.foreign.MemorySegment;
 import java.util.Comparator;
 import java.util.List;
+import java.util.function.Predicate;
 import java.util.stream.Collectors;
 
 /// Reads every copy of the blocks of one manifest's runs, past all caches, and verifies them. That includes the indexes, the filters
@@ -16,6 +17,9 @@ public final class RunScrub {
     ///
     /// @param damage null when the block is sound in some copy
     public record Verified(long run, int ordinal, boolean holdsItems, String damage, Findings copies) {}
+
+    /// Where a block of a run is, and how to tell that some bytes are it.
+    public record Block(long run, int ordinal, long address, Predicate<MemorySegment> check) {}
 
     private final List<Run> runs;
     private final BlockCache cache;
@@ -34,28 +38,42 @@ public final class RunScrub {
         return runs.isEmpty() ? 0 : runs.getLast().id;
     }
 
+    /// The first live block from this place on, or null. Nothing is read.
+    public Block next(long runId, int fromOrdinal) {
+        var run = runFrom(runId, fromOrdinal);
+        if (run == null) return null;
+        int ordinal = firstOrdinal(run, runId, fromOrdinal);
+        return new Block(run.id, ordinal, run.address(ordinal), bytes -> damage(run, ordinal, bytes) == null);
+    }
+
+    private Run runFrom(long runId, int fromOrdinal) {
+        return runs.stream().filter(run -> run.id >= runId && firstOrdinal(run, runId, fromOrdinal) < run.blocks()).findFirst().orElse(null);
+    }
+
+    private static int firstOrdinal(Run run, long runId, int fromOrdinal) {
+        return Math.max(run.trimmed, run.id == runId ? fromOrdinal : 0);
+    }
+
     /// Verifies the first live block from this place on. Returns null when there is none.
     public Verified verifyNext(long runId, int fromOrdinal, MemorySegment buffer) {
-        for (var run : runs) {
-            int ordinal = Math.max(run.trimmed, run.id == runId ? fromOrdinal : 0);
-            if (run.id < runId || ordinal >= run.blocks()) continue;
-            var block = buffer.asSlice(0, BLOCK_BYTES);
-            var copies = Findings.BAD;
-            String damage;
-            try {
-                copies = RunBlocks.readEveryCopy(cache.meta, cache.fsid, run, ordinal, block);
-                damage = damage(run, ordinal, block);
-            } catch (DeviceException e) {
-                damage = e.getMessage();
-            }
-            boolean holdsItems = ordinal < run.dataBlocks;
-            if (damage != null) {
-                cache.substitutes.found(new Substitutes.Damage(run.id, ordinal, run.describe(cache.meta, ordinal), holdsItems));
-            }
-            return new Verified(run.id, ordinal, holdsItems, damage == null ? null : run.describe(cache.meta, ordinal) + ": " + damage,
-                    copies);
+        var run = runFrom(runId, fromOrdinal);
+        if (run == null) return null;
+        int ordinal = firstOrdinal(run, runId, fromOrdinal);
+        var block = buffer.asSlice(0, BLOCK_BYTES);
+        var copies = Findings.BAD;
+        String damage;
+        try {
+            copies = RunBlocks.readEveryCopy(cache.meta, cache.fsid, run, ordinal, block);
+            damage = damage(run, ordinal, block);
+        } catch (DeviceException e) {
+            damage = e.getMessage();
         }
-        return null;
+        boolean holdsItems = ordinal < run.dataBlocks;
+        if (damage != null) {
+            cache.substitutes.found(new Substitutes.Damage(run.id, ordinal, run.describe(cache.meta, ordinal), holdsItems));
+        }
+        return new Verified(run.id, ordinal, holdsItems, damage == null ? null : run.describe(cache.meta, ordinal) + ": " + damage,
+                copies);
     }
 
     /// The same without the runs that `other` has, too.

@@ -18,6 +18,7 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Locale;
 import java.util.TreeSet;
 import java.util.concurrent.locks.LockSupport;
 import java.util.stream.Collectors;
@@ -81,7 +82,8 @@ final class DeviceCommand extends Cairn.Group {
     }
 
     @Command(name = "list", description = {"Shows each device: its state, its size, and what it holds.", "",
-            "placed is the room that chunks take, used the part of that which is not free, and missing what repair has yet to bring."})
+            "placed is the room that chunks take, used the part of that which is not free, and missing what repair has yet to bring.",
+            "errors are the calls that have failed since its node started, and latency is the mean of its latest reads and flushes."})
     static final class ListAll extends Action {
         @Parameters(paramLabel = "DIR", description = "The mount point.")
         Path dir;
@@ -99,11 +101,16 @@ final class DeviceCommand extends Cairn.Group {
                 return;
             }
             var rows = new ArrayList<String[]>();
-            rows.add(new String[] {"nr", "state", "size", "placed", "used", "missing", "bad blocks", "node", "path"});
+            rows.add(new String[] {"nr", "state", "size", "placed", "used", "missing", "bad blocks", "node", "path",
+                "errors", "latency", "serial", "model"});
             for (var device : copies.getDevicesList()) {
+                var disk = device.getDisk();
                 rows.add(new String[] {Integer.toString(device.getNr()), device.getState(), Bytes.human(device.getSizeBytes()),
                     Bytes.human(device.getPlacedBytes()), Bytes.human(device.getUsedBytes()), Bytes.human(device.getMissingBytes()),
-                    Long.toString(device.getBadBlocks()), dashFor(device.getNode()), dashFor(device.getPath())});
+                    Long.toString(device.getBadBlocks()), dashFor(device.getNode()), dashFor(device.getPath()),
+                    device.hasDisk() ? Long.toString(disk.getErrors()) : "-",
+                    disk.getLatencyMicros() > 0 ? String.format(Locale.ROOT, "%.1fms", disk.getLatencyMicros() / 1e3) : "-",
+                    dashFor(disk.getSerial()), dashFor(disk.getModel())});
             }
             table(rows);
             copies.getDevicesList().stream().filter(device -> !device.getWhyOut().isEmpty())

@@ -5,6 +5,7 @@ import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.node.scrub.Scrubber;
+import dev.cairn.proto.DiskScrub;
 import dev.cairn.proto.ScrubReport;
 import dev.cairn.text.Bytes;
 import java.io.IOException;
@@ -15,10 +16,10 @@ import picocli.CommandLine.Option;
 
 @Command(name = "scrub",
         description = {"Reads every copy of all metadata and file data, and reports damage by path.", "",
-            "The node of the mount does it in the background. It repairs a bad block from another copy or from a tier, "
+            "All disks are read at once in the background, each by its own node. A scrub repairs a bad block from another copy or from a tier, "
             + "adds checksums to data of older formats, and defragments files. See docs/integrity.md."},
         synopsisSubcommandLabel = "ACTION",
-        subcommands = {ScrubCommand.Start.class, ScrubCommand.Status.class, ScrubCommand.Stop.class})
+        subcommands = {ScrubCommand.Start.class, ScrubCommand.Status.class, ScrubCommand.Stop.class, ScrubCommand.Schedule.class})
 final class ScrubCommand extends Cairn.Group {
     private static final Duration ASK_EVERY = Duration.ofMillis(250);
 
@@ -46,13 +47,28 @@ final class ScrubCommand extends Cairn.Group {
                 print("%d blocks had a bad copy, which is rewritten from a good one", done.getHealedBlocks());
             }
             if (done.getAwayBlocks() > 0) {
-                print("%d blocks have a copy on a device that was out; scrub again when it is back", done.getAwayBlocks());
+                print("%d blocks have a copy on a device that was out; the scrub goes on when it is back", done.getAwayBlocks());
             }
+            if (!Scrubber.isComplete(report)) report.getDisksList().forEach(disk -> print("%s", line(disk)));
+            report.getVerificationsList().stream().filter(disk -> !disk.getFinished() || disk.hasSkippedFrom())
+                    .forEach(disk -> print("verification of %s", line(disk)));
             if (done.getDefragmentedBytes() > 0) print("%s defragmented", Bytes.human(done.getDefragmentedBytes()));
             report.getDamageList().forEach(damage -> print("%s", Scrubber.describe(damage)));
             if (report.getDamageUnlisted() > 0) print("... and %d more, which the node's log names", report.getDamageUnlisted());
-            else if (report.getDamageCount() == 0 && done.getDoneBytes() > 0) print("no damage found");
+            else if (report.getDamageCount() == 0 && done.getDoneBytes() > 0 && !isIncomplete(report)) print("no damage found");
         }
+    }
+
+    private static boolean isIncomplete(ScrubReport report) {
+        return report.getState() == ScrubReport.State.FINISHED && !Scrubber.isComplete(report);
+    }
+
+    private static String line(DiskScrub disk) {
+        var remark = disk.getUndecided() ? "; a block is bad, and its other copy is out"
+                : disk.hasSkippedFrom() ? "; a part was skipped while the device was out"
+                : disk.getFinished() ? "; done" : disk.getIsOut() ? "; waiting for the device, which is out" : "";
+        return "device %d: %s read%s%s".formatted(disk.getDevice(), Bytes.human(disk.getReadBytes()),
+                disk.getReadBytes() == 0 ? "" : " by " + disk.getReader(), remark);
     }
 
     private static String headline(ScrubReport report) {
@@ -60,14 +76,16 @@ final class ScrubCommand extends Cairn.Group {
         long total = Math.max(done.getTotalBytes(), done.getDoneBytes());
         var read = "%s of %s (%d%%), %d files".formatted(Bytes.human(done.getDoneBytes()), Bytes.human(total),
                 total == 0 ? 100 : 100 * done.getDoneBytes() / total, done.getFiles());
-        var rate = "running at up to " + Bytes.human(report.getRateBytesPerSecond()) + "/s";
+        var rate = report.getRateBytesPerSecond() == 0 ? "running"
+                : "running at up to " + Bytes.human(report.getRateBytesPerSecond()) + "/s";
         return switch (report.getState()) {
             case NEVER_RUN, UNRECOGNIZED -> "this node has not scrubbed the volume; 'cairn scrub start DIR' begins";
             case RUNNING -> total == 0 ? rate + "; 'cairn scrub status DIR' shows the progress"
                     : "%s: %s, about %s left".formatted(rate, read, clock(report.getRemainingSeconds()));
             case STOPPED -> "stopped: " + read + "; 'cairn scrub start DIR' resumes";
             case FAILED -> "failed (" + report.getFailure() + "): " + read + "; 'cairn scrub start DIR' resumes";
-            case FINISHED -> "finished at %s after %s: %s".formatted(Instant.ofEpochSecond(report.getFinishedSec()),
+            case FINISHED -> "%s at %s after %s: %s".formatted(isIncomplete(report) ? "incomplete" : "finished",
+                    Instant.ofEpochSecond(Math.max(report.getFinishedSec(), report.getEndedSec())),
                     clock(report.getRunningMillis() / 1000), read);
         };
     }
@@ -78,13 +96,14 @@ final class ScrubCommand extends Cairn.Group {
 
     @Command(name = "start", description = "Starts a scrub, resumes a stopped one, or changes the rate of one that runs.")
     static final class Start extends Action {
-        @Option(names = "--rate", paramLabel = "SIZE", description = "Read at most this much per second. Default: 100M.")
+        @Option(names = "--rate", paramLabel = "SIZE", description = "Check at most this much per second, with all its copies. "
+                + "Default: as fast as each disk reads, and an eighth of that while programs use the volume.")
         String rate;
 
         @Option(names = "--restart", description = "Start from the beginning instead of resuming.")
         boolean restart;
 
-        @Option(names = "--wait", description = "Wait for the end. Exits with 1 unless the scrub finishes and leaves no damage.")
+        @Option(names = "--wait", description = "Wait for the end. Exits with 1 unless the scrub reads everything and leaves no damage.")
         boolean await;
 
         @Override
@@ -99,7 +118,7 @@ final class ScrubCommand extends Cairn.Group {
             }
             progress().now("");
             show(report);
-            boolean sound = report.getState() == ScrubReport.State.FINISHED && Scrubber.unrepaired(report) == 0;
+            boolean sound = Scrubber.isComplete(report) && Scrubber.unrepaired(report) == 0;
             failIf(await && !sound);
         }
 
@@ -111,13 +130,30 @@ final class ScrubCommand extends Cairn.Group {
         }
     }
 
-    @Command(name = "status", description = "Shows the progress and the damage. Exits with 1 while damage is left or the scrub has failed.")
+    @Command(name = "status",
+            description = "Shows the progress and the damage. Exits with 1 while damage is left, or the scrub is failed or incomplete.")
     static final class Status extends Action {
         @Override
         public void run() throws IOException {
             var report = node().scrub("status");
             show(report);
-            failIf(report.getState() == ScrubReport.State.FAILED || Scrubber.unrepaired(report) > 0);
+            failIf(report.getState() == ScrubReport.State.FAILED || isIncomplete(report) || Scrubber.unrepaired(report) > 0);
+        }
+    }
+
+    @Command(name = "schedule", description = "Shows or sets how often the volume scrubs itself.")
+    static final class Schedule extends Action {
+        @Option(names = "--days", paramLabel = "N", description = "From the end of a scrub to the next one; 0 means never. Default: 30.")
+        Integer days;
+
+        @Override
+        public void run() throws IOException {
+            if (days != null && days < 0) throw usage("--days is %d: want a number from 0 on".formatted(days));
+            var copies = CopiesCommand.order(node(), days == null ? "do=list" : "do=set&scrub_days=" + days);
+            int every = copies.getScrubEveryDays();
+            if (json) json(copies);
+            else if (every == 0) print("the volume does not scrub itself");
+            else print("the volume scrubs itself every %s", every == 1 ? "day" : every + " days");
         }
     }
 
