@@ -44,7 +44,8 @@ class SweepTest extends OnTwoMounts {
                 """);
         finish(new SteppedScrub(mounts.b.client, heapBytes));
         for (var file : List.of("backwards", "cut", "reserved", "large")) {
-            assertThat(cairn(a, "sum", "--json", file).orFail().out()).contains(shell("sha256sum " + file).substring(0, 64), "\"read\":false");
+            assertThat(cairn(a, "sum", "--json", file).orFail().out())
+                    .contains(shell("sha256sum " + file).substring(0, 64), "\"read\":false");
             assertThat(cairn(a, "audit", file).orFail().out()).contains("last sound 2");
         }
     }

@@ -58,7 +58,8 @@ final class AutomaticScrubs {
         var nodes = summaries.all().stream().filter(NodeSummaries::isCurrent).toList();
         // A node of version 0.3 does not say whether it is idle.
         scrubber.othersWork(copies.filter(report -> report.getRepairBytesLeft() > 0 && report.getRepairBytesPerSecond() > 0).isPresent()
-                || nodes.stream().anyMatch(node -> node.getMountsCount() > 0 && !node.getIdle() && !node.getNode().equals(summaries.nodeId())));
+                || nodes.stream().anyMatch(node -> node.getMountsCount() > 0 && !node.getIdle()
+                        && !node.getNode().equals(summaries.nodeId())));
         copies.ifPresent(report -> {
             scrubIfRebuilt(report, scrubber);
             if (everyDays(report) > 0 && System.nanoTime() - startedNanos > INFORMED_AFTER.toNanos()
@@ -85,7 +86,8 @@ final class AutomaticScrubs {
                 .filter(device -> device.getUnscrubbed() && device.getVerifyVersion() == 0).toList();
         boolean ended = report.getRepairBytesLeft() == 0 && (report.getUnderprotectedBytes() == 0 || report.getLacksRoom());
         // A scrub that runs ends first, because it may have taken days to get so far.
-        if (ended && marked.stream().filter(device -> !device.getOut()).limit(1).anyMatch(first -> first.getNodeId().equals(summaries.nodeId()))
+        if (ended && marked.stream().filter(device -> !device.getOut()).limit(1)
+                        .anyMatch(first -> first.getNodeId().equals(summaries.nodeId()))
                 && scrubber.status().getState() != ScrubReport.State.RUNNING) {
             LOG.info("the rebuild has ended, and a scrub verifies its copies");
             scrubber.start(0, true);

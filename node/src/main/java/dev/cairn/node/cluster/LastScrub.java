@@ -48,7 +48,8 @@ public final class LastScrub {
         if (report.getState() == ScrubReport.State.FINISHED && !Scrubber.isComplete(report)) {
             summary.setState("incomplete");
         }
-        return summary.setStartedSec(report.getStartedSec()).setFinishedSec(Scrubber.isComplete(report) ? report.getFinishedSec() : 0).build();
+        return summary.setStartedSec(report.getStartedSec())
+                .setFinishedSec(Scrubber.isComplete(report) ? report.getFinishedSec() : 0).build();
     }
 
     /// Takes note of this node's own scrubber. Once that has begun another pass, it knows only when the last one ended.

@@ -121,7 +121,8 @@ final class Pass {
         if (Scrubber.isComplete(report)) {
             report.setFinishedSec(report.getEndedSec()).getProgressBuilder().setTotalBytes(report.getProgress().getDoneBytes());
         }
-        LOG.info("the scrub has read {} files{}", report.getProgress().getFiles(), Scrubber.isComplete(report) ? "" : ", and is incomplete");
+        LOG.info("the scrub has read {} files{}", report.getProgress().getFiles(),
+                Scrubber.isComplete(report) ? "" : ", and is incomplete");
     }
 
     private synchronized void count(ScrubProgress more) {

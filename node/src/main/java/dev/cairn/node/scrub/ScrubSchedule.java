@@ -51,7 +51,8 @@ public record ScrubSchedule(int everyDays, long finishedSeconds, ScrubReport own
     }
 
     private boolean nobodyScrubs(List<NodeSummary> nodes) {
-        return own.getState() != ScrubReport.State.RUNNING && nodes.stream().noneMatch(node -> node.getScrub().getState().equals("running"));
+        return own.getState() != ScrubReport.State.RUNNING
+                && nodes.stream().noneMatch(node -> node.getScrub().getState().equals("running"));
     }
 
     /// A volume that has just been upgraded gets the time for one scrub.

@@ -62,7 +62,8 @@ class ScrubScheduleTest {
 
     @Test
     void zeroDaysTurnTheScheduleOff() {
-        var off = new ScrubSchedule(ScrubSchedule.everyDays(CopyPolicy.newBuilder().setScrubEveryDays(0).build()), 0, own.build(), 999 * DAY);
+        var off = new ScrubSchedule(ScrubSchedule.everyDays(CopyPolicy.newBuilder().setScrubEveryDays(0).build()), 0,
+                own.build(), 999 * DAY);
         assertThat(off.isDue("b", nodes())).isFalse();
         assertThat(off.overdue()).isEmpty();
     }

@@ -125,7 +125,8 @@ final class MapFollower {
         asking = true;
         toldVersion = settled;
         toldTerm = session.term();
-        session.ask(ServerRequest.newBuilder().setFollowMap(follow.setSettledVersion(settled).setVerifies(true)).addAllWrites(reports), this::answered);
+        session.ask(ServerRequest.newBuilder().setFollowMap(follow.setSettledVersion(settled)
+                .setVerifies(true)).addAllWrites(reports), this::answered);
     }
 
     private static boolean hasWork(ChunkMap map) {

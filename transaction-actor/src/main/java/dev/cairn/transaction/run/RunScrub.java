@@ -47,7 +47,8 @@ public final class RunScrub {
     }
 
     private Run runFrom(long runId, int fromOrdinal) {
-        return runs.stream().filter(run -> run.id >= runId && firstOrdinal(run, runId, fromOrdinal) < run.blocks()).findFirst().orElse(null);
+        return runs.stream().filter(run -> run.id >= runId && firstOrdinal(run, runId, fromOrdinal) < run.blocks())
+                .findFirst().orElse(null);
     }
 
     private static int firstOrdinal(Run run, long runId, int fromOrdinal) {
