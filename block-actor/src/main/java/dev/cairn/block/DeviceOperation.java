@@ -4,7 +4,6 @@ import dev.cairn.proto.VerifyWrites;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.util.List;
-import java.util.zip.CRC32C;
 
 /// What a [DeviceCall] asks of a device. An operation refers to the caller's memory, so a message copies no bytes. `device.proto`
 /// has the same operations for a link. [BlockDevice] says what each one means.
@@ -23,10 +22,8 @@ public sealed interface DeviceOperation {
     /// whose write-back has failed.
     record Verify(List<VerifyWrites.Range> ranges) implements DeviceOperation {
         public static VerifyWrites.Range range(long byteOffset, MemorySegment bytes) {
-            var crc = new CRC32C();
-            crc.update(bytes.asByteBuffer());
             return VerifyWrites.Range.newBuilder().setByteOffset(byteOffset).setBytes((int) bytes.byteSize())
-                    .setCrc32C((int) crc.getValue()).build();
+                    .setCrc32C(Crc.of(bytes.asByteBuffer())).build();
         }
 
         private void compare(BlockDevice device) throws DeviceException {

@@ -1,5 +1,6 @@
 package dev.cairn.block;
 
+import dev.cairn.linux.ProcFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -41,7 +42,7 @@ public record DiskIdentity(String model, String serial) {
     }
 
     private static String text(Path dir, String name, int headerBytes) {
-        var all = KernelUse.text(dir.resolve(name));
+        var all = ProcFiles.text(dir.resolve(name));
         return all.substring(Math.min(headerBytes, all.length())).replaceAll("[^!-~]+", " ").strip();
     }
 }

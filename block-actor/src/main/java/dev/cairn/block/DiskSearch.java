@@ -1,6 +1,7 @@
 package dev.cairn.block;
 
 import dev.cairn.linux.Libc;
+import dev.cairn.linux.ProcFiles;
 import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.nio.file.Files;
@@ -61,7 +62,7 @@ public final class DiskSearch {
     /// A member of a RAID or of a multipath device may show the label of its holder.
     private static boolean isCandidate(Path device) {
         var facts = BLOCK_CLASS.resolve(device.getFileName());
-        return !KernelUse.text(facts.resolve("size")).strip().equals("0") && names(facts.resolve("holders")).isEmpty();
+        return !ProcFiles.value(facts.resolve("size")).equals("0") && names(facts.resolve("holders")).isEmpty();
     }
 
     private static List<String> names(Path dir) {
@@ -79,7 +80,7 @@ public final class DiskSearch {
             var facts = BLOCK_CLASS.resolve(device.toRealPath().getFileName()).toRealPath();
             var whole = Files.exists(facts.resolve("partition")) ? facts.getParent() : facts;
             return Stream.of("wwid", "device/wwid", "serial", "dm/uuid", "md/uuid", "loop/backing_file")
-                    .map(name -> KernelUse.text(whole.resolve(name)).strip()).filter(text -> !text.isEmpty()).findFirst().orElse("");
+                    .map(name -> ProcFiles.value(whole.resolve(name))).filter(text -> !text.isEmpty()).findFirst().orElse("");
         } catch (IOException missing) {
             return "";
         }

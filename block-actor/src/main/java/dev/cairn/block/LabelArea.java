@@ -5,7 +5,6 @@ import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
 import java.nio.ByteOrder;
 import java.util.Arrays;
-import java.util.zip.CRC32C;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -99,10 +98,7 @@ final class LabelArea {
     }
 
     private static int checksum(MemorySegment place) {
-        var crc = new CRC32C();
-        crc.update(place.asSlice(VERSION_AT, CHECKSUM_AT - VERSION_AT).asByteBuffer());
-        crc.update(place.asSlice(CHECKSUM_AT + 4).asByteBuffer());
-        return (int) crc.getValue();
+        return Crc.of(place.asSlice(VERSION_AT, CHECKSUM_AT - VERSION_AT).asByteBuffer(), place.asSlice(CHECKSUM_AT + 4).asByteBuffer());
     }
 
     private static Decoded[] places(BlockDevice device) {

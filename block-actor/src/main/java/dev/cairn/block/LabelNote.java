@@ -4,7 +4,6 @@ import java.lang.foreign.Arena;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
 import java.util.Optional;
-import java.util.zip.CRC32C;
 
 /// A few bytes at a fixed place in the [LabelArea]. Programs that do not know a note ignore it. Big-endian:
 ///
@@ -50,7 +49,7 @@ public enum LabelNote {
         var sector = Arena.ofAuto().allocate(BYTES, BYTES);
         device.readUncached(byteOffset, sector);
         var bytes = sector.asByteBuffer();
-        if (bytes.getLong() != magic || bytes.getLong() != fsid || bytes.getInt(CHECKSUM_AT) != checksum(bytes)) {
+        if (bytes.getLong() != magic || bytes.getLong() != fsid || bytes.getInt(CHECKSUM_AT) != Crc.of(bytes.slice(0, CHECKSUM_AT))) {
             return Optional.empty();
         }
         return Optional.of(bytes.slice(CONTENT_AT, CHECKSUM_AT - CONTENT_AT));
@@ -62,13 +61,7 @@ public enum LabelNote {
     public void write(BlockDevice device, long fsid, ByteBuffer content) throws DeviceException {
         var sector = Arena.ofAuto().allocate(BYTES, BYTES);
         var bytes = sector.asByteBuffer().putLong(magic).putLong(fsid).put(content.duplicate().flip());
-        bytes.putInt(CHECKSUM_AT, checksum(bytes));
+        bytes.putInt(CHECKSUM_AT, Crc.of(bytes.slice(0, CHECKSUM_AT)));
         device.write(byteOffset, sector);
-    }
-
-    private static int checksum(ByteBuffer bytes) {
-        var crc = new CRC32C();
-        crc.update(bytes.slice(0, CHECKSUM_AT));
-        return (int) crc.getValue();
     }
 }

@@ -3,7 +3,6 @@ package dev.cairn.block;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
 import java.nio.ByteOrder;
-import java.util.zip.CRC32C;
 
 /// One 64 KiB block of a run on a metadata device. Little-endian. The header names everything that a reference to the
 /// block expects, so a block that is torn, stale, misplaced or reused gives itself away.
@@ -138,8 +137,6 @@ public final class MetadataBlock {
     }
 
     private static int checksum(MemorySegment block) {
-        var crc = new CRC32C();
-        crc.update(block.asSlice(VERSION_AT).asByteBuffer());
-        return (int) crc.getValue();
+        return Crc.of(block.asSlice(VERSION_AT).asByteBuffer());
     }
 }

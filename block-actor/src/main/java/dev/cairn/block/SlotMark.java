@@ -1,10 +1,8 @@
 package dev.cairn.block;
 
 import java.lang.foreign.Arena;
-import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.util.Optional;
-import java.util.zip.CRC32C;
 
 /// How far a slot's journal has come, noted on the metadata device. A journal that holds less than its mark has lost files.
 /// A mark may lag behind the journal, but never runs ahead of it.
@@ -46,7 +44,7 @@ public record SlotMark(long term, long entryTerm, long entryIndex, Health health
                 return Optional.empty();
             }
             int health = bytes.getInt(HEALTH_AT);
-            if (bytes.getInt(CHECKSUM_AT) != checksum(bytes) || health < 0 || health >= Health.values().length) {
+            if (bytes.getInt(CHECKSUM_AT) != Crc.of(bytes.slice(0, CHECKSUM_AT)) || health < 0 || health >= Health.values().length) {
                 return Optional.of(STARTED);
             }
             return Optional.of(new SlotMark(bytes.getLong(), bytes.getLong(), bytes.getLong(), Health.values()[health]));
@@ -60,18 +58,12 @@ public record SlotMark(long term, long entryTerm, long entryIndex, Health health
             var bytes = sector.asByteBuffer().order(ByteOrder.LITTLE_ENDIAN);
             bytes.putLong(MAGIC).putLong(fsid).putLong(slot.since());
             bytes.putLong(term).putLong(entryTerm).putLong(entryIndex).putInt(health.ordinal());
-            bytes.putInt(checksum(bytes));
+            bytes.putInt(Crc.of(bytes.slice(0, CHECKSUM_AT)));
             device.write(offset(slot), sector);
         }
     }
 
     private static long offset(QuorumSlot slot) {
         return FIRST_AT + (long) slot.nr() * BYTES;
-    }
-
-    private static int checksum(ByteBuffer bytes) {
-        var crc = new CRC32C();
-        crc.update(bytes.slice(0, CHECKSUM_AT));
-        return (int) crc.getValue();
     }
 }

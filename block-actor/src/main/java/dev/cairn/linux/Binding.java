@@ -52,7 +52,7 @@ final class Binding {
         long on(MemorySegment errno, Arena arena) throws Throwable;
     }
 
-    /// Makes a call and returns its [#answer]. This allocates, so the calls that move or flush data invoke their handles themselves.
+    /// Makes a call and returns its [#answer]. This allocates, so the calls that move data invoke their handles themselves.
     static int run(String name, Call call) {
         var errno = errnoMemory();
         try (var arena = Arena.ofConfined()) {

@@ -241,28 +241,13 @@ public final class Libc {
     }
 
     public static int fdatasync(int fd) {
-        var errno = errnoMemory();
-        try {
-            while (true) {
-                int answer = (int) answer((int) FDATASYNC.invokeExact(errno, fd), errno);
-                if (answer != -EINTR) return answer;
-            }
-        } catch (Throwable t) {
-            throw broken("fdatasync", t);
-        }
+        return runRepeating("fdatasync", (errno, _) -> (int) FDATASYNC.invokeExact(errno, fd));
     }
 
     /// Writes what is dirty in the whole file, and waits for it. The disk's own cache is not flushed.
     public static int writeBack(int fd) {
-        var errno = errnoMemory();
-        try {
-            while (true) {
-                int answer = (int) answer((int) SYNC_FILE_RANGE.invokeExact(errno, fd, 0L, 0L, SYNC_FILE_RANGE_WRITE_AND_WAIT), errno);
-                if (answer != -EINTR) return answer;
-            }
-        } catch (Throwable t) {
-            throw broken("sync_file_range", t);
-        }
+        return runRepeating("sync_file_range", (errno, _) ->
+                (int) SYNC_FILE_RANGE.invokeExact(errno, fd, 0L, 0L, SYNC_FILE_RANGE_WRITE_AND_WAIT));
     }
 
     /// Bound when first asked for, as [ByHandle] is.

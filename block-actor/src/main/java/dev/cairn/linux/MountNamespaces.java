@@ -1,9 +1,6 @@
 package dev.cairn.linux;
 
 import dev.cairn.linux.MountTable.Entry;
-import java.io.IOException;
-import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -21,37 +18,16 @@ public record MountNamespaces(List<Namespace> all) {
     public static MountNamespaces read() {
         var all = new ArrayList<>(List.of(new Namespace("", MountTable.read())));
         var seen = new HashSet<Path>();
-        namespaceOf(Path.of("/proc/self")).ifPresent(seen::add);
+        ProcFiles.link(Path.of("/proc/self/ns/mnt")).ifPresent(seen::add);
         for (long pid : ProcessHandle.allProcesses().mapToLong(ProcessHandle::pid).sorted().toArray()) {
             var process = Path.of("/proc", Long.toString(pid));
-            if (namespaceOf(process).map(seen::add).orElse(true)) {
-                text(process.resolve("mountinfo")).ifPresent(table -> all.add(new Namespace(nameOf(process), MountTable.parse(table))));
+            // Another user's process hides its namespace, but not its table.
+            if (ProcFiles.link(process.resolve("ns/mnt")).map(seen::add).orElse(true)) {
+                Optional.of(ProcFiles.text(process.resolve("mountinfo"))).filter(table -> !table.isEmpty())
+                        .ifPresent(table -> all.add(new Namespace(ProcFiles.describe(process), MountTable.parse(table))));
             }
         }
         return new MountNamespaces(all);
-    }
-
-    private static String nameOf(Path process) {
-        var program = text(process.resolve("comm")).orElse("a process").strip();
-        return "%s (%s)".formatted(program, process.getFileName());
-    }
-
-    /// Empty for another user's process, whose table can be read all the same.
-    private static Optional<Path> namespaceOf(Path process) {
-        try {
-            return Optional.of(Files.readSymbolicLink(process.resolve("ns/mnt")));
-        } catch (IOException _) {
-            return Optional.empty();
-        }
-    }
-
-    /// Empty when the process has ended.
-    private static Optional<String> text(Path file) {
-        try {
-            return Optional.of(Files.readString(file, StandardCharsets.ISO_8859_1));
-        } catch (IOException _) {
-            return Optional.empty();
-        }
     }
 
     /// Describes each mount of this file system.

@@ -70,7 +70,7 @@ class PartialCutTest {
 
     /// The simulation of liveness has the rules, so only a long run pays for the nodes.
     @Test
-    @EnabledIfSystemProperty(named = "cairn.long", matches = "true")
+    @EnabledIfSystemProperty(named = "cairn.long", matches = ".*")
     void aCutFromAMachineWithoutASlotExpelsOneOfTheTwo() throws IOException {
         assumeTrue(Networks.arePossible(), "needs network namespaces");
         start();

@@ -1,8 +1,8 @@
 package dev.cairn.node;
 
 import dev.cairn.block.Poll;
+import dev.cairn.linux.ProcFiles;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.concurrent.locks.LockSupport;
@@ -49,10 +49,6 @@ final class Shutdown {
     }
 
     private static String controlGroups(ProcessHandle process) {
-        try {
-            return Files.readString(Path.of("/proc/" + process.pid() + "/cgroup"));
-        } catch (IOException ended) {
-            return "";
-        }
+        return ProcFiles.text(Path.of("/proc/" + process.pid() + "/cgroup"));
     }
 }

@@ -2,6 +2,7 @@ package dev.cairn.node;
 
 import dev.cairn.block.AtomicFile;
 import dev.cairn.block.Poll;
+import dev.cairn.linux.ProcFiles;
 import dev.cairn.linux.TrustedPath;
 import dev.cairn.proto.RunningNode;
 import dev.cairn.quorum.journal.FileTree;
@@ -249,14 +250,8 @@ public record StateDirectory(Path dir) {
 
     /// Whether its node was killed and cannot end: it was telling the kernel to drop a page, and whoever has that page locked waits for the node.
     public boolean killedNodeHangs() {
-        return running().map(node -> {
-            try {
-                var stat = Files.readString(Path.of("/proc/" + node.pid() + "/stat"));
-                return stat.charAt(stat.lastIndexOf(')') + 2) == 'Z';
-            } catch (IOException ended) {
-                return false;
-            }
-        }).orElse(false);
+        return running().map(node -> ProcFiles.text(Path.of("/proc/" + node.pid() + "/stat")))
+                .filter(stat -> stat.startsWith("Z", stat.lastIndexOf(')') + 2)).isPresent();
     }
 
     /// The node that runs here, once it answers.

@@ -1,11 +1,12 @@
 package dev.cairn.quorum;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.block.Crc;
 import dev.cairn.proto.MessagePart;
 import dev.cairn.proto.ServerMessage;
+import java.nio.ByteBuffer;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.zip.CRC32C;
 
 /// Cuts a message that is larger than a frame of Pekko's remoting, which would drop it: a manifest or a merge job. Only the mounts of
 /// slots of version 0.2 still reach the server that way, and they put the parts together.
@@ -33,8 +34,6 @@ public final class MessageParts {
     }
 
     private static int checksum(ByteString bytes) {
-        var sum = new CRC32C();
-        bytes.asReadOnlyByteBufferList().forEach(sum::update);
-        return (int) sum.getValue();
+        return Crc.of(bytes.asReadOnlyByteBufferList().toArray(ByteBuffer[]::new));
     }
 }

@@ -1,7 +1,5 @@
 package dev.cairn.tier;
 
-import static java.nio.charset.StandardCharsets.UTF_8;
-
 import com.typesafe.config.ConfigException;
 import com.typesafe.config.ConfigUtil;
 import com.typesafe.config.parser.ConfigDocumentFactory;

@@ -4,9 +4,8 @@ import dev.cairn.block.Threads;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.FuseCalls;
 import dev.cairn.linux.Libc;
+import dev.cairn.linux.ProcFiles;
 import java.io.File;
-import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.Set;
@@ -116,10 +115,6 @@ public final class KernelSizes {
 
     /// Returns 0 without /proc.
     private static int threadId() {
-        try {
-            return Integer.parseInt(Files.readSymbolicLink(Path.of("/proc/thread-self")).getFileName().toString());
-        } catch (IOException noProc) {
-            return 0;
-        }
+        return ProcFiles.link(Path.of("/proc/thread-self")).map(task -> Integer.parseInt(task.getFileName().toString())).orElse(0);
     }
 }

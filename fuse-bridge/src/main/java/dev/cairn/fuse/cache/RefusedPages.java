@@ -3,10 +3,8 @@ package dev.cairn.fuse.cache;
 import dev.cairn.block.Threads;
 import dev.cairn.fuse.transport.KernelCache;
 import dev.cairn.linux.Libc;
-import java.io.IOException;
+import dev.cairn.linux.ProcFiles;
 import java.lang.foreign.MemorySegment;
-import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.concurrent.ExecutorService;
@@ -78,19 +76,11 @@ public final class RefusedPages {
 
     /// Null without /proc.
     private static Path ownStat() {
-        try {
-            return Path.of("/proc/thread-self/stat").toRealPath();
-        } catch (IOException noProc) {
-            return null;
-        }
+        return ProcFiles.link(Path.of("/proc/thread-self")).map(task -> Path.of("/proc/" + task + "/stat")).orElse(null);
     }
 
     private static boolean sleepsInKernel(Path stat) {
-        try {
-            return stat != null && Files.readString(stat, StandardCharsets.ISO_8859_1).contains(") D ");
-        } catch (IOException ended) {
-            return false;
-        }
+        return stat != null && ProcFiles.text(stat).contains(") D ");
     }
 
     /// @return false when the kernel is still being told, and needs its descriptor

@@ -1,5 +1,6 @@
 package dev.cairn.fuse.calls;
 
+import dev.cairn.linux.ProcFiles;
 import java.io.IOException;
 import java.math.BigInteger;
 import java.nio.charset.StandardCharsets;
@@ -67,12 +68,7 @@ public record Program(String name, int nice) {
 
     /// Empty when there is no such process here, or the node may not look at it.
     private static List<String> lines(int pid, String file) {
-        try {
-            return pid <= 0 ? List.of()
-                    : Files.readAllLines(Path.of("/proc", Integer.toString(pid), file), StandardCharsets.ISO_8859_1);
-        } catch (IOException gone) {
-            return List.of();
-        }
+        return pid <= 0 ? List.of() : ProcFiles.text(Path.of("/proc", Integer.toString(pid), file)).lines().toList();
     }
 
     private static Stream<String> values(List<String> status, String field) {

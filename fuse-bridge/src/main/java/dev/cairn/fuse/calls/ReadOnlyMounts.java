@@ -1,10 +1,10 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.linux.MountTable;
+import dev.cairn.linux.ProcFiles;
 import dev.cairn.transaction.SnapshotNodes;
 import java.io.IOException;
 import java.io.UncheckedIOException;
-import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -84,12 +84,8 @@ public final class ReadOnlyMounts {
     }
 
     private List<MountTable.Entry> mountsOf(String process) {
-        try (var lines = Files.lines(PROC.resolve(process).resolve("mountinfo"), StandardCharsets.ISO_8859_1)) {
-            return lines.filter(line -> line.contains(device)).flatMap(line -> MountTable.parse(line).entries().stream())
-                    .filter(mount -> mount.device().equals(device)).toList();
-        } catch (IOException | UncheckedIOException _) {
-            return List.of();    // The thread has ended, or is not visible from here.
-        }
+        return ProcFiles.text(PROC.resolve(process).resolve("mountinfo")).lines().filter(line -> line.contains(device))
+                .flatMap(line -> MountTable.parse(line).entries().stream()).filter(mount -> mount.device().equals(device)).toList();
     }
 
     /// False when the thread has no descriptor of the file, or the node may not look.
@@ -97,7 +93,7 @@ public final class ReadOnlyMounts {
         boolean found = false;
         try (var descriptors = Files.list(PROC.resolve(pid + "/fdinfo"))) {
             for (var each = descriptors.limit(descriptorsMax).iterator(); each.hasNext(); ) {
-                var info = infoOf(each.next());
+                var info = ProcFiles.text(each.next());
                 // Linux tells the inode since 5.14. Below .snapshots it is not the number of the node.
                 boolean ofFile = info.contains("\nino:\t" + node + "\n") || !info.contains("\nino:") || SnapshotNodes.isInSnapshot(node);
                 for (var mount : mounts) {
@@ -113,13 +109,5 @@ public final class ReadOnlyMounts {
             return false;
         }
         return found;
-    }
-
-    private static String infoOf(Path descriptor) {
-        try {
-            return Files.readString(descriptor, StandardCharsets.ISO_8859_1);
-        } catch (IOException _) {
-            return "";    // Another thread has closed it.
-        }
     }
 }

@@ -1,10 +1,10 @@
 package dev.cairn.fuse.transport;
 
+import dev.cairn.linux.ProcFiles;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.nio.channels.FileChannel;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.util.OptionalInt;
@@ -51,17 +51,9 @@ public record CpuLatency(String label) {
 
     // A guest that gives idle CPUs back without polling first. Anywhere else waking is cheap enough.
     private static boolean haltsAtOnce(Path sys) {
-        return text(sys.resolve("devices/system/cpu/cpuidle/current_driver")).equals("haltpoll")
-                && (!text(sys.resolve("devices/system/cpu/cpuidle/current_governor")).equals("haltpoll")
-                        || text(sys.resolve("module/haltpoll/parameters/guest_halt_poll_ns")).equals("0"));
-    }
-
-    private static String text(Path file) {
-        try {
-            return Files.readString(file).strip();
-        } catch (IOException e) {
-            return "";
-        }
+        return ProcFiles.value(sys.resolve("devices/system/cpu/cpuidle/current_driver")).equals("haltpoll")
+                && (!ProcFiles.value(sys.resolve("devices/system/cpu/cpuidle/current_governor")).equals("haltpoll")
+                        || ProcFiles.value(sys.resolve("module/haltpoll/parameters/guest_halt_poll_ns")).equals("0"));
     }
 
     /// Asks the kernel while requests come in a stream. Its thread sleeps while there are none.

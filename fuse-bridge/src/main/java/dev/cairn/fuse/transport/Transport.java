@@ -1,5 +1,6 @@
 package dev.cairn.fuse.transport;
 
+import dev.cairn.linux.ProcFiles;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -39,11 +40,7 @@ public enum Transport {
 
     /// Whether new mounts of this machine can have rings.
     public static boolean ringsSwitchedOn() {
-        try {
-            return Files.readString(SWITCH).startsWith("Y");
-        } catch (IOException e) {
-            return false;
-        }
+        return ProcFiles.text(SWITCH).startsWith("Y");
     }
 
     /// DEV_FUSE or IO_URING.

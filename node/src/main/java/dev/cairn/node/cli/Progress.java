@@ -1,7 +1,11 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.block.Threads;
+import java.io.IOException;
 import java.io.PrintStream;
 import java.time.Duration;
+import java.util.concurrent.Callable;
+import java.util.concurrent.FutureTask;
 import java.util.function.Supplier;
 
 /// Says on standard error what is being waited for, so that nobody wonders: a person after a second, a script's log after ten.
@@ -32,6 +36,20 @@ public record Progress(PrintStream err, String command) {
             sleep(RENEW);
         }
         now("");
+    }
+
+    /// As [#follow], for work that blocks.
+    public <T> T during(Supplier<String> what, Callable<T> work) throws IOException {
+        var task = new FutureTask<>(work);
+        Threads.start("cairn-command", task);
+        follow(what, task::isDone);
+        if (task.state() == FutureTask.State.SUCCESS) return task.resultNow();
+        switch (task.exceptionNow()) {
+            case IOException failure -> throw failure;
+            case RuntimeException failure -> throw failure;
+            case OutOfMemoryError full -> throw full;
+            case Throwable other -> throw new IllegalStateException(other);
+        }
     }
 
     private static void sleep(Duration time) {

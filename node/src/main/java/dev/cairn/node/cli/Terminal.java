@@ -1,11 +1,10 @@
 package dev.cairn.node.cli;
 
 import dev.cairn.linux.FileNames;
+import dev.cairn.linux.ProcFiles;
 import dev.cairn.text.Printable;
-import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.Arrays;
 import java.util.Locale;
@@ -22,12 +21,8 @@ final class Terminal extends PrintStream {
 
     /// Returns the stream itself unless its descriptor is a terminal.
     static PrintStream ifAt(int descriptor, PrintStream stream) {
-        try {
-            var target = Files.readSymbolicLink(Path.of("/proc/self/fd/" + descriptor)).toString();
-            return DEVICE.matcher(target).matches() ? new Terminal(stream) : stream;
-        } catch (IOException _) {
-            return stream;    // The descriptor is closed.
-        }
+        var target = ProcFiles.link(Path.of("/proc/self/fd/" + descriptor)).map(Path::toString);
+        return target.filter(DEVICE.asMatchPredicate()).isPresent() ? new Terminal(stream) : stream;
     }
 
     /// A script gets the very bytes of a name, also those that are not UTF-8.

@@ -9,6 +9,7 @@ import dev.cairn.block.DiskActivity;
 import dev.cairn.block.DiskSearch;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
+import dev.cairn.block.Worker;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.GatesWanted;
 import dev.cairn.proto.VolumeDevice;
@@ -21,7 +22,6 @@ import java.util.List;
 import java.util.Optional;
 import java.util.UUID;
 import java.util.concurrent.CompletableFuture;
-import java.util.concurrent.locks.LockSupport;
 import java.util.function.Supplier;
 import java.util.stream.Stream;
 import org.apache.pekko.actor.typed.ActorSystem;
@@ -96,13 +96,12 @@ final class DiskKeeper {
     /// The search passes over a clone, which may be somebody's backup.
     private volatile String serial;
     private final Surroundings node;
-    private final Thread thread = Thread.ofPlatform().daemon().name("cairn-disk").unstarted(this::run);
-    private volatile boolean hurried;
+    private final Worker worker;
+    private Duration rest = REST_MIN;
     private volatile Opening opening;
     private volatile String notOpen;
     private volatile DeviceHealth.Ongoing probing;
     private volatile Optional<DiskActivity> activity = Optional.empty();
-    private volatile boolean closing;
     /// Guarded by this.
     private boolean gateShut;
 
@@ -113,35 +112,29 @@ final class DiskKeeper {
         this.node = node;
         gate = DeviceGate.start(system, new ReopenedDevice(path.toString(), () -> opening));
         gate.requireMap(DeviceCall.ANY_MAP);
+        worker = new Worker("disk " + path, LOOK_AGAIN, this::openAndTend).endingWith(gate::close);
     }
 
     void start() {
-        thread.start();
+        worker.start();
     }
 
-    private void run() {
-        var rest = REST_MIN;
-        while (!closing) {
-            probing = new DeviceHealth.Ongoing(path + ": opening it", System.nanoTime());
-            var open = open();
-            probing = null;
-            tried.complete(null);
-            if (open != null) {
-                tend(open);
-                pause(rest);
-                rest = rest.multipliedBy(2).compareTo(REST_MAX) < 0 ? rest.multipliedBy(2) : REST_MAX;
-                shut(open);
-            }
-            pause(open == null ? REST_MIN : Duration.ZERO);
+    private void openAndTend() {
+        probing = new DeviceHealth.Ongoing(path + ": opening it", System.nanoTime());
+        var open = open();
+        probing = null;
+        tried.complete(null);
+        if (open == null) {
+            worker.pause(REST_MIN);
+            return;
         }
-    }
-
-    private void pause(Duration time) {
-        long endNanos = System.nanoTime() + time.toNanos();
-        while (!closing && !hurried && endNanos - System.nanoTime() > 0) {
-            LockSupport.parkNanos(endNanos - System.nanoTime());
+        try {
+            tend(open);
+        } finally {
+            worker.pause(rest);
+            rest = rest.multipliedBy(2).compareTo(REST_MAX) < 0 ? rest.multipliedBy(2) : REST_MAX;
+            shut(open);
         }
-        hurried = false;
     }
 
     /// Null when no path leads to the disk.
@@ -203,7 +196,7 @@ final class DiskKeeper {
     private void tend(Opening open) {
         long probedNanos = System.nanoTime();
         long probes = 0;
-        while (!closing && open.failure == null) {
+        while (!worker.isClosed() && open.failure == null) {
             probing = new DeviceHealth.Ongoing(open.path + ": a probe", System.nanoTime());
             try {
                 followMark(open);
@@ -221,7 +214,7 @@ final class DiskKeeper {
                 open.fail(e);
             }
             probing = null;
-            pause(LOOK_AGAIN);
+            worker.pause(LOOK_AGAIN);
         }
     }
 
@@ -241,8 +234,8 @@ final class DiskKeeper {
             drained = gate.requireMap(DeviceCall.ANY_MAP).toCompletableFuture();
         }
         // The actor may have ended with the node, and then never answers.
-        while (!closing && !drained.isDone()) {
-            pause(LOOK_AGAIN);
+        while (!worker.isClosed() && !drained.isDone()) {
+            worker.pause(LOOK_AGAIN);
         }
         notOpen = open.failure;
         opening = null;
@@ -253,8 +246,7 @@ final class DiskKeeper {
     void lookAt(Path other) {
         serial = "";
         path = other;
-        hurried = true;
-        LockSupport.unpark(thread);
+        worker.wake();
     }
 
     /// Null while the disk is not open.
@@ -318,17 +310,12 @@ final class DiskKeeper {
 
     /// Returns at once; see [#awaitClosed].
     void close() {
-        closing = true;
-        LockSupport.unpark(thread);
+        worker.close();
     }
 
     void awaitClosed(Duration within) {
-        try {
-            if (!thread.join(within)) {
-                LOG.warn("{} does not answer, and stays open until it does", path);
-            }
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
+        if (!worker.close(within)) {
+            LOG.warn("{} does not answer, and stays open until it does", path);
         }
     }
 }

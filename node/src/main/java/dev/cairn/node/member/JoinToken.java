@@ -1,5 +1,6 @@
 package dev.cairn.node.member;
 
+import dev.cairn.block.Crc;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.link.Secret;
 import dev.cairn.text.ConfigText;
@@ -10,7 +11,6 @@ import java.nio.ByteBuffer;
 import java.util.Arrays;
 import java.util.Base64;
 import java.util.HexFormat;
-import java.util.zip.CRC32C;
 
 /// What a machine needs to join: whom to ask, and a key that both sides prove to each other. It does not hold the volume's secret.
 /// The text is `cairn1.` and these bytes in URL-safe Base64, big-endian:
@@ -32,7 +32,7 @@ public record JoinToken(long fsid, long id, Secret key, QuorumSlot inviter) {
             var key = new byte[Secret.BYTES_MIN];
             int port = Short.toUnsignedInt(in.get(key).getShort());
             var address = new byte[Math.max(0, in.remaining() - Integer.BYTES)];
-            if (in.get(address).getInt() != checksum(bytes, bytes.length - Integer.BYTES)) {
+            if (in.get(address).getInt() != Crc.of(bytes, 0, bytes.length - Integer.BYTES)) {
                 throw new IllegalArgumentException("its checksum is wrong");
             }
             return new JoinToken(fsid, id, new Secret(key), new QuorumSlot(0, InetAddress.getByAddress(address).getHostAddress(), port));
@@ -46,13 +46,7 @@ public record JoinToken(long fsid, long id, Secret key, QuorumSlot inviter) {
         var out = ByteBuffer.allocate(64).putLong(fsid).putLong(id).put(HexFormat.of().parseHex(key.toHex()))
                 .putShort((short) inviter.port())
                 .put(address);
-        out.putInt(checksum(out.array(), out.position()));
+        out.putInt(Crc.of(out.array(), 0, out.position()));
         return PREFIX + Base64.getUrlEncoder().withoutPadding().encodeToString(Arrays.copyOf(out.array(), out.position()));
-    }
-
-    private static int checksum(byte[] bytes, int length) {
-        var crc = new CRC32C();
-        crc.update(bytes, 0, length);
-        return (int) crc.getValue();
     }
 }

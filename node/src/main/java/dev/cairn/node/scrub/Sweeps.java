@@ -1,5 +1,6 @@
 package dev.cairn.node.scrub;
 
+import dev.cairn.block.Threads;
 import dev.cairn.link.LinkRequest;
 import dev.cairn.link.LinkService;
 import dev.cairn.proto.SweepStep;
@@ -9,7 +10,6 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
-import java.util.concurrent.Executors;
 import java.util.function.Supplier;
 
 /// The sweeps that this node carries out, for its own scrub and for those of other nodes. They are only a cache: each step says
@@ -26,7 +26,7 @@ public final class Sweeps {
 
     private final ScrubView live;
     private final Map<Key, Sweep> sweeps = new ConcurrentHashMap<>();
-    private final Executor threads = Executors.newCachedThreadPool(Thread.ofPlatform().name("cairn-sweep-", 0).daemon().factory());
+    private final Executor threads = Threads.pool("cairn-sweep");
 
     Sweeps(ScrubView live) {
         this.live = live;

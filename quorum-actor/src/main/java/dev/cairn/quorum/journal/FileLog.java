@@ -2,6 +2,7 @@ package dev.cairn.quorum.journal;
 
 import com.google.protobuf.InvalidProtocolBufferException;
 import com.sun.nio.file.ExtendedOpenOption;
+import dev.cairn.block.Crc;
 import dev.cairn.proto.JournalEntry;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -12,7 +13,6 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.security.SecureRandom;
 import java.util.function.Consumer;
-import java.util.zip.CRC32C;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
@@ -167,10 +167,7 @@ final class FileLog implements AutoCloseable {
     }
 
     private static int checksum(ByteBuffer bytes, int from, int length, long salt) {
-        var crc = new CRC32C();
-        crc.update(ByteBuffer.allocate(Long.BYTES).putLong(0, salt));
-        crc.update(bytes.slice(from, length));
-        return (int) crc.getValue();
+        return Crc.of(ByteBuffer.allocate(Long.BYTES).putLong(0, salt), bytes.slice(from, length));
     }
 
     /// Writes and fsyncs. After an exception the entry may be there or not; the next one takes its place.

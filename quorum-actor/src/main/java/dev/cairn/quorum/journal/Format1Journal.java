@@ -1,6 +1,7 @@
 package dev.cairn.quorum.journal;
 
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.Crc;
 import dev.cairn.proto.Format1Entry;
 import dev.cairn.proto.JournalAppend;
 import dev.cairn.proto.JournalEntry;
@@ -14,7 +15,6 @@ import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.TreeMap;
-import java.util.zip.CRC32C;
 
 /// Reads the journal that the only slot of a format 1 volume kept: a Raft log, and a front log with the newest entries. (Several
 /// slots had no front log, and their Raft logs need no conversion.)
@@ -141,10 +141,7 @@ public final class Format1Journal {
             if (length < 0 || length > rest.limit() - ENTRY_AT || (expected != 0 && number != expected)) return;
             var entry = new byte[length];
             rest.get(ENTRY_AT, entry);
-            var crc = new CRC32C();
-            crc.update(rest.slice(0, CHECKSUM_AT));
-            crc.update(entry);
-            if (rest.getInt(CHECKSUM_AT) != (int) crc.getValue()) return;
+            if (rest.getInt(CHECKSUM_AT) != Crc.of(rest.slice(0, CHECKSUM_AT), ByteBuffer.wrap(entry))) return;
             records.put(number, entry);
             handedOn = Math.max(handedOn, rest.getLong(HANDED_ON_AT));
             expected = number + 1;
@@ -167,9 +164,7 @@ public final class Format1Journal {
         var file = directory.resolve(name);
         if (!Files.exists(file) || Files.size(file) != Long.BYTES + Integer.BYTES) return -1;
         var bytes = ByteBuffer.wrap(Files.readAllBytes(file));
-        var crc = new CRC32C();
-        crc.update(bytes.slice(0, Long.BYTES));
-        return bytes.getInt(Long.BYTES) == (int) crc.getValue() ? bytes.getLong(0) : -1;
+        return bytes.getInt(Long.BYTES) == Crc.of(bytes.slice(0, Long.BYTES)) ? bytes.getLong(0) : -1;
     }
 
     private JournalException damaged(String how) {

@@ -1,10 +1,10 @@
 package dev.cairn.quorum.journal;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.block.Crc;
 import dev.cairn.block.MetadataBlock;
 import java.nio.ByteBuffer;
 import java.util.Optional;
-import java.util.zip.CRC32C;
 
 /// 4 KiB of a [DeviceLog]. A record takes whole sectors, so no write touches an earlier record. Big-endian:
 ///
@@ -55,8 +55,6 @@ record LogSector(long generation, int index, int remainingBytes, long eventNr, l
     }
 
     private static int checksum(ByteBuffer sector) {
-        var crc = new CRC32C();
-        crc.update(sector.slice(FSID_AT, BYTES - FSID_AT));
-        return (int) crc.getValue();
+        return Crc.of(sector.slice(FSID_AT, BYTES - FSID_AT));
     }
 }

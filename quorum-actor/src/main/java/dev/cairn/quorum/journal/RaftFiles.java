@@ -1,6 +1,7 @@
 package dev.cairn.quorum.journal;
 
 import com.google.protobuf.CodedInputStream;
+import dev.cairn.block.Crc;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.proto.JournalEntry;
 import dev.cairn.quorum.journal.JournalException.Damaged;
@@ -21,7 +22,6 @@ import java.util.UUID;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
 import java.util.regex.Pattern;
-import java.util.zip.CRC32C;
 import org.apache.ratis.proto.RaftProtos.LogEntryProto;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.thirdparty.com.google.protobuf.ByteString;
@@ -327,11 +327,10 @@ record RaftFiles(Path group) {
         } while (b < 0);
         if (length <= 0 || length > ENTRY_BYTES_MAX || length > bytes.length - p - 4)
             return new Broken("an entry of %d bytes does not fit".formatted(length));
-        var crc = new CRC32C();
-        crc.update(bytes, at, p + length - at);
+        int actual = Crc.of(bytes, at, p + length - at);
         int stored = ByteBuffer.wrap(bytes).getInt(p + length);
-        if ((int) crc.getValue() != stored)
-            return new Broken("an entry has checksum %08x, the file says %08x".formatted((int) crc.getValue(), stored));
+        if (actual != stored)
+            return new Broken("an entry has checksum %08x, the file says %08x".formatted(actual, stored));
         try {
             return new Whole(LogEntryProto.parser().parseFrom(bytes, p, length), p + length + 4);
         } catch (InvalidProtocolBufferException e) {

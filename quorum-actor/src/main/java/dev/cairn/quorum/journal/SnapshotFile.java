@@ -1,6 +1,7 @@
 package dev.cairn.quorum.journal;
 
 import com.google.protobuf.InvalidProtocolBufferException;
+import dev.cairn.block.Crc;
 import dev.cairn.proto.JournalImage;
 import java.io.IOException;
 import java.nio.ByteBuffer;
@@ -9,7 +10,6 @@ import java.nio.file.Path;
 import java.util.Comparator;
 import java.util.List;
 import java.util.regex.Pattern;
-import java.util.zip.CRC32C;
 
 /// The image of a [JournalState] in a file, named after the last log entry it includes. Big-endian:
 ///
@@ -37,8 +37,8 @@ record SnapshotFile(Path path, long term, long index) {
     static void write(Path directory, long term, long index, JournalImage image) throws IOException {
         var bytes = image.toByteArray();
         var header = ByteBuffer.allocate(IMAGE_AT).putInt(MAGIC).putInt(VERSION).putLong(bytes.length)
-                .putInt(crc32c(bytes, 0, bytes.length));
-        header.putInt(crc32c(header.array(), 0, HEADER_CHECKSUM_AT));
+                .putInt(Crc.of(bytes, 0, bytes.length));
+        header.putInt(Crc.of(header.array(), 0, HEADER_CHECKSUM_AT));
         FileTree.replace(directory.resolve("snapshot." + term + "_" + index), "writing." + term + "_" + index, header.array(), bytes);
     }
 
@@ -48,14 +48,14 @@ record SnapshotFile(Path path, long term, long index) {
         if (bytes.length < IMAGE_AT) throw damaged("it has " + bytes.length + " bytes, fewer than its header");
         var header = ByteBuffer.wrap(bytes);
         if (header.getInt(0) != MAGIC) throw damaged("it does not begin as an image does");
-        if (header.getInt(HEADER_CHECKSUM_AT) != crc32c(bytes, 0, HEADER_CHECKSUM_AT))
+        if (header.getInt(HEADER_CHECKSUM_AT) != Crc.of(bytes, 0, HEADER_CHECKSUM_AT))
             throw damaged("its header has a wrong checksum");
         if (header.getInt(4) != VERSION)
             throw new JournalException("journal image %s has format %d, this version knows %d: use a newer Cairn"
                     .formatted(path, header.getInt(4), VERSION));
         if (header.getLong(8) != bytes.length - IMAGE_AT)
             throw damaged("it holds %d bytes, its header says %d".formatted(bytes.length - IMAGE_AT, header.getLong(8)));
-        if (header.getInt(16) != crc32c(bytes, IMAGE_AT, bytes.length - IMAGE_AT))
+        if (header.getInt(16) != Crc.of(bytes, IMAGE_AT, bytes.length - IMAGE_AT))
             throw damaged("its content has a wrong checksum");
         try {
             return JournalImage.parser().parseFrom(bytes, IMAGE_AT, bytes.length - IMAGE_AT);
@@ -66,11 +66,5 @@ record SnapshotFile(Path path, long term, long index) {
 
     private JournalException damaged(String how) {
         return new JournalException.Damaged("journal image %s is damaged: %s".formatted(path, how));
-    }
-
-    private static int crc32c(byte[] bytes, int from, int length) {
-        var crc = new CRC32C();
-        crc.update(bytes, from, length);
-        return (int) crc.getValue();
     }
 }

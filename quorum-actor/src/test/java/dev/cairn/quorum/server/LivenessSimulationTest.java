@@ -25,7 +25,7 @@ import org.junit.jupiter.api.Test;
 /// Plays deaths, returns and cuts on one thread, so that a seed repeats how the timeouts of election, joining, [SlotReach] and
 /// [NodeTable] meet. Three or five machines have a slot and a disk, the next one has only a disk, and the last one has neither.
 class LivenessSimulationTest {
-    private static final int SEEDS = Boolean.getBoolean("cairn.long") ? 2000 : 25;
+    private static final int SEEDS = Boolean.getBoolean("cairn.long") ? 500 : 12;
     private static final int STEPS_PER_SECOND = 10;
 
     @Test

@@ -39,11 +39,6 @@ public class ItemView {
         return block.lost(at);
     }
 
-    /// 0 for a deletion.
-    public final int valueLength() {
-        return block.valueLength(at);
-    }
-
     /// A copy; null for a deletion. The item must not be [#lost].
     public final byte[] value() {
         if (lost()) throw new IllegalStateException(key() + " is lost");

@@ -83,7 +83,7 @@ class BlockCacheTest {
             needs.begin();
             try {
                 var cursor = set.seek(Key.MIN, Key.MAX, cache, needs);
-                while (cursor.next()) assertThat(cursor.valueLength()).isNotNegative();
+                while (cursor.next()) assertThat(cursor.block().valueLength(cursor.index())).isNotNegative();
                 done = true;
             } catch (NotReady e) {
                 asked.add(needs.size());

@@ -93,7 +93,7 @@ final class RunSpeed {
         long start = System.nanoTime();
         var cursor = volume.set.seek(Key.MIN, Key.MAX, cache, needs);
         int count = 0;
-        while (cursor.next()) count += cursor.valueLength() > 0 ? 1 : 0;
+        while (cursor.next()) count += cursor.block().valueLength(cursor.index()) > 0 ? 1 : 0;
         if (count != items.size()) throw new AssertionError(count);
         print(what, start, items.size(), raw);
     }

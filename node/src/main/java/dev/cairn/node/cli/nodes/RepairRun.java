@@ -4,7 +4,6 @@ import com.google.protobuf.ByteString;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
 import dev.cairn.block.LocalDevice;
-import dev.cairn.block.Threads;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.node.DiskSet;
 import dev.cairn.node.LogSetup;
@@ -24,7 +23,6 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.concurrent.Callable;
-import java.util.concurrent.FutureTask;
 
 /// `cairn check --repair`: plans, shows the plan, and carries it out when it is told to.
 final class RepairRun {
@@ -135,17 +133,6 @@ final class RepairRun {
     }
 
     private <T> T withProgress(Callable<T> work) throws IOException {
-        var task = new FutureTask<>(work);
-        Threads.start("cairn-repair", task);
-        command.progress().follow(() -> step, task::isDone);
-        if (task.state() == FutureTask.State.SUCCESS) {
-            return task.resultNow();
-        }
-        switch (task.exceptionNow()) {
-            case IOException failure -> throw failure;
-            case RuntimeException failure -> throw failure;
-            case OutOfMemoryError full -> throw full;
-            case Throwable other -> throw new IllegalStateException(other);
-        }
+        return command.progress().during(() -> step, work);
     }
 }

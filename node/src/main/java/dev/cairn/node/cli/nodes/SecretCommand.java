@@ -1,6 +1,5 @@
 package dev.cairn.node.cli.nodes;
 
-import dev.cairn.block.Threads;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.StoppedVolume;
 import dev.cairn.node.VolumeSecret;
@@ -13,8 +12,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.FutureTask;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
@@ -59,16 +56,10 @@ final class SecretCommand extends StateCommand.Printing {
 
     private SecretChanged changeAt(StateDirectory state) throws Exception {
         var node = new NodeClient(state.running().orElseThrow(() -> new CommandFailure("the node has just ended; start it, and try again")));
-        var order = new FutureTask<>(() -> node.changeSecret(without, dryRun, WITHIN));
-        Threads.start("cairn-secret", order);
-        progress().follow(() -> "waiting for the nodes to take the new secret", order::isDone);
         try {
-            return order.get();
-        } catch (ExecutionException e) {
-            if (e.getCause() instanceof SocketException || e.getCause() instanceof SocketTimeoutException) {
-                throw new CommandFailure("the node has not answered, so the secret may have changed or not; repeat the command", e.getCause());
-            }
-            throw e.getCause() instanceof Exception cause ? cause : e;
+            return progress().during(() -> "waiting for the nodes to take the new secret", () -> node.changeSecret(without, dryRun, WITHIN));
+        } catch (SocketException | SocketTimeoutException e) {
+            throw new CommandFailure("the node has not answered, so the secret may have changed or not; repeat the command", e);
         }
     }
 

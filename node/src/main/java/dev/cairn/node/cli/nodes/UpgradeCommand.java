@@ -2,7 +2,6 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
-import dev.cairn.block.Threads;
 import dev.cairn.node.Format1Conversion;
 import dev.cairn.node.LogSetup;
 import dev.cairn.node.NodeConfig;
@@ -17,8 +16,6 @@ import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
-import java.util.concurrent.ExecutionException;
-import java.util.concurrent.FutureTask;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
 
@@ -82,14 +79,8 @@ final class UpgradeCommand extends StateCommand.Printing {
         var devices = devices(where);
         if (where.isEmpty()) Relocation.settle(state().config(), progress());
         var state = stateOption != null || where.isEmpty() ? state() : stateOf(StoppedVolume.label(devices));
-        var upgrade = new FutureTask<>(() -> StoppedVolume.upgrade(devices, state));
-        Threads.start("cairn-upgrade", upgrade);
-        progress().follow(() -> Format1Conversion.progress().orElse("opening the volume"), upgrade::isDone);
-        try {
-            return upgrade.get();
-        } catch (ExecutionException e) {
-            throw e.getCause() instanceof Exception cause ? cause : e;
-        }
+        return progress().during(() -> Format1Conversion.progress().orElse("opening the volume"),
+                () -> StoppedVolume.upgrade(devices, state));
     }
 
     /// Where `cairn mount` keeps a slot of this volume.
