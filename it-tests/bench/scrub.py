@@ -21,7 +21,8 @@ DISKS, DISK_MBPS, MIB = 6, 50, 1 << 20
 def run(*words, **options):
     done = subprocess.run([str(word) for word in words], text=True, capture_output=True, timeout=600, **options)
     if done.returncode:
-        sys.exit(f"{' '.join(done.args)} has failed: {done.stdout}{done.stderr}")
+        print(f"{' '.join(done.args)} has failed: {done.stdout}{done.stderr}", file=sys.stderr)
+        sys.exit(1)
     return done.stdout
 
 
@@ -40,7 +41,7 @@ class Cluster:
         for nr, mount in enumerate(self.mounts):
             mount.mkdir()
             state = self.work / f"state{nr}"
-            join = re.search(r"--join \S+", cairn("invite", self.mounts[0]))[0].split() if nr else []
+            join = ["--join", cairn("invite", self.mounts[0]).strip()] if nr else []
             cleanup.callback(lambda state=state: state.exists() and cairn("down", "--lazy", "--state", state))
             cairn("up", "--state", state, "--listen", f"127.0.57.{nr + 1}", *join, *(f"--device={loop}" for loop in loops[nr::machines]), mount)
         while "repair" in json.loads(cairn("device", "list", "--json", self.mounts[0])):
@@ -89,9 +90,11 @@ def user_seconds(cluster):
 
 
 def large(cluster):
-    files = [cluster.mounts[nr % len(cluster.mounts)] / f"large{nr}" for nr in range(6)]
+    files = [cluster.mounts[nr % len(cluster.mounts)] / f"large{nr}/file" for nr in range(6)]
+    for file in files:
+        file.parent.mkdir()    # writers in one directory would take turns with its lock
     with ThreadPoolExecutor(len(cluster.mounts)) as pool:
-        list(pool.map(lambda file: write(file, 256), files))
+        list(pool.map(lambda file: write(file, 192), files))
     seconds, _, sent, read = cluster.scrub()
     yield "part of the speed of all disks", read / seconds / (DISKS * DISK_MBPS * 1e6), ">=", 0.6
     yield "bytes sent for each byte read", sent / read, "<=", 0.02
@@ -118,7 +121,7 @@ def small(cluster, files=100_000, dirs=100):
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
-    parser.add_argument("--machines", type=int, choices=(1, 3), default=3)
+    parser.add_argument("--machines", type=int, choices=(1, 2, 3), default=3)
     parser.add_argument("--only", choices=("large", "small"))
     options = parser.parse_args()
     missed = False
