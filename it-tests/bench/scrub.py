@@ -68,7 +68,8 @@ class Cluster:
         before = self.counts()
         seconds = json.loads(cairn("scrub", "start", "--restart", "--wait", "--json", self.mounts[0]))["running_millis"] / 1e3
         seeks, sent, *read = (now - then for now, then in zip(self.counts(), before))
-        print(f"a scrub of {seconds:.1f} s: {seeks} seeks, {sent / MIB:.1f} MiB sent, {sum(read)} MiB read {read}", flush=True)
+        print(f"a scrub of {seconds:.1f} s: {seeks} seeks, {sent / MIB:.1f} MiB sent, {sum(read)} MiB read {read}; "
+              f"the fullest disk worked at {max(read) * MIB / seconds / DISK_MBPS / 1e6:.2f} of its speed", flush=True)
         return seconds, seeks, sent, sum(read) * MIB
 
 
