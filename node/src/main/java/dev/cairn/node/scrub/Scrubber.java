@@ -300,7 +300,7 @@ public final class Scrubber implements AutoCloseable {
         if (tend()) save();
     }
 
-    /// Returns whether the scrub's state has changed.
+    /// Returns whether the scrub's state has changed, or a verification has begun.
     private synchronized boolean tend() {
         var chunks = mount.chunks();
         if (closed || chunks.isBehind()) return false;
@@ -313,7 +313,12 @@ public final class Scrubber implements AutoCloseable {
         var before = status();
         verifications.tend(devices, unrepaired(before) > 0);
         if (!reviewing) pass.tend(devices, client.status().space());
-        return pass.status().getState() != before.getState();
+        return pass.status().getState() != before.getState()
+                || !versions(verifications.states()).equals(versions(before.getVerificationsList()));
+    }
+
+    private static List<Long> versions(List<DiskScrub> verifications) {
+        return verifications.stream().map(DiskScrub::getVerifyVersion).toList();
     }
 
     private synchronized void retryRepairs() {
