@@ -211,7 +211,8 @@ public final class ChunkIo {
         }
     }
 
-    private CompletableFuture<Void> ask(long version, Transfer transfer, TransferMemory memory) throws DeviceException {
+    /// Begins one transfer at an owned device.
+    CompletableFuture<Void> ask(long version, Transfer transfer, TransferMemory memory) throws DeviceException {
         admit(transfer);
         var caller = Thread.currentThread();
         memory.retain();
@@ -223,7 +224,8 @@ public final class ChunkIo {
         return reply;
     }
 
-    private Outcome await(Transfer transfer, CompletableFuture<Void> reply, long beganNanos) throws DeviceException {
+    /// Null when the call has to be repeated.
+    Outcome await(Transfer transfer, CompletableFuture<Void> reply, long beganNanos) throws DeviceException {
         while (!reply.isDone()) {
             waiting.park(LOOK_AGAIN_NANOS);
             if (!reply.isDone() && waiting.nowNanos() - beganNanos > LOOK_AGAIN_NANOS) {

@@ -1,5 +1,6 @@
 package dev.cairn.chunks;
 
+import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.Extent;
@@ -13,7 +14,10 @@ import java.lang.foreign.MemorySegment;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Comparator;
+import java.util.HashMap;
 import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CompletableFuture;
 import java.util.function.LongConsumer;
 
 /// The I/O of one copy job: reads blocks from the other copies, writes them to the copy that misses them, and flushes that.
@@ -27,6 +31,9 @@ public final class CopyWorker {
     private static final long SLOW_FAILURE_NANOS = 500_000_000;
     private static final MemorySegment ZEROS = MemorySegment.ofArray(new byte[ChunkedDevice.PIECE_BYTES_MAX]);
 
+    /// A read that has begun before its piece's turn, so that the source works while the piece before it travels and is written.
+    private record ReadAhead(Route route, Target source, Transfer transfer, TransferMemory memory, CompletableFuture<Void> reply) {}
+
     private final ChunkIo io;
     private final ChunkReader reader;
     private final CopyJob job;
@@ -36,6 +43,7 @@ public final class CopyWorker {
     private final ArrayDeque<Extent> left = new ArrayDeque<>();
     private final List<Extent> copied = new ArrayList<>();
     private final CopyJobEnded.Builder ended = CopyJobEnded.newBuilder();
+    private final Map<Extent, ReadAhead> ahead = new HashMap<>();
     private boolean stopping;
 
     private CopyWorker(ChunkIo io, CopyJob job, long term) {
@@ -47,7 +55,10 @@ public final class CopyWorker {
         device = io.chunks().look(map -> map.device(copy.device()));
         int blocksMax = ChunkedDevice.PIECE_BYTES_MAX / copy.space().blockBytes();
         int pieceBlocks = job.getPieceBlocks() > 0 ? Math.min(job.getPieceBlocks(), blocksMax) : blocksMax;
-        Extent.of(job.getTarget().getBlocksList()).forEach(extent -> left.addAll(extent.pieces(pieceBlocks)));
+        var wanted = new ExtentSet(Extent.of(job.getTarget().getBlocksList()));
+        Extent.of(job.getInShareList()).forEach(share -> copied.addAll(io.chunks().neverWritten(copy.space(), share)));
+        copied.forEach(wanted::exclude);
+        wanted.toList().forEach(extent -> left.addAll(extent.pieces(pieceBlocks)));
     }
 
     /// @param term of the server that has given the job; the next one knows nothing of it
@@ -68,6 +79,7 @@ public final class CopyWorker {
         } catch (DeviceException | RuntimeException e) {
             return ended.setTrouble(String.valueOf(e.getMessage())).build();
         } finally {
+            worker.ahead.values().forEach(unused -> unused.memory.close());
             io.endWait();
         }
     }
@@ -82,6 +94,10 @@ public final class CopyWorker {
         try (var memory = new TransferMemory(route.blocks().count() * copy.space().blockBytes())) {
             if (route.blocks().end() < blocks.end()) {
                 left.addFirst(new Extent(route.blocks().end(), blocks.end() - route.blocks().end()));
+            }
+            if (ChunkMap.isOwned(device) && !job.getYields() && job.getPieceBlocks() == 0 && !left.isEmpty()) {
+                readAhead(route.blocks());
+                readAhead(left.getFirst());
             }
             if (read(route, memory.segment())) {
                 if (!write(route, memory)) {
@@ -100,7 +116,7 @@ public final class CopyWorker {
         String trouble = ended.getTrouble();
         for (var source : sources(route)) {
             long beganNanos = io.nowNanos();
-            var outcome = reader.readCopy(route, source, route.blocks().start() * copy.space().blockBytes(), into, true);
+            var outcome = read(route, source, into);
             if (!(outcome instanceof Outcome.Failed(var why))) {
                 stopping |= outcome != Outcome.Plain.DONE;
                 return outcome == Outcome.Plain.DONE;
@@ -116,6 +132,33 @@ public final class CopyWorker {
         return false;
     }
 
+    private Outcome read(Route route, Target source, MemorySegment into) throws DeviceException {
+        var begun = ahead.remove(route.blocks());
+        try (var memory = begun == null ? null : begun.memory) {
+            var outcome = begun != null && begun.source.copy().equals(source.copy())
+                    ? io.await(begun.transfer, begun.reply, io.nowNanos()) : null;
+            io.endWait();
+            if (outcome == null || !io.chunks().stillHolds(begun.route, source)) {
+                return reader.readCopy(route, source, route.blocks().start() * copy.space().blockBytes(), into, true);
+            }
+            into.copyFrom(memory.segment());
+            return outcome;
+        }
+    }
+
+    /// An early read is as good as a late one: each write since the job began is reported, and keeps its blocks missing.
+    private void readAhead(Extent blocks) throws DeviceException {
+        var route = io.chunks().route(copy.space(), blocks);
+        var sources = route == null || ahead.containsKey(route.blocks()) ? List.<Target>of() : sources(route);
+        if (!sources.isEmpty()) {
+            var source = sources.getFirst();
+            var memory = new TransferMemory(route.blocks().count() * copy.space().blockBytes());
+            var read = new Transfer(source.device(),
+                    new DeviceOperation.Read(source.copy().byteOffset(blocks.start()), memory.segment(), true));
+            ahead.put(route.blocks(), new ReadAhead(route, source, read, memory, io.ask(route.version(), read, memory)));
+        }
+    }
+
     /// Suspect devices come last, and a disk is mostly replaced because it is one. But a move that nobody verifies reads the copy that
     /// it replaces, so that it never trades a good copy for a bad one.
     private List<Target> sources(Route route) {
@@ -126,7 +169,7 @@ public final class CopyWorker {
         return reader.preferred(route).stream().filter(source -> !source.copy().equals(copy)).sorted(order).toList();
     }
 
-    /// Blocks that were never written are zeros on both sides, and stay holes in a sparse or thin target.
+    /// Blocks that a file has only reserved are mostly zeros on both sides, and stay holes in a sparse or thin target.
     private boolean write(Route route, TransferMemory memory) throws DeviceException {
         var bytes = memory.segment();
         if (bytes.mismatch(ZEROS.asSlice(0, bytes.byteSize())) < 0 && compare(route, bytes) == Outcome.Plain.DONE) {

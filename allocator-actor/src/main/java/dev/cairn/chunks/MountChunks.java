@@ -13,6 +13,7 @@ import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.IdentityHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.NavigableMap;
 import java.util.Set;
 import java.util.TreeMap;
@@ -24,6 +25,7 @@ public final class MountChunks {
     /// Bounds the memory that a ruined device costs. A scrub finds the rest again.
     private static final int DAMAGE_EXTENTS_MAX = 4096;
 
+    private static final int WRITTEN_EXTENTS_MAX = 1 << 14;
     /// The writes that one flush of a space has to make durable.
     public static final class Flush {
         private List<OpenWrites.Batch> left;
@@ -40,6 +42,8 @@ public final class MountChunks {
     /// The writes and discards that are under way, each with the version that it holds back.
     private final IdentityHashMap<Route, Long> calls = new IdentityHashMap<>();
     private final NavigableMap<Copy, ExtentSet> damaged = new TreeMap<>();
+    /// At least the blocks that this mount has ever written.
+    private final Map<Role, ExtentSet> written = Map.of(Role.METADATA, new ExtentSet(), Role.DATA, new ExtentSet());
     /// The devices with more damage than `damaged` could take.
     private final Set<Integer> overflowed = new HashSet<>();
     private final NavigableMap<Integer, Verification> verified = new TreeMap<>();
@@ -232,8 +236,22 @@ public final class MountChunks {
         }
         if (!holders.isEmpty()) {
             writes.add(route, version, holders, map);
+            noteWritten(route.space(), route.blocks());
         }
         return !holders.isEmpty();
+    }
+
+    private void noteWritten(Role space, Extent blocks) {
+        var set = written.get(space);
+        set.include(blocks);
+        if (set.extents() > WRITTEN_EXTENTS_MAX) {
+            set.include(new Extent(0, set.end()));
+        }
+    }
+
+    /// Some of those blocks that no write of this mount has ended on.
+    synchronized List<Extent> neverWritten(Role space, Extent blocks) {
+        return written.get(space).outside(blocks);
     }
 
     /// Whether a call at this device may be abandoned. The device comes in again only when that call has ended or is refused.

@@ -74,4 +74,15 @@ class CopyWorkerTest {
         target.failWrites(BLOCKS);
         assertThat(Extent.of(runJob().getCopiedList())).containsExactly(BLOCKS);
     }
+
+    @Test
+    void of_its_own_share_a_mount_reads_only_what_it_has_written() throws DeviceException {
+        io.device(Role.DATA).write(0, Arena.ofAuto().allocate(4096).fill((byte) 1));
+        source.failReads(new Extent(1, 3));
+        var job = CopyJob.newBuilder().setTarget(ChunkMap.message(TARGET, List.of(BLOCKS))).addInShare(BLOCKS.toMessage()).build();
+        assertThat(Extent.blocks(Extent.of(CopyWorker.run(io, job, 0, _ -> {}).getCopiedList()))).isEqualTo(BLOCKS.count());
+        var block = Arena.ofAuto().allocate(4096);
+        target.read(0, block);
+        assertThat(block.toArray(ValueLayout.JAVA_BYTE)).containsOnly(1);
+    }
 }

@@ -1,6 +1,7 @@
 package dev.cairn.quorum.server;
 
 import dev.cairn.allocator.ExtentSet;
+import dev.cairn.allocator.HolderId;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.chunks.Chunk;
@@ -196,20 +197,19 @@ final class CopyDesk {
     /// The job that the mount has, or a new one: the blocks with the fewest copies first, and of those the nearest to the mount.
     Optional<CopyJob> claim(long rid, long nowNanos) {
         if (!jobs.containsKey(rid) && nowNanos - nextJobAtNanos >= 0) {
-            var node = state.mounts().get(rid).nodeId;
-            errors.phases().stream().flatMap(phase -> best(node, phase, nowNanos).stream()).findFirst()
+            errors.phases().stream().flatMap(phase -> best(rid, phase, nowNanos).stream()).findFirst()
                     .ifPresent(best -> give(rid, best, nowNanos));
         }
         return Optional.ofNullable(jobs.get(rid)).map(Job::message);
     }
 
-    private Optional<Candidate> best(String node, Phase phase, long nowNanos) {
+    private Optional<Candidate> best(long rid, Phase phase, long nowNanos) {
         if (phase == Phase.BLOCK_BY_BLOCK && jobs.keySet().stream().anyMatch(works::test)) {
             return Optional.empty();
         }
         return repairable(queue()).filter(copy -> !troubles.containsKey(copy) || nowNanos - troubles.get(copy).retryAtNanos >= 0)
                 .filter(copy -> !yields(nowNanos) || !hasJob(copy.device()))
-                .flatMap(copy -> candidate(copy, node, phase).stream()).limit(CANDIDATES_MAX)
+                .flatMap(copy -> candidate(copy, rid, phase).stream()).limit(CANDIDATES_MAX)
                 .min(Comparator.comparingLong(Candidate::sources).thenComparing(one -> one.copy.space())
                         .thenComparingInt(Candidate::distance));
     }
@@ -245,22 +245,23 @@ final class CopyDesk {
         return Spread.repairBytesPerSecond(maps.map().policy(), maps.map().devices().size());
     }
 
-    private Optional<Candidate> candidate(Copy copy, String node, Phase phase) {
+    private Optional<Candidate> candidate(Copy copy, long rid, Phase phase) {
         var trouble = troubles.get(copy);
         boolean goesOn = trouble != null && trouble.nextBlock < maps.map().missing().get(copy).end();
-        return goesOn ? candidate(copy, node, phase, trouble.nextBlock).or(() -> candidate(copy, node, phase, 0))
-                : candidate(copy, node, phase, 0);
+        return goesOn ? candidate(copy, rid, phase, trouble.nextBlock).or(() -> candidate(copy, rid, phase, 0))
+                : candidate(copy, rid, phase, 0);
     }
 
-    private Optional<Candidate> candidate(Copy copy, String node, Phase phase, long from) {
+    private Optional<Candidate> candidate(Copy copy, long rid, Phase phase, long from) {
         var map = maps.map();
         var missing = map.missing().get(copy);
         for (var next = missing.within(from, missing.end(), 1); !next.isEmpty(); ) {
             var chunk = map.chunkAt(copy.space(), next.getFirst().start());
             var sources = chunk.copies().stream().filter(other -> !other.equals(copy) && map.isIn(other)).toList();
-            int distance = distance(copy, sources, node);
-            var blocks = chunk.leaving().contains(copy) || distance < 0 || sources.isEmpty() ? List.<Extent>of()
-                    : obtainable(sources, missing.within(next.getFirst().start(), chunk.blocks().end(), MapDesk.EXTENTS_MAX), phase);
+            int distance = distance(copy, sources, state.mounts().get(rid).nodeId);
+            var wanted = missing.within(next.getFirst().start(), chunk.blocks().end(), MapDesk.EXTENTS_MAX);
+            var blocks = chunk.leaving().contains(copy) || sources.isEmpty() ? List.<Extent>of()
+                    : obtainable(rid, sources, distance < 0 ? inShare(rid, copy.space(), wanted) : wanted, phase);
             if (!blocks.isEmpty()) {
                 long complete = sources.stream().filter(source -> !map.missesAny(source, blocks.getFirst())).count();
                 return Optional.of(new Candidate(copy, blocks, complete, distance, phase));
@@ -270,14 +271,26 @@ final class CopyDesk {
         return Optional.empty();
     }
 
-    /// Of the missing blocks, as many as make a job: they are not free, and some source has them.
-    private List<Extent> obtainable(List<Copy> sources, List<Extent> missing, Phase phase) {
+    private ExtentSet share(long rid, Role space) {
+        return space == Role.DATA ? state.pools().dataShare(HolderId.mount(rid)) : state.pools().metadataShare(HolderId.mount(rid));
+    }
+
+    private List<Extent> inShare(long rid, Role space, List<Extent> extents) {
+        var share = share(rid, space);
+        return extents.stream().flatMap(blocks -> share.within(blocks.start(), blocks.end(), JOB_EXTENTS_MAX).stream()).toList();
+    }
+
+    /// Of the missing blocks, as many as make a job: they are not free, and some source has them. A share is left to its mount,
+    /// which knows the blocks that it has never written.
+    private List<Extent> obtainable(long rid, List<Copy> sources, List<Extent> missing, Phase phase) {
         var space = sources.getFirst().space();
         long blocksLeft = Math.max(1, Math.min(JOB_BYTES_MAX, bytesPerSecond()) / space.blockBytes());
         var blocks = new ArrayList<Extent>();
+        var passed = new ArrayList<>(freePools(space));
+        state.mounts().keySet().stream().filter(other -> other != rid && works.test(other)).forEach(one -> passed.add(share(one, space)));
         for (int i = 0; i < missing.size() && blocksLeft > 0 && blocks.size() < JOB_EXTENTS_MAX; i++) {
             var held = errors.readable(sources, missing.get(i), phase);
-            for (var pool : freePools(space)) {
+            for (var pool : passed) {
                 pool.within(missing.get(i).start(), missing.get(i).end(), Integer.MAX_VALUE).forEach(held::exclude);
             }
             for (var extent : held.within(0, Long.MAX_VALUE, JOB_EXTENTS_MAX - blocks.size())) {
@@ -310,6 +323,7 @@ final class CopyDesk {
                 && (best.copy.space() == Role.METADATA || maps.map().policy().getDataCopies() != 1);
         var job = CopyJob.newBuilder().setId((state.term() << 32) | ++jobsGiven).setTarget(ChunkMap.message(best.copy, best.blocks))
                 .setYields(yields(nowNanos) && !lastCopy).setPieceBlocks(best.phase == Phase.BLOCK_BY_BLOCK ? 1 : 0)
+                .addAllInShare(Extent.messages(inShare(rid, best.copy.space(), best.blocks)))
                 .setReadsBack(moves && (device.getVerified() || device.getVerifyVersion() != 0));
         jobs.put(rid, new Job(job.build(), best.copy, device.getOpening(), new ExtentSet(best.blocks)));
         long bytes = Extent.blocks(best.blocks) * best.copy.space().blockBytes();
