@@ -64,7 +64,6 @@ final class NodeContext {
 
     QuorumNode takeSlot(ServerEntity.Settings server, SlotLabels labels, SlotTable slots) {
         var node = QuorumNode.start(new QuorumNode.Settings(server, slots, labels, state.journal(), ConfigFactory.empty()), system());
-        node.believe(neighbours);
         node.watchSlots(identity, neighbours);
         return node;
     }

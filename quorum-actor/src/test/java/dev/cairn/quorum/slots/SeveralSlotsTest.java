@@ -99,14 +99,14 @@ class SeveralSlotsTest {
             int ended = dead, next = term + 1;
             var others = IntStream.range(0, 3).filter(slot -> slot != ended).toArray();
             await().atMost(Duration.ofSeconds(20)).until(() -> IntStream.range(0, 3).allMatch(slot -> nodes[slot].node.quorum().missing().isEmpty()));
-            var systems = IntStream.of(others).mapToObj(slot -> nodes[slot].node.cluster().system()).toList();
+            var systems = IntStream.of(others).mapToObj(slot -> nodes[slot].cluster().system()).toList();
             long killedAt = System.nanoTime();
             kill(ended);
-            for (int slot : others) nodes[slot].node.cluster().processEnded(ended);
+            for (int slot : others) nodes[slot].cluster().processEnded(ended);
             await().atMost(Duration.ofSeconds(20)).pollInterval(Duration.ofMillis(20)).until(() -> nodes[others[0]].node.quorum().term() == next);
             reporter.publishEntry("another server after ms", Long.toString((System.nanoTime() - killedAt) / 1_000_000));
             dead = server(others);
-            assertThat(IntStream.of(others).mapToObj(slot -> nodes[slot].node.cluster().system()).toList()).isEqualTo(systems);
+            assertThat(IntStream.of(others).mapToObj(slot -> nodes[slot].cluster().system()).toList()).isEqualTo(systems);
             start(ended);
         }
     }
@@ -117,10 +117,10 @@ class SeveralSlotsTest {
         start(1);
         int server = server(0, 1), other = 1 - server;
         var mounts = nodes[other].node.system();
-        var cluster = Cluster.get(nodes[server].node.cluster().system());
-        var before = nodes[other].node.cluster().system();
+        var cluster = Cluster.get(nodes[server].cluster().system());
+        var before = nodes[other].cluster().system();
         cluster.manager().tell(new Down(Cluster.get(before).selfMember().address()));
-        await().atMost(Duration.ofSeconds(20)).until(() -> nodes[other].node.cluster().system() != before && nodes[other].node.quorum().missing()
+        await().atMost(Duration.ofSeconds(20)).until(() -> nodes[other].cluster().system() != before && nodes[other].node.quorum().missing()
                 .filter(why -> why.contains("slot " + server) || why.contains("slot " + other)).isEmpty());
         assertThat(nodes[other].node.system()).as("mounts noticed nothing").isSameAs(mounts);
         int now = server(0, 1);

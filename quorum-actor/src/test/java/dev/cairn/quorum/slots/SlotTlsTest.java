@@ -49,7 +49,7 @@ class SlotTlsTest {
         nodes[slot] = null;
         if (stopped == null) return;
         stopped.stop(leaving);
-        assertThat(stopped.node.cluster().system().getWhenTerminated().toCompletableFuture()).succeedsWithin(LIMIT);
+        assertThat(stopped.cluster().system().getWhenTerminated().toCompletableFuture()).succeedsWithin(LIMIT);
     }
 
     @AfterEach
@@ -138,7 +138,7 @@ class SlotTlsTest {
         assertThat(firstByte(right, slots.getFirst().journalPort())).as("format 2 speaks no TLS").isNegative();
         labels.format = Formats.V3;
         for (var slot : slots) {
-            await().atMost(LIMIT).until(() -> firstByte(right, slot.journalPort()) >= 0 && nodes[slot.nr()].node.cluster().system()
+            await().atMost(LIMIT).until(() -> firstByte(right, slot.journalPort()) >= 0 && nodes[slot.nr()].cluster().system()
                     .settings().config().getString("pekko.remote.artery.transport").equals("tls-tcp"));
         }
         awaitServed(2);

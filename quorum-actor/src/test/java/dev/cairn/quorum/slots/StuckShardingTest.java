@@ -76,7 +76,7 @@ class StuckShardingTest {
         slots.parallelStream()
                 .forEach(slot -> nodes.add(new TestNode(temporary.resolve("slot" + slot.nr()), journalBorn, slots, slot.nr(), "")));
         await().atMost(WITHIN).until(() -> nodes.stream().allMatch(node -> node.node.quorum().missing().isEmpty()
-                && Cluster.get(node.node.cluster().system()).selfMember().status().equals(MemberStatus.up())));
+                && Cluster.get(node.cluster().system()).selfMember().status().equals(MemberStatus.up())));
         return awaitHost(expected);
     }
 
@@ -92,18 +92,18 @@ class StuckShardingTest {
     }
 
     private List<Object> systems() {
-        return nodes.stream().<Object>map(node -> node.node.cluster().system()).toList();
+        return nodes.stream().<Object>map(node -> node.cluster().system()).toList();
     }
 
     private Member formerMember(int upNumber, MemberStatus status) {
-        var self = Cluster.get(nodes.getFirst().node.cluster().system()).selfMember();
+        var self = Cluster.get(nodes.getFirst().cluster().system()).selfMember();
         var address = new Address("pekko", self.address().system(), "127.0.0.1", formerPort);
         return new Member(new UniqueAddress(address, 1L), upNumber, status, self.roles(), self.appVersion());
     }
 
     private void tellReplicators(ClusterEvent.MemberEvent event) {
         for (var node : nodes) {
-            Adapter.toClassic(node.node.cluster().system()).actorSelection("/system/sharding/quorumReplicator").resolveOne(WITHIN)
+            Adapter.toClassic(node.cluster().system()).actorSelection("/system/sharding/quorumReplicator").resolveOne(WITHIN)
                     .toCompletableFuture().join().tell(event, ActorRef.noSender());
         }
     }

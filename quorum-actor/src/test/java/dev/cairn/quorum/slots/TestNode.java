@@ -178,4 +178,8 @@ final class TestNode implements AutoCloseable {
         node.stop();
         door.close();
     }
+
+    ClusterMember cluster() {
+        return ((GroupSlot) node).cluster();
+    }
 }
