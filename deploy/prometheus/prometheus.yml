@@ -1,4 +1,4 @@
-# A Prometheus that watches Cairn's nodes. Give each node a fixed port (http.port, see docs/configuration.md) and an address
+# A Prometheus that watches Cairn's nodes. Give each node a fixed port (http.port, see docs/operations/monitoring.md) and an address
 # that this machine reaches, and list the nodes below.
 global:
   scrape_interval: 15s

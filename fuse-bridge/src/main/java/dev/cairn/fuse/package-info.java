@@ -10,5 +10,5 @@
 ///     transport  /dev/fuse and io_uring: how requests come, and replies and notices go
 ///     wire       the protocol as bytes
 ///
-/// What is known about the kernel's side, with measurements, is in `docs/internals/fuse-facts.md`.
+/// What is known about the kernel's side, with measurements, is in `docs/design/fuse-facts.md`.
 package dev.cairn.fuse;

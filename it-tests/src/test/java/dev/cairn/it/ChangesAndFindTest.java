@@ -102,9 +102,9 @@ class ChangesAndFindTest extends OnTwoMounts {
     void files_are_found_as_find_finds_them() throws IOException {
         TestVolume.shell("""
                 cd '%s'; tar c docs node/src filesystem/src README.md | tar x -C '%s'; cd '%2$s'
-                ln -s docs/archive.md link; ln README.md docs/again.md; mkfifo docs/fifo; mkdir empty .hidden; : > .hidden/nothing
-                touch -d '90 minutes ago 30 seconds ago' docs/tuning.md; touch -d '50 hours ago' docs/configuration.md; touch -d '20 minutes ago' reference
-                chown 1234:daemon docs/benchmarks.md; truncate -s 5G docs/sparse
+                ln -s docs/guides/archive.md link; ln README.md docs/again.md; mkfifo docs/fifo; mkdir empty .hidden; : > .hidden/nothing
+                touch -d '90 minutes ago 30 seconds ago' docs/operations/tuning.md; touch -d '50 hours ago' docs/reference/configuration.md; touch -d '20 minutes ago' reference
+                chown 1234:daemon docs/reference/benchmarks.md; truncate -s 5G docs/sparse
                 """.formatted(TestVolume.repositoryRoot(), a)).orFail();
         for (var expression : EXPRESSIONS) same(b, ".", expression);
         for (var start : List.of("docs", "./docs/", b + "/node/src/main", "README.md", "node/..")) for (var expression : List.of("", "-name docs", "-path *s/a*", "-maxdepth 1 -type f"))

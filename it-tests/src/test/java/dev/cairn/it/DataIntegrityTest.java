@@ -53,7 +53,7 @@ import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 import org.slf4j.LoggerFactory;
 
-/// What docs/integrity.md promises, on the real mount, server and runs over simulated devices.
+/// What docs/design/integrity.md promises, on the real mount, server and runs over simulated devices.
 @Timeout(120)
 @Tag("slow")
 class DataIntegrityTest {

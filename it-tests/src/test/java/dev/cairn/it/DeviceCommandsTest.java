@@ -51,9 +51,12 @@ class DeviceCommandsTest {
             Scratch.await(LIMIT, "the second copy", () -> list().getSurvives().equals("any one device"));
             assertThat(cairn("fiemap", file).orFail().out().lines().skip(1)).allMatch(line -> line.matches(".*  0:\\d+  2:\\d+"));
 
-            var replaced = cairn("device", "replace", first, scratch.file("third", 1 << 30), dir).orFail();
+            assertThat(TestVolume.cairn(RecoveryPage.words("cairn device list DIR", dir)).orFail().out()).contains(first.toString());
+            var third = scratch.file("third", 1 << 30);
+            var replaced = TestVolume.cairn(RecoveryPage.words("cairn device replace NR DISK DIR", first, third, dir)).orFail();
             assertThat(replaced.out()).contains("the rest fits; data has 2 copies", "no longer uses device 0", "any one device");
-            assertThat(cairn("device", "remove", "2", dir).orFail().out()).contains("data has 1 copy");
+            assertThat(TestVolume.cairn(RecoveryPage.words("cairn device remove NR DIR", 2, dir)).orFail().out())
+                    .contains("data has 1 copy");
             Scratch.eventually(() -> assertThat(list().getDevicesList()).extracting(ClusterDevice::getNr).containsExactly(3));
 
             cairn("down", "--state", state).orFail();
@@ -62,6 +65,8 @@ class DeviceCommandsTest {
             cairn("up", "--state", state, dir).orFail();
             assertThat(file).hasBinaryContent(contents);
             cairn("check", dir).orFail();
+            TestVolume.cairn(RecoveryPage.words("cairn scrub start --wait DIR", dir)).orFail();
+            TestVolume.cairn(RecoveryPage.words("cairn scrub status DIR", dir)).orFail();
         }
     }
 }

@@ -81,14 +81,16 @@ class EncryptedTierTest {
             Scratch.refused(run("cairn tier add cold ./disk/cold b"), "is encrypted", "--key");
             Scratch.refused(run("cairn tier extract --list --key first.key ./disk/cold"), "first.key has key");
 
+            run("cairn " + RecoveryPage.text("cairn tier extract --key KEY --to TARGET STORE", "second.key", "out", "./disk/cold"))
+                    .orFail();
+            run("cairn " + RecoveryPage.text("cairn tier add --key KEY TIER STORE DIR", "second.key", "cold", "./disk/cold", "b")).orFail();
+            run("cairn " + RecoveryPage.text("cairn tier restore TIER DIR", "cold", "b")).orFail();
             run("""
-                    cairn tier extract --key second.key --to out ./disk/cold
                     diff -r --no-dereference tree out/tree; diff <(facts .) <(facts out)
-                    [ $(stat -c %b out/tree/secret-sparse) -lt 1000 ]
-                    cairn tier add --key second.key cold ./disk/cold b; cairn tier restore cold b
-                    "$CAIRN" tier run cold b & trap "kill $!" EXIT
+                    [ $(stat -c %%b out/tree/secret-sparse) -lt 1000 ]
+                    "$CAIRN" %s & trap "kill $!" EXIT
                     diff -r --no-dereference tree b/tree
-                    """).orFail();
+                    """.formatted(RecoveryPage.text("cairn tier run TIER DIR", "cold", "b"))).orFail();
             damageIsNamedAndTheRestComesOut();
         }
     }

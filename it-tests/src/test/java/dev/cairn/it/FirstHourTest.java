@@ -18,7 +18,7 @@ import java.util.regex.Pattern;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-/// The commands of docs/first-hour.md, word by word: only its paths are others.
+/// The commands of docs/getting-started/first-hour.md, word by word: only its paths are others.
 @Tag("slow")
 class FirstHourTest {
     private static final Duration LIMIT = Duration.ofMinutes(2);
@@ -29,7 +29,7 @@ class FirstHourTest {
     void every_command_does_what_the_page_says() throws Exception {
         assumeTrue(ThisUser.isRoot(), "the page is for root");
         try (var scratch = new Scratch()) {
-            String page = Files.readString(TestVolume.repositoryRoot().resolve("docs/first-hour.md"))
+            String page = Files.readString(TestVolume.repositoryRoot().resolve("docs/getting-started/first-hour.md"))
                     .replace("/var/tmp/first-hour", scratch.dir + "/state").replace("/mnt/first-hour", scratch.dir + "/mount");
             var printed = new StringBuilder();
             for (String block : BLOCK.matcher(page).results().map(found -> found.group()).toList()) {
@@ -42,7 +42,8 @@ class FirstHourTest {
                 }
             }
             System.out.println(printed);
-            assertThat(printed).contains("docs/first-hour.md", "data-low", "monday", "no damage found", "worthless", "extracted")
+            assertThat(printed).contains("docs/getting-started/first-hour.md", "data-low", "monday", "no damage found")
+                    .contains("worthless", "extracted")
                     .containsPattern("online_blocks +0\\b").containsPattern("offline_blocks +[1-9]");
             assertThat(scratch.dir.resolve("state")).doesNotExist();
         }

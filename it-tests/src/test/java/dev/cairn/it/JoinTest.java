@@ -178,7 +178,8 @@ class JoinTest {
 
         b.loseState();
         write(a, "while b is away");
-        b.join(witness.invite(), "--device", disk).orFail();
+        var token = RecoveryPage.run(witness, "cairn invite DIR", witness.mount).orFail().out().strip();
+        RecoveryPage.run(b, "cairn up --join TOKEN --listen ADDR --device DISK DIR", token, b.listen, disk, b.mount).orFail();
         a.awaitSurvivesOneMachine();
         a.cairn("secret", "--new", a.mount).orFail();
         write(b, "with a new secret");

@@ -12,7 +12,7 @@ import java.util.regex.Pattern;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 
-/// Keeps chance out of `./test`: see docs/internals/testing.md.
+/// Keeps chance out of `./test`: see docs/design/testing.md.
 class QuickSetTest {
     private static final Pattern TESTS = Pattern.compile("@(\\w*Test|Property)\\b");
     private static final Pattern TIMING = Pattern.compile(

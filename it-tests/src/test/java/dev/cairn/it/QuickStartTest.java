@@ -16,7 +16,7 @@ import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
 
-/// The first section of docs/devices.md, word by word: only paths and the port are others.
+/// The first section of docs/guides/san.md, word by word: only paths and the port are others.
 @Timeout(300)
 @Tag("slow")
 class QuickStartTest {
@@ -75,7 +75,7 @@ class QuickStartTest {
     }
 
     private static List<String> commands() throws IOException {
-        var page = Files.readString(Path.of(TestVolume.repositoryRoot().toString(), "docs/devices.md"));
+        var page = Files.readString(Path.of(TestVolume.repositoryRoot().toString(), "docs/guides/san.md"));
         int start = page.indexOf("## One machine"), end = page.indexOf("\n## ", start);
         assertThat(start).isPositive();
         return page.substring(start, end).lines().filter(line -> line.startsWith("    ")).map(String::strip).toList();

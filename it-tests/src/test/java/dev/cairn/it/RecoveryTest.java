@@ -132,7 +132,8 @@ class RecoveryTest {
         }
         Scratch.refused(mount("a"), "both copies", "recover --accept-loss " + meta);
         Scratch.refused(cairn("recover", meta, data), "--accept-loss");
-        assertThat(cairn("recover", "--accept-loss", meta, data).orFail().out()).contains("later changes are lost");
+        assertThat(cairn((Object[]) RecoveryPage.words("cairn recover --accept-loss META DATA", meta, data)).orFail().out())
+                .contains("later changes are lost");
         mount("a").orFail();
         assertHas("a", "two");
     }
@@ -171,7 +172,8 @@ class RecoveryTest {
         kill("b");
         awaitDevices();
 
-        assertThat(cairn("recover", meta, data).orFail().out()).contains("goes on as it was at").doesNotContain("lost");
+        assertThat(cairn((Object[]) RecoveryPage.words("cairn recover META DATA", meta, data)).orFail().out())
+                .contains("goes on as it was at").doesNotContain("lost");
         List.of(mount("backup", 0), mount("empty", 1)).forEach(mounted -> mounted.join().orFail());
         assertHas("empty", "two");
         write("backup", "six");

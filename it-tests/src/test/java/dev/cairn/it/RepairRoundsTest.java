@@ -231,7 +231,7 @@ class RepairRoundsTest {
         }
     }
 
-    /// Prints the figures of docs/repair.md.
+    /// Prints the figures of docs/design/repair.md.
     @Test
     @Timeout(value = 30, unit = TimeUnit.MINUTES)
     void one_block_costs_a_small_part_of_the_files() throws IOException {

@@ -17,7 +17,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 /// Exit codes, routes, JSON keys and their types, against what `releases/shapes.py` printed for each release.
 @Tag("slow")
 class ScriptsTest {
-    /// The answers in which the second release contradicts the first. docs/upgrading.md lists them.
+    /// The answers in which the second release contradicts the first. docs/design/compatibility.md lists them.
     private static final Pattern CONTRADICTION = Pattern.compile("ino-path .*|mkfs .*quorum_slots.*|GET /history: .rows.*");
 
     @BeforeEach

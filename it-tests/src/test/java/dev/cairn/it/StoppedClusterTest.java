@@ -4,11 +4,16 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.block.MetadataBlock;
+import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.it.OwnedCluster.Machine;
-import dev.cairn.node.member.DiskServer;
+import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.cli.Environment;
 import dev.cairn.node.member.Founding;
 import dev.cairn.node.member.MemberFile;
+import java.io.ByteArrayOutputStream;
+import java.io.Closeable;
 import java.io.IOException;
+import java.io.PrintStream;
 import java.nio.ByteBuffer;
 import java.nio.ByteOrder;
 import java.nio.channels.FileChannel;
@@ -18,6 +23,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.List;
+import java.util.Map;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.AfterEach;
 import org.junit.jupiter.api.Tag;
@@ -57,6 +63,19 @@ class StoppedClusterTest {
         return machine.cairn(Stream.concat(Stream.of(words), Stream.of("--state", machine.state.dir())).toArray());
     }
 
+    /// Closing stands for Ctrl-C.
+    private static Closeable serve(Machine machine) {
+        var printed = new ByteArrayOutputStream();
+        var environment = new Environment(new PrintStream(printed), System.err, Map.of(), machine.home, AdminIoctl::call);
+        var words = Stream.concat(Stream.of(RecoveryPage.words("cairn check --serve")), Stream.of("--state=" + machine.state.dir()));
+        var command = Thread.ofPlatform().daemon().start(() -> Cairn.run(environment, words.toArray(String[]::new)));
+        Scratch.await(Duration.ofMinutes(1), "served disks", () -> printed.toString(StandardCharsets.UTF_8).contains("serving"));
+        return () -> {
+            command.interrupt();
+            Scratch.await(Duration.ofMinutes(1), "the end of the command", () -> !command.isAlive());
+        };
+    }
+
     /// Spoils the second block of each run.
     private static void damage(Path disk) throws IOException {
         try (var file = FileChannel.open(disk, StandardOpenOption.READ, StandardOpenOption.WRITE)) {
@@ -77,7 +96,7 @@ class StoppedClusterTest {
         Scratch.await(Duration.ofMinutes(1), "two copies", () -> a.status().matches("(?s).*survives +any one device.*"));
         TestVolume.shell("cd '%s' && mkdir many && cd many && seq 1000 | xargs touch".formatted(a.mount)).orFail();
         Files.writeString(a.mount.resolve("unsynced"), "unsynced".repeat(50_000));
-        run(b, "down").orFail();
+        RecoveryPage.run(b, "cairn down").orFail();
         Scratch.refused(run(b, "recover", "--accept-loss"), "still answers");
         a.kill();
 
@@ -90,17 +109,17 @@ class StoppedClusterTest {
     private void repairABlockThatIsBadInAllCopies() throws IOException {
         damage(first);
         Scratch.refused(run(a, "check", "--repair", "--yes"), "check --serve");
-        try (var _ = DiskServer.start(b.state, _ -> {})) {
+        try (var _ = serve(b)) {
             assertThat(run(a, "check").orFail().out()).contains("good in another");
             damage(second);
             assertThat(run(a, "check").out()).contains("checksum is");
             long before = Scratch.checksum(first) + Scratch.checksum(second);
-            a.up("--rescue").orFail();
+            RecoveryPage.run(a, "cairn up --rescue DIR", a.mount).orFail();
             has(a, "early", "unsynced");
-            a.cairn("umount", a.mount).orFail();
+            RecoveryPage.run(a, "cairn umount DIR", a.mount).orFail();
             assertThat(Scratch.checksum(first) + Scratch.checksum(second)).isEqualTo(before);
             assertThat(new MemberFile(b.state).read().hasSlot()).isTrue();
-            assertThat(run(a, "check", "--repair", "--yes").orFail().out()).contains("repaired");
+            assertThat(RecoveryPage.run(a, "cairn check --repair --yes").orFail().out()).contains("repaired");
         }
         assertThat(new MemberFile(b.state).read().hasSlot()).isFalse();
         run(b, "check").orFail();
@@ -110,9 +129,10 @@ class StoppedClusterTest {
         TestVolume.deleteTree(a.state.dir());
         TestVolume.deleteTree(b.state.dir());
         assertThat(a.up("--device", first).err()).contains("cairn recover", "--join").doesNotContain("wipefs");
-        assertThat(run(a, "recover", first, second).orFail().out().lines().findFirst().orElseThrow()).contains("as it was at 20");
+        assertThat(RecoveryPage.run(a, "cairn recover DISK...", first, second).orFail().out().lines().findFirst().orElseThrow())
+                .contains("as it was at 20");
         TestVolume.shell("cp --sparse=always '%s' '%1$s.old'".formatted(second)).orFail();
-        a.found();
+        RecoveryPage.run(a, "cairn up --listen ADDR DIR", a.listen, a.mount).orFail();
         has(a, "early", "unsynced");
         write(a, "last");
         a.loseState();
@@ -125,9 +145,10 @@ class StoppedClusterTest {
 
         Scratch.refused(run(a, "recover", second), "as it was at 20", "nothing has been changed", "--accept-loss");
         assertThat(a.state.dir()).doesNotExist();
-        run(a, "recover", "--accept-loss", second).orFail();
-        a.up().orFail();
+        RecoveryPage.run(a, "cairn recover --accept-loss DISK...", second).orFail();
+        RecoveryPage.run(a, "cairn up DIR", a.mount).orFail();
         has(a, "early", "unsynced", "last");
-        a.cairn("check", a.mount).orFail();
+        RecoveryPage.run(a, "cairn device remove --force NR DIR", 0, a.mount).orFail();
+        RecoveryPage.run(a, "cairn check DIR", a.mount).orFail();
     }
 }

@@ -79,7 +79,7 @@ class TierYesterdayTest {
             assertThat(cairn("tier status").orFail().out()).contains("kept for 30 d", "3 earlier versions with 14B");
             assertThat(cairn("tier versions cold d/f").orFail().out()).hasLineCount(4);
             assertThat(cairn("tier versions cold g").orFail().out()).contains("deleted");
-            cairn("tier versions cold d/f --restore " + first).orFail();
+            cairn(RecoveryPage.text("cairn tier versions TIER FILE --restore TIME", "cold", "d/f", first)).orFail();
             assertThat(cairn("tier versions cold d/f --to d/f --restore " + first).err()).contains("exists");
             assertThat(sh("cat d/f d/f.*; stat -c %a d/f.*")).isEqualTo("three\none\n640\n");
             cairn("tier versions cold d/f --replace --restore " + second).orFail();
@@ -221,9 +221,10 @@ class TierYesterdayTest {
             }
             try (var _ = volume(2)) {
                 assertThat(cairn("tier add cold" + bucket).orFail().out()).contains("--at");
-                assertThat(cairn("tier restore cold --at " + yesterday).orFail().out()).contains("put back", "is a later keyring");
+                assertThat(cairn(RecoveryPage.text("cairn tier restore TIER DIR --at TIME", "cold", ".", yesterday)).orFail().out())
+                        .contains("put back", "is a later keyring");
                 server.expireNoncurrent();
-                cairn("tier forget cold --volume 1").orFail();
+                cairn(RecoveryPage.text("cairn tier forget TIER DIR --volume FSID", "cold", ".", 1)).orFail();
                 copy();
                 assertThat(sh(LOOK)).isEqualTo(tree);
             }

@@ -59,7 +59,7 @@ class UndeleteTest extends OnTwoMounts {
 
         assertThat(b.resolve("tree")).doesNotExist();
         assertThat(cairn(b, "undelete", "tree").err()).contains("-r");
-        assertThat(cairn(b, "undelete", "-r", "tree").orFail()).satisfies(ran -> assertThat(ran.out()).isEqualTo("1 files are back\n"),
+        assertThat(cairn(b, RecoveryPage.words("cairn undelete -r PATH", "tree")).orFail()).satisfies(ran -> assertThat(ran.out()).isEqualTo("1 files are back\n"),
                 ran -> assertThat(ran.err()).contains("tree: its owner and permissions were not kept"));
         assertThat(Files.getAttribute(a.resolve("tree"), "unix:mode")).isEqualTo(040700);
         var back = a.resolve("tree/below/file");

@@ -29,7 +29,7 @@ import java.util.function.UnaryOperator;
 import java.util.stream.Collectors;
 import java.util.stream.Stream;
 
-/// What one node is to do; [Setting] lists the keys and docs/configuration.md describes them. The constructors check every value.
+/// What one node is to do; [Setting] lists the keys and docs/reference/configuration.md describes them. The constructors check every value.
 ///
 /// @param state             a directory of this node alone: journal, log, what other processes need to find it
 /// @param slot              the quorum slot that this node takes, as numbered by mkfs; empty: none

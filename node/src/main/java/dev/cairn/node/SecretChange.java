@@ -32,7 +32,7 @@ import java.util.concurrent.locks.LockSupport;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/// A slot's part in changing the secret. docs/internals/secret.md has the steps, and why they have this order.
+/// A slot's part in changing the secret. docs/design/secret.md has the steps, and why they have this order.
 record SecretChange(SecretKeeper keeper, VolumeLabels devices, QuorumNode node, Neighbours neighbours, int slot, String nodeId)
         implements LinkService {
     private static final Logger LOG = LoggerFactory.getLogger(SecretChange.class);

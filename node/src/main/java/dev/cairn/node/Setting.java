@@ -50,7 +50,7 @@ public enum Setting {
             "transport=KIND", "auto, dev-fuse or io-uring: how requests travel between the kernel and the node; default: auto"),
     CPU_LATENCY("mounts.cpu-latency", mount(m -> m.cpuLatency().label()),
             "cpu_latency=HOW", "auto, off or microseconds (20us): how fast idle CPUs must wake while the mount is busy; "
-            + "default: auto, see docs/tuning.md"),
+            + "default: auto, see docs/operations/tuning.md"),
     PREALLOC_BLOCKS("mounts.data-prealloc-blocks", mount(m -> m.preallocation().blocks()),
             "data_prealloc_blocks=N", "reserve up to N blocks of 4 KiB behind a growing file; default: 2048"),
     PREALLOC_CONTIG_ONLY("mounts.data-prealloc-contig-only", mount(m -> m.preallocation().contigOnly()),

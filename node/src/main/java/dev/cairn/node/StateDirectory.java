@@ -27,7 +27,7 @@ import java.util.Optional;
 import java.util.regex.Pattern;
 
 /// What one node keeps between its starts, and how other processes find it while it runs.
-/// docs/configuration.md lists the files.
+/// docs/reference/configuration.md lists the files.
 public record StateDirectory(Path dir) {
     public static final String HEAP_VARIABLE = "CAIRN_HEAP";
     private static final Pattern SERVICE = Pattern.compile("/etc/cairn/([\\w.-]+)\\.conf");

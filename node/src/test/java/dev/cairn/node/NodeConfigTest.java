@@ -28,7 +28,7 @@ class NodeConfigTest {
 
     @Test
     void the_example_in_the_documentation_is_valid() throws Exception {
-        var page = Files.readString(Path.of("../docs/configuration.md"));
+        var page = Files.readString(Path.of("../docs/reference/configuration.md"));
         var example = page.substring(page.indexOf("```hocon\n") + 9);
         var config = read(example.substring(0, example.indexOf("```")));
         for (var setting : Setting.values()) assertThat(example).contains(setting.key.replaceFirst(".*\\.", "") + " = ");

@@ -3,7 +3,7 @@ package dev.cairn.it.copies;
 import dev.cairn.it.copies.Faults.Race;
 import dev.cairn.it.copies.Violation.Kind;
 
-/// A rule of docs/internals/copies.md that a history goes without. The product has no switches: the simulation alters what the parts
+/// A rule of docs/design/copies.md that a history goes without. The product has no switches: the simulation alters what the parts
 /// tell each other. Only the harm that the rule is there to prevent counts as noticing.
 enum Omission {
     NONE(null),

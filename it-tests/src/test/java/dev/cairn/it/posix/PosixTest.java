@@ -66,7 +66,8 @@ abstract class PosixTest {
         return (int) result;
     }
 
-    /// A lock is taken that a closed file had. Where the server keeps the locks, close(2) does not wait for their end: docs/sharing.md.
+    /// A lock is taken that a closed file had. Where the server keeps the locks, close(2) does not wait for their end:
+    /// docs/reference/posix.md.
     static void okAfterClose(LongSupplier attempt) {
         ok(Boolean.getBoolean("cairn.posix.cluster")
                 ? Awaitility.await().pollInSameThread().until(attempt::getAsLong, result -> result != -EAGAIN) : attempt.getAsLong());

@@ -50,7 +50,7 @@ final class ReadSteps {
             if (!run.isReadable(held.file)) continue;
             var what = "the open file that was " + held.descriptor.path();
             var bytes = held.file.bytes;
-            // The kernel may need this call to learn the size: see docs/sharing.md.
+            // The kernel may need this call to learn the size: see docs/reference/posix.md.
             assertThat(SELF.fstat(held.descriptor.fd()).size()).as("size of %s", what).isEqualTo(bytes.length);
             if (!held.file.released) same(what + ", mapped", held.mapping.load(bytes.length), bytes);
             same(what, held.descriptor.readAll(), bytes);

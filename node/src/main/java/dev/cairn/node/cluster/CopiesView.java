@@ -151,7 +151,8 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
     private String improvement() {
         if (!isCluster(report)) {
             // Every status of a pair shows this, so it has no command that could be taken for the remedy of a problem.
-            return (report.getFewestMetadataCopies() < 2 ? "keep the metadata twice, or " : "") + "make it a cluster: see docs/copies.md";
+            return (report.getFewestMetadataCopies() < 2 ? "keep the metadata twice, or " : "")
+                    + "make it a cluster: see docs/getting-started/cluster.md";
         }
         boolean weak = report.getUnderprotectedBytes() > 0;
         var away = out().stream().filter(found -> found.getPlacedBytes() > 0).toList();

@@ -1,3 +1,3 @@
 /// A machine of a cluster with owned devices: its disks, the way to the disks of others, and how it founds or joins the cluster.
-/// docs/internals/copies.md has the steps.
+/// docs/design/copies.md has the steps.
 package dev.cairn.node.member;

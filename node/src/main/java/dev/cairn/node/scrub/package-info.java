@@ -1,4 +1,4 @@
-/// Finds damage before a reader does, and repairs it from another copy or a tier: docs/internals/scrub.md.
+/// Finds damage before a reader does, and repairs it from another copy or a tier: docs/design/scrub.md.
 ///
 /// Start at [Scrubber], which takes the orders and keeps the damage and the saved state. A [DiskPass] has a device's node [Sweep] it,
 /// [Inspection] judges what that finds, and [Repair] deals with one damaged block. All work through [ScrubView], never through the

@@ -11,7 +11,7 @@ import java.security.SecureRandom;
 import java.util.List;
 
 /// Writes one generation of the journal on the metadata device: an image, and the records that follow it. Every [LogSector] is written
-/// to both blocks of a [BlockPair]. [LogScan] reads it, and docs/internals/journal.md has the design.
+/// to both blocks of a [BlockPair]. [LogScan] reads it, and docs/design/journal.md has the design.
 ///
 /// The first record is the generation's table and the image. Big-endian:
 ///

@@ -10,7 +10,7 @@ import java.util.Set;
 import java.util.function.LongPredicate;
 import java.util.function.LongSupplier;
 
-/// The desks that keep the chunk map, and the order in which they act. docs/internals/copies.md has their rules.
+/// The desks that keep the chunk map, and the order in which they act. docs/design/copies.md has their rules.
 final class ChunkDesks {
     final MapDesk maps;
     final DeviceDesk devices;

@@ -18,7 +18,7 @@ import java.util.TreeMap;
 import java.util.function.LongPredicate;
 import java.util.stream.Stream;
 
-/// Brings all mounts to one moment, and has [SnapshotDesk] make the snapshots that wait for it. docs/internals/snapshots.md has the
+/// Brings all mounts to one moment, and has [SnapshotDesk] make the snapshots that wait for it. docs/design/snapshots.md has the
 /// argument. All of it is soft state: under a new server the mounts resume, and the requests are repeated.
 ///
 ///     idle --> WRITE_BACK --> PAUSE --> COMMIT --[snapshots made]--> idle

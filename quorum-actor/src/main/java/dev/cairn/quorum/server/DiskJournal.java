@@ -25,7 +25,7 @@ import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/// Keeps replicas of the journal on a cluster's disks, behind the slots. docs/internals/journal.md has the design.
+/// Keeps replicas of the journal on a cluster's disks, behind the slots. docs/design/journal.md has the design.
 ///
 /// **No block that a state refers to is reused before two replicas have a later state.** Otherwise a recovery would find a deleted
 /// file again, with another file's bytes in it. The slots have every batch, so no failure of a disk ends the term.

@@ -5,7 +5,7 @@ import java.time.Duration;
 /// @param lease      how long a mount may use its locks after it last heard the server answer a renewal
 /// @param leaseGrace what the server waits beyond that: clocks drift, and a renewal may have been on its way
 /// @param tick       how often [ServerCore#tick] is called
-/// @param locks      that all mounts together may keep without using them: what they take of the server's memory is in docs/configuration.md
+/// @param locks      that all mounts together may keep without using them: what they take of the server's memory is in docs/design/node.md
 public record ServerSettings(Duration lease, Duration leaseGrace, Duration tick, int locks) {
     /// How long a silent mount keeps what nobody else needs. Longer than a switch takes to reboot.
     public static final Duration SILENCE_MAX = Duration.ofMinutes(15);

@@ -18,7 +18,7 @@ import java.lang.management.ManagementFactory;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-/// The figures of docs/configuration.md on what 200 mounts take of their server, with all the locks that they may keep.
+/// The figures of docs/design/node.md on what 200 mounts take of their server, with all the locks that they may keep.
 class CrowdTest {
     private static final int MOUNTS = 200, ANSWERS = 100;
     private static final VolumeGeometry GEOMETRY = ScriptedMounts.GEOMETRY.toBuilder().setMetadataBlocks(1 << 21).setDataBlocks(1L << 32).build();

@@ -26,7 +26,7 @@ import java.util.stream.LongStream;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 
-/// Ten machines with ten disks of 20 TB each, simulated. It prints the figures of docs/internals/copies.md. Times are CPU times. Their
+/// Ten machines with ten disks of 20 TB each, simulated. It prints the figures of docs/design/copies.md. Times are CPU times. Their
 /// bounds are wide, and only catch work that grows with the size of the map.
 @Tag("slow")
 class PetabyteTest {

@@ -93,7 +93,7 @@ final class DirectoryStore implements StreamingStore {
             var text = MARKER_TEXT.matcher(new String(in.readNBytes(BLOCK_BYTES), US_ASCII));
             if (!text.matches()) {
                 throw new IOException("its file " + MARKER + " is damaged, or a newer version of Cairn wrote it; "
-                        + "docs/tier.md says how to write it again");
+                        + "docs/guides/stores.md says how to write it again");
             }
             return Optional.of(text.group(1));
         } catch (NoSuchFileException _) {

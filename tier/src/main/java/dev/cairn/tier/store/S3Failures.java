@@ -89,7 +89,7 @@ record S3Failures(Bucket bucket) {
     }
 
     private StoreException denied(String said, S3Exception e) {
-        return of(Kind.DENIED, "", "refuses the credentials " + said + ": check the keys, and the permissions in docs/tier.md", e);
+        return of(Kind.DENIED, "", "refuses the credentials " + said + ": check the keys, and the permissions in docs/guides/stores.md", e);
     }
 
     private StoreException full(String said, S3Exception e) {

@@ -4,5 +4,5 @@
 ///
 ///     CompressedStore -> EncryptedStore -> S3Store or DirectoryStore
 ///
-/// [Catalogue] and [CatalogueTree] are what the bucket knows of the volume's tree. docs/internals/tier.md describes what is in the bucket.
+/// [Catalogue] and [CatalogueTree] are what the bucket knows of the volume's tree. docs/design/tier.md describes what is in the bucket.
 package dev.cairn.tier.store;

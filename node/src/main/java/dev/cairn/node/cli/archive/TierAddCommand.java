@@ -29,7 +29,7 @@ import picocli.CommandLine.Parameters;
         description = {"Makes a tier.", "",
             "Writes, reads and deletes a small object, says what does not work and what costs money, and writes a policy.",
             "Credentials come from where Amazon's tools look: the environment (AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY), ~/.aws, or the",
-            "machine's role. See docs/tier.md."})
+            "machine's role. See docs/guides/stores.md."})
 final class TierAddCommand extends VolumeCommand.Mounted {
     @Parameters(index = "0", paramLabel = "NAME", description = "The tier's name: lowercase letters, digits and dashes.")
     String name;

@@ -12,7 +12,7 @@ import picocli.CommandLine.Parameters;
 @Command(name = "tier",
         description = {"Keeps files in an object store or a directory.", "",
             "They are copied there, their blocks are freed when room is needed, and they come back when somebody reads them. A tier is a bucket with a policy, which is a file on the volume. Agents do the work, any number of them on any machines",
-            "that mount the volume. See docs/tier.md. Needs root."},
+            "that mount the volume. See docs/guides/tiers.md. Needs root."},
         synopsisSubcommandLabel = "ACTION",
         subcommands = {TierAddCommand.class, TierStatusCommand.class, TierRunCommand.class, TierRemoveCommand.class, TierRestoreCommand.class,
             TierVerifyCommand.class, TierForgetCommand.class, TierKeyCommand.class, TierExtractCommand.class,

@@ -20,7 +20,7 @@ import picocli.CommandLine.Parameters;
         SnapshotCommand.Schedule.class},
         description = {"Makes, lists and deletes read-only snapshots of a whole volume.", "",
             "A snapshot's files are below .snapshots/NAME in the volume's root. 'chmod 700 .snapshots' closes all snapshots to users.",
-            "See docs/snapshots.md."})
+            "See docs/guides/snapshots.md."})
 final class SnapshotCommand extends Cairn.Subcommand {
     @Override
     public void run() {

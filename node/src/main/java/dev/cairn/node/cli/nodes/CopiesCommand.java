@@ -14,7 +14,8 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "copies", description = {"Shows or sets how many copies the volume keeps, and how it repairs them.", "",
         "Copies lie on different machines, or on different devices while there is one machine. A volume that has too few of those",
-        "keeps as many copies as it can. Copies are made and dropped in the background. 0 restores a default. See docs/copies.md."})
+        "keeps as many copies as it can. Copies are made and dropped in the background. 0 restores a default.",
+        "See docs/operations/disks.md."})
 final class CopiesCommand extends Cairn.Subcommand {
     private static final Duration WITHIN = Duration.ofMinutes(2);
 

@@ -27,7 +27,8 @@ import picocli.CommandLine.Option;
 import picocli.CommandLine.Parameters;
 
 @Command(name = "device",
-        description = {"Lists, adds, removes and replaces the devices of a volume, while it is mounted.", "", "See docs/copies.md."},
+        description = {"Lists, adds, removes and replaces the devices of a volume, while it is mounted.", "",
+            "See docs/operations/disks.md."},
         synopsisSubcommandLabel = "ACTION",
         subcommands = {DeviceCommand.ListAll.class, DeviceCommand.Add.class, DeviceCommand.Remove.class, DeviceCommand.Replace.class})
 final class DeviceCommand extends Cairn.Group {

@@ -12,7 +12,7 @@ import picocli.CommandLine.Parameters;
 
 @Command(name = "node",
         description = {"Runs a node in the foreground: its quorum slot, its mount and its HTTP port.", "",
-            "SIGTERM, SIGINT and SIGHUP unmount, commit and exit with 0. CONFIG is described in docs/configuration.md."})
+            "SIGTERM, SIGINT and SIGHUP unmount, commit and exit with 0. CONFIG is described in docs/reference/configuration.md."})
 final class NodeCommand extends Cairn.Subcommand {
     @Parameters(paramLabel = "CONFIG", description = "Configuration file (HOCON).")
     Path config;

@@ -97,7 +97,8 @@ final class QuorumCommand extends StateCommand.Printing {
         if (changed.getExclusive()) {
             // A node whose mount is refused exits, and the volume may then lack its majority.
             print("%s", advice.complete(("The volume allows one mount at a time. On the machine with %s, run 'cairn node CONFIG' with the devices, "
-                    + "slot = %d and no mounts; docs/configuration.md describes that file.").formatted(started.address(), started.nr())));
+                    + "slot = %d and no mounts; docs/reference/configuration.md describes that file.")
+                    .formatted(started.address(), started.nr())));
             return;
         }
         // The paths and the fence command are this machine's. They are right there too if the machines are set up alike.

@@ -17,7 +17,7 @@ import picocli.CommandLine.Option;
 @Command(name = "scrub",
         description = {"Reads every copy of all metadata and file data, and reports damage by path.", "",
             "All disks are read at once in the background, each by its own node. A scrub repairs a bad block from another copy "
-            + "or from a tier, adds checksums to data of older formats, and defragments files. See docs/integrity.md."},
+            + "or from a tier, adds checksums to data of older formats, and defragments files. See docs/operations/scrub.md."},
         synopsisSubcommandLabel = "ACTION",
         subcommands = {ScrubCommand.Start.class, ScrubCommand.Status.class, ScrubCommand.Stop.class, ScrubCommand.Schedule.class})
 final class ScrubCommand extends Cairn.Group {

@@ -36,7 +36,7 @@ import picocli.CommandLine.Parameters;
             "A new volume lives in two sparse files under STATE. Repeating the command is safe. Several volumes",
             "run side by side with a --state of their own.", "",
             "With --listen the volume becomes a cluster that keeps copies on its machines' own disks, and the command",
-            "prints the line for the next machine. Later starts need none of these options. See docs/copies.md."})
+            "prints the line for the next machine. Later starts need none of these options. See docs/getting-started/cluster.md."})
 final class UpCommand extends StateCommand {
     @Option(names = "--listen", paramLabel = "ADDR[:PORT]",
             description = "Where the cluster's other machines reach this one, at PORT and the next two. Default port: 12345.")

@@ -1,0 +1,76 @@
+package dev.cairn.node.cli;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.node.Condition;
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.Path;
+import java.util.Comparator;
+import java.util.regex.Pattern;
+import java.util.stream.Stream;
+import org.junit.jupiter.api.Test;
+import picocli.CommandLine;
+
+/// Holds the generated parts of the manual equal to the code, and writes them anew on request.
+class ReferenceTest {
+    private static final String REGENERATE = "./test ReferenceTest -Dcairn.regenerate";
+    private static final String MARK = "<!-- The rest is generated: " + REGENERATE + " -->\n";
+
+    @Test
+    void everyCommandIsInTheManual() throws IOException {
+        var commands = Cairn.allCommands().getSubcommands();
+        var text = new StringBuilder();
+        for (var section : CommandIndex.SECTIONS) {
+            text.append("\n## ").append(section.heading()).append("\n\n| command | what it does |\n| --- | --- |\n");
+            section.entries().forEach(entry -> addRows(text, commands.get(entry.name()), entry.summary()));
+        }
+        hold("commands.md", text);
+    }
+
+    private static void addRows(StringBuilder text, CommandLine command, String summary) {
+        if (command.getSubcommands().isEmpty()) {
+            var synopsis = command.setUsageHelpWidth(1000).setColorScheme(CommandLine.Help.defaultColorScheme(CommandLine.Help.Ansi.OFF))
+                    .getHelp().synopsis(0).strip().replace(" [--help]", "").replaceAll("\\s*\\n\\s*", "`, `").replace("cairn ", "");
+            text.append(row("`" + synopsis + "`", summary));
+        }
+        for (var subcommand : command.getSubcommands().values()) {
+            addRows(text, subcommand, subcommand.getCommandSpec().usageMessage().description()[0].split("\\.( |$)", 2)[0]);
+        }
+    }
+
+    @Test
+    void everyConditionIsInTheManualWithItsRemedy() throws IOException {
+        var source = Files.readString(Path.of("src/main/java/dev/cairn/node/Condition.java"));
+        var text = new StringBuilder();
+        addConditions(text, "Critical", Condition.Severity.CRITICAL, source);
+        addConditions(text, "Warnings", Condition.Severity.WARNING, source);
+        hold("conditions.md", text);
+    }
+
+    private static void addConditions(StringBuilder text, String heading, Condition.Severity severity, String source) {
+        text.append("\n## ").append(heading).append("\n\n| condition | meaning | remedy |\n| --- | --- | --- |\n");
+        var names = Stream.of(Condition.Name.values()).filter(name -> name.severity == severity);
+        for (var name : names.sorted(Comparator.comparing(Condition.Name::text)).toList()) {
+            var comment = Pattern.compile("((?: +/// .*\\n)+) +" + name.name() + "\\(").matcher(source);
+            assertThat(comment.find()).as("a /// comment that says what %s means", name).isTrue();
+            text.append(row("`" + name.text() + "`", comment.group(1).replaceAll("\\s+/// ", " ").strip(), name.action));
+        }
+    }
+
+    private static String row(String... cells) {
+        var escaped = Stream.of(cells).map(cell -> cell.replace("|", "\\|").replaceAll("'(cairn [^']+)'", "`$1`"));
+        return "| " + String.join(" | ", escaped.toList()) + " |\n";
+    }
+
+    private static void hold(String name, CharSequence generated) throws IOException {
+        var page = Path.of("../docs/reference", name);
+        var present = Files.readString(page);
+        assertThat(present).contains(MARK);
+        var wanted = present.substring(0, present.indexOf(MARK)) + MARK + generated;
+        if (System.getProperty("cairn.regenerate") != null) {
+            Files.writeString(page, wanted);
+        }
+        assertThat(page).as("the page differs from the code: run " + REGENERATE).hasContent(wanted);
+    }
+}
