@@ -69,7 +69,7 @@ final class ChunkDesks {
         var answer = MapFollowed.newBuilder();
         maps.settled(rid, follow.getSettledVersion());
         devices.slow(draft, follow.getSlowDevicesList());
-        follow.getDamagedList().forEach(damage -> healing.foundBad(draft, damage).ifPresent(answer::addHealing));
+        answer.addAllHealing(healing.foundBad(draft, follow.getDamagedList()));
         verification.heard(draft, rid, follow);
         copies.ended(draft, rid, follow.getEnded(), nowNanos);
         if (follow.getEnded().getCopiedCount() > 0) {

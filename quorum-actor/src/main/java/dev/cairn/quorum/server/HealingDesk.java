@@ -26,8 +26,15 @@ final class HealingDesk {
         this.unixSeconds = unixSeconds;
     }
 
-    /// Returns the blocks that have become missing, if there are any.
-    Optional<CopyBlocks> foundBad(DecisionDraft draft, CopyBlocks found) {
+    /// Returns the blocks that have become missing.
+    List<CopyBlocks> foundBad(DecisionDraft draft, List<CopyBlocks> report) {
+        var accepted = new ArrayList<CopyBlocks>();
+        report.forEach(found -> markMissing(draft, found).ifPresent(accepted::add));
+        accepted.forEach(found -> count(draft, found, accepted));
+        return accepted;
+    }
+
+    private Optional<CopyBlocks> markMissing(DecisionDraft draft, CopyBlocks found) {
         var copy = Copy.of(found.getCopy());
         var blocks = new ExtentSet();
         found.getBlocksList().stream().filter(extent -> !Runs.badExtent(extent)).map(Extent::of).forEach(blocks::include);
@@ -40,11 +47,27 @@ final class HealingDesk {
         if (missed.isEmpty()) {
             return Optional.empty();
         }
-        var device = maps.map().device(copy.device());
         var accepted = ChunkMap.message(copy, missed);
-        maps.change(draft, ChunkMapDelta.newBuilder().addMissed(accepted).addDevices(device.toBuilder()
-                .setBadBlocks(device.getBadBlocks() + Extent.blocks(missed)).setLastBadUnixSeconds(unixSeconds.getAsLong())));
+        maps.change(draft, ChunkMapDelta.newBuilder().addMissed(accepted));
         return Optional.of(accepted);
+    }
+
+    /// Repair copies without checksums, so a new disk inherits the bad blocks of the one that it replaces. Those count for the old one.
+    private void count(DecisionDraft draft, CopyBlocks found, List<CopyBlocks> report) {
+        var copy = Copy.of(found.getCopy());
+        var device = maps.map().device(copy.device());
+        var own = new ExtentSet();
+        Extent.of(found.getBlocksList()).forEach(own::include);
+        for (var other : report) {
+            var source = Copy.of(other.getCopy());
+            if (!device.getRemoving() && source.space() == copy.space() && maps.map().device(source.device()).getRemoving()) {
+                Extent.of(other.getBlocksList()).forEach(own::exclude);
+            }
+        }
+        if (!own.isEmpty()) {
+            maps.change(draft, ChunkMapDelta.newBuilder().addDevices(device.toBuilder()
+                    .setBadBlocks(device.getBadBlocks() + own.blocks()).setLastBadUnixSeconds(unixSeconds.getAsLong())));
+        }
     }
 
     private List<ExtentSet> unused(Role space) {

@@ -104,7 +104,7 @@ class MirrorDeskTest {
         giveToJournal(new Extent(10, 10));
         var first = state.chunks().chunkAt(Role.METADATA, 4).copies().getFirst();
         var report = ChunkMap.message(first, List.of(new Extent(4, 100)));
-        assertThat(new HealingDesk(state, maps, () -> 1).foundBad(draft, report)).isEmpty();
+        assertThat(new HealingDesk(state, maps, () -> 1).foundBad(draft, List.of(report))).isEmpty();
         assertThat(state.chunks().missing()).isEmpty();
     }
 }

@@ -63,6 +63,21 @@ class ReplacementTest {
         assertThat(volume.map.device(OLD)).isNull();
     }
 
+    @Test
+    void the_new_disk_is_healed_of_the_bad_blocks_of_the_old_one_and_blamed_only_for_its_own() {
+        replace();
+        volume.settle();
+        var chunk = volume.map.chunkAt(Role.DATA, BAD.start());
+        var fresh = chunk.staying().stream().filter(copy -> copy.device() == 3).findAny().orElseThrow();
+        var report = List.of(ChunkMap.message(fresh, List.of(new Extent(BAD.start(), 3))),
+                ChunkMap.message(chunk.leaving().getFirst(), List.of(BAD)));
+
+        assertThat(new HealingDesk(volume.state, volume.maps, () -> 1).foundBad(volume.draft, report)).isEqualTo(report);
+        assertThat(volume.map.missesAny(fresh, BAD)).isTrue();
+        assertThat(volume.map.device(OLD).getBadBlocks()).isEqualTo(1);
+        assertThat(volume.map.device(3).getBadBlocks()).isEqualTo(2);
+    }
+
     private void work(Duration time) {
         for (long end = volume.nowNanos + time.toNanos(); volume.nowNanos < end; ) {
             volume.tick();
