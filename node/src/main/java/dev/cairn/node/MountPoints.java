@@ -35,7 +35,7 @@ public record MountPoints(Path dir) {
 
     /// Also forgets the mount points that are gone together with their node. A missing state directory alone may be a disk that
     /// is not mounted yet.
-    void remember(Path mountPoint, StateDirectory state) throws IOException {
+    public void remember(Path mountPoint, StateDirectory state) throws IOException {
         Files.createDirectories(dir.getParent());
         Files.createDirectories(dir, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
         var file = fileOf(mountPoint);

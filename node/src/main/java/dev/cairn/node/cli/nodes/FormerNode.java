@@ -25,7 +25,7 @@ record FormerNode(MountPoints mountPoints, MountTable mounted) {
             throw new CommandFailure(("%s was last mounted by the node in %s, which is not there; bring that directory back, "
                     + "or run 'cairn up --state STATE DIR' to mount another volume").formatted(dir, entry.get().state().dir()));
         }
-        var current = entry.filter(found -> isFor(found.state(), found.mountPoint()));
+        var current = entry.filter(found -> isFor(found.state(), found.mountPoint()) || hasNoMount(found.state()));
         if (current.isEmpty() && mounted.cairnAt(dir) && !isFor(usual, dir)) {
             throw taken(dir);
         }
@@ -54,6 +54,11 @@ record FormerNode(MountPoints mountPoints, MountTable mounted) {
         return new CommandFailure("%s is in use as the mount point of %s (%s); ".formatted(dir, other.source(), other.type())
                 + (other.isCairn() ? "start its node the way it was started before, or free the directory with 'cairn umount DIR'"
                         : "choose another directory"));
+    }
+
+    /// `cairn recover` leaves such a configuration, because the disks do not know the mount point.
+    private static boolean hasNoMount(StateDirectory state) {
+        return NodeConfig.load(state.config()).mounts().isEmpty();
     }
 
     private static boolean isFor(StateDirectory state, Path dir) {
