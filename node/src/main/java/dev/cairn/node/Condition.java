@@ -40,7 +40,8 @@ public record Condition(Name name, String what, String action) {
         /// Each fsync fails.
         COMMIT_FAILED(Severity.CRITICAL, "changes are not becoming durable: look at the log for the device or server error"),
         /// A reader or a scrub has found damage that remains.
-        DATA_DAMAGED(Severity.CRITICAL, "'cairn scrub status DIR' lists the files: restore or delete them, check the disk, and run 'cairn scrub start DIR'"),
+        DATA_DAMAGED(Severity.CRITICAL, "if a device is out, bring it back first: it may have a good copy. Otherwise "
+                + "'cairn scrub status DIR' lists the files: restore or delete them, check the disk, and run 'cairn scrub start DIR'"),
         /// A bad metadata block has cost files.
         METADATA_DAMAGED(Severity.CRITICAL, "all other files work; check the disk, then run 'cairn down --state STATE' (on every machine), "
                 + "'cairn check --repair --state STATE' and 'cairn up --state STATE DIR'"),

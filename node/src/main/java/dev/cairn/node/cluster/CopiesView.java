@@ -148,6 +148,11 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
                 : "wait until a scrub has verified " + named(unverified(), _ -> "") + (other.isEmpty() ? "" : ", and " + other);
     }
 
+    private long machinesWithDisks() {
+        return report.getDevicesList().stream().map(CopiesReport.Device::getDevice).filter(device -> !device.getRemoving())
+                .map(VolumeDevice::getNodeId).distinct().count();
+    }
+
     private String improvement() {
         if (!isCluster(report)) {
             // Every status of a pair shows this, so it has no command that could be taken for the remedy of a problem.
@@ -156,8 +161,6 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
         }
         boolean weak = report.getUnderprotectedBytes() > 0;
         var away = out().stream().filter(found -> found.getPlacedBytes() > 0).toList();
-        long machines = report.getDevicesList().stream().map(CopiesReport.Device::getDevice).filter(device -> !device.getRemoving())
-                .map(VolumeDevice::getNodeId).distinct().count();
         if (report.getUnreachableBytes() > 0) {
             // Neither a repair nor a new device brings those blocks back.
             return "bring back " + named(report.getDevicesList().stream()
@@ -178,7 +181,7 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
         if (slots.stream().anyMatch(slot -> !slot.getUp() || !slot.getVotes())) {
             return "bring back the slots that are missing or do not vote";
         }
-        if (machines < 2) {
+        if (machinesWithDisks() < 2) {
             return "let a second machine with disks join: 'cairn invite DIR'";
         }
         if (report.getDataCopies() < 2) {
@@ -213,7 +216,8 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
             var what = "too few copies of " + Bytes.human(report.getUnderprotectedBytes());
             found.add(!report.getLacksRoom() ? new Condition(Name.TOO_FEW_COPIES, what)
                     : new Condition(Name.TOO_FEW_COPIES, what + ", and no room for more",
-                            "add a device with 'cairn device add PATH DIR' on another machine than the copies have, or delete files"));
+                            "add a device with 'cairn device add PATH DIR'%s, or delete files"
+                                    .formatted(machinesWithDisks() < 2 ? "" : " on another machine than the copies have")));
         }
         var troubled = troubled();
         var stalled = Duration.ofSeconds(report.getRepairStalledSeconds());

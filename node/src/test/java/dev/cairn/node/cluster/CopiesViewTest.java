@@ -87,6 +87,15 @@ class CopiesViewTest {
     }
 
     @Test
+    void an_only_machine_is_not_told_to_add_a_disk_to_another_one() {
+        var one = report("a", "a").setUnderprotectedBytes(1 << 20).setLacksRoom(true);
+        var two = report("a", "b").setUnderprotectedBytes(1 << 20).setLacksRoom(true);
+
+        assertThat(view(one, 1, 1).conditions().getFirst().action()).contains("device add").doesNotContain("another machine");
+        assertThat(view(two, 2, 2).conditions().getFirst().action()).contains("another machine");
+    }
+
+    @Test
     void healed_blocks_warn_for_a_day() {
         var report = report("a", "b");
         report.getDevicesBuilder(0).getDeviceBuilder().setBadBlocks(3).setLastBadUnixSeconds(NOW - 86_399);
