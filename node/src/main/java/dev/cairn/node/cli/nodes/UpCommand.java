@@ -184,6 +184,7 @@ final class UpCommand extends StateCommand {
     private void reportCluster(StateDirectory state, Path dir) throws IOException {
         var node = new NodeClient(state.running().orElseThrow(() -> new CommandFailure("the node has just ended; see " + state.log())));
         node.order("/disks", NodeProcess.USABLE_WITHIN, OrderReply.newBuilder());
+        if (invites && !devices.isEmpty()) print("disks      name the next machine's with --device too, or it keeps its copies in a file");
         if (invites && node.status().report().hasSlot())
             print("next       %s", advice().withDir(dir).command("up --join " + InviteCommand.invite(node, InviteCommand.VALID_SECONDS).getToken()
                     + " --listen ADDR" + (atBoot ? " --at-boot" : "") + " DIR"));
