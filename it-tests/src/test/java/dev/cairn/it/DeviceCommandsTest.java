@@ -35,7 +35,7 @@ class DeviceCommandsTest {
             dir = scratch.folder("mnt");
             var state = scratch.dir.resolve("state");
             var first = scratch.file("first", 1 << 30);
-            cairn("up", "--state", state, "--device", first, dir).orFail();
+            assertThat(cairn("up", "--state", state, "--device", first, dir).orFail().err()).doesNotContain("all copies of");
             var contents = new byte[20 << 20];
             new Random(1).nextBytes(contents);
             var file = Files.write(dir.resolve("file"), contents);

@@ -1,6 +1,7 @@
 package dev.cairn.node;
 
 import dev.cairn.block.Formats;
+import dev.cairn.block.Poll;
 import dev.cairn.block.Threads;
 import dev.cairn.block.Worker;
 import dev.cairn.node.cluster.ClusterView;
@@ -48,6 +49,8 @@ final class ClusterWatch implements AutoCloseable {
     private static final Duration ANSWER_WITHIN = Duration.ofSeconds(1);
     /// Behind a slow journal no answer is in time for a look. The server is then asked each second, and an answer counts for so long.
     private static final Duration SLOW_ANSWER_WITHIN = Duration.ofSeconds(15);
+    private static final Duration DISKS_IN_WITHIN = Duration.ofSeconds(5);
+    private static final Duration LOOK_AGAIN = Duration.ofMillis(100);
     private static final Duration FAREWELL_WITHIN = Duration.ofMillis(300);
     /// A cluster asks for its copies every second, and any other volume at each refresh.
     private static final Duration CLUSTER_COPIES_CURRENT = Duration.ofSeconds(5);
@@ -101,6 +104,14 @@ final class ClusterWatch implements AutoCloseable {
         heartbeat.start();
         scheduler.start();
         refresher.startAfter(REFRESH_INTERVAL);
+    }
+
+    /// A mount can serve a moment before the node's disks are in. The first status must not call their data unreachable.
+    void awaitDisks() {
+        new Poll(DISKS_IN_WITHIN, LOOK_AGAIN).until(() -> {
+            Threads.await(askCopies(), ANSWER_WITHIN);
+            return copies;
+        }, last -> last.isPresent() && last.get().report.getUnreachableBytes() == 0);
     }
 
     /// An exception would keep the node from unmounting.

@@ -73,6 +73,7 @@ final class Node implements AutoCloseable {
             volume.leftOut().thenRunAsync(node::leave, task -> Thread.ofPlatform().name("cairn-stop").start(task));
             try {
                 for (var mount : config.mounts()) node.mount(mount.dir());
+                if (volume.devices().servesDisks() && node.wanted != null) node.cluster.awaitDisks();
             } catch (CancellationException stopped) {
                 LOG.info(stopped.getMessage());
                 state.reportFailure(stopped.getMessage());

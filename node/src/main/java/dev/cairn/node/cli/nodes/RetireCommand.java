@@ -24,6 +24,9 @@ final class RetireCommand extends DeviceCommand.Removal {
             description = "Another machine, running or dead, by its name in 'cairn status'. Default: this machine.")
     String name;
 
+    @Option(names = {"-l", "--lazy"}, description = "Detach this machine's mount even while it is in use.")
+    boolean lazy;
+
     @Parameters(paramLabel = "DIR", description = "The mount point.")
     Path dir;
 
@@ -80,7 +83,7 @@ final class RetireCommand extends DeviceCommand.Removal {
         if (unit.isPresent()) {
             unit.get().setEnabled(false);
         }
-        DownCommand.stop(state, false, WITHIN, progress());
+        DownCommand.stop(state, lazy, WITHIN, progress());
     }
 
     private void say(String line) {
