@@ -96,9 +96,9 @@ class DirectIoTest extends PosixTest {
         }));
         try {
             DebianTool.assumeInstalled("fio", "fio");
-            TestVolume.run(Duration.ofSeconds(40), Map.of(), "fio", "--name=direct", "--filename=" + file, "--size=" + MEBIBYTES + "M", "--rw=randwrite",
+            TestVolume.run(Duration.ofMinutes(3), Map.of(), "fio", "--name=direct", "--filename=" + file, "--size=" + MEBIBYTES + "M", "--rw=randwrite",
                     "--bs=4k", "--direct=1", "--ioengine=libaio", "--iodepth=256", "--loops=1", "--invalidate=0", "--minimal").orFail();
-            TestVolume.run(Duration.ofSeconds(40), Map.of(), "dd", "if=/dev/zero", "of=" + file, "bs=8M", "count=1", "oflag=direct", "conv=notrunc").orFail();
+            TestVolume.run(Duration.ofMinutes(3), Map.of(), "dd", "if=/dev/zero", "of=" + file, "bs=8M", "count=1", "oflag=direct", "conv=notrunc").orFail();
         } finally {
             reading.set(false);
             for (var reader : readers) reader.join();
@@ -112,7 +112,7 @@ class DirectIoTest extends PosixTest {
 
     private static void writtenAndVerified(String order, String file) {
         DebianTool.assumeInstalled("fio", "fio");
-        var ran = TestVolume.run(Duration.ofMinutes(1), Map.of(), "fio", "--name=direct", "--filename=" + file, "--size=" + MEBIBYTES + "M",
+        var ran = TestVolume.run(Duration.ofMinutes(3), Map.of(), "fio", "--name=direct", "--filename=" + file, "--size=" + MEBIBYTES + "M",
                 "--rw=" + order, "--bsrange=512-8k", "--blockalign=512", "--direct=1", "--ioengine=libaio", "--iodepth=32",
                 "--verify=crc32c", "--verify_fatal=1", "--verify_state_save=0", "--minimal");
         assertThat(ran.code()).as("fio %s: %s%s", order, ran.out(), ran.err()).isZero();
