@@ -48,13 +48,15 @@ public final class MountShare {
     private boolean exchanging;
     private boolean toldLow;
     private long dataInCommit;
+    /// The commit under way returns so many blocks, which the server's last report does not count as free yet.
+    private long metadataReturning, dataReturning;
 
     public void take(AllocatorEffect.Supply supply) {
         supply.metadata().forEach(metadata::add);
         supply.data().forEach(data::add);
         terms = supply.terms();
         toldLow = false;
-        if (supply.answersCommit()) dataInCommit = 0;
+        if (supply.answersCommit()) dataInCommit = metadataReturning = dataReturning = 0;
         if (terms.dataLow()) roomAhead.giveAll(data::add);
         if (!terms.metadataScarce()) splitsLeft = SPLITS_WHILE_SCARCE;
     }
@@ -190,6 +192,7 @@ public final class MountShare {
         dataKept = Long.MAX_VALUE;
         for (var fragment : taken) surplus -= fragment.count();
         if (surplus > 0) taken.addAll(data.take(surplus, SURPLUS_EXTENTS_MAX - taken.size()));
+        dataReturning += Extent.blocks(taken);
         return taken;
     }
 
@@ -236,7 +239,9 @@ public final class MountShare {
     public List<Extent> takeMetadataSurplus(long countedOn) {
         long surplus = metadata.blocks() - Math.max(metadataKept, countedOn);
         metadataKept = Long.MAX_VALUE;
-        return surplus > 0 ? metadata.take(surplus, SURPLUS_EXTENTS_MAX) : List.of();
+        List<Extent> taken = surplus > 0 ? metadata.take(surplus, SURPLUS_EXTENTS_MAX) : List.of();
+        metadataReturning += Extent.blocks(taken);
+        return taken;
     }
 
     /// Exactly `blocks` blocks for a run, in as few extents as there are; null when there are not so many in hand, and
@@ -288,12 +293,13 @@ public final class MountShare {
         var report = terms.report().toBuilder();
         var space = report.getDataBuilder();
         long used = Math.min(space.getHeld(), dataBlocksInUse() + dataInCommit);
-        long inHand = dataBlocks() + terms.discardingBlocks(), forOverwrites = Math.min(inHand, terms.overwriteReserve());
+        long inHand = dataBlocks() + dataReturning + terms.discardingBlocks(), forOverwrites = Math.min(inHand, terms.overwriteReserve());
         space.setUsed(space.getUsed() + used).setFree(space.getFree() + inHand - forOverwrites)
                 .setReserved(space.getReserved() + forOverwrites).setHeld(Math.max(0, space.getHeld() - used - inHand));
         if (!terms.metadataLow()) {
             space = report.getMetadataBuilder();
-            space.setFree(space.getFree() + metadata.blocks()).setHeld(Math.max(0, space.getHeld() - metadata.blocks()));
+            long unused = metadata.blocks() + metadataReturning;
+            space.setFree(space.getFree() + unused).setHeld(Math.max(0, space.getHeld() - unused));
         }
         return report;
     }

@@ -199,6 +199,21 @@ class AllocatorCoreTest {
     }
 
     @Test
+    void blocks_on_their_way_back_to_the_server_stay_free_in_df() {
+        register(POLICY.dataTarget());
+        var before = share.report().build();
+        tell(new AllocatorEvent.OthersShort(GiveBackSpace.newBuilder().setMetadata(true).setData(true).build()));
+        long dataBlocks = Extent.blocks(share.takeDataSurplus());
+        long metadataBlocks = Extent.blocks(share.takeMetadataSurplus(0));
+        assertThat(Math.min(dataBlocks, metadataBlocks)).isPositive();
+        assertThat(share.report().build()).isEqualTo(before);
+
+        commit(grant(withFreeData(ROOMY.getData().getFree() + dataBlocks).toBuilder()
+                .setMetadata(ROOMY.getMetadata().toBuilder().setFree(ROOMY.getMetadata().getFree() + metadataBlocks)).build()));
+        assertThat(share.report().build()).isEqualTo(before);
+    }
+
+    @Test
     void what_is_above_the_low_marks_goes_back_when_others_are_short() {
         register(POLICY.dataTarget());
         share.reserveData(1, 0, 0, 30_000);

@@ -71,7 +71,7 @@ final class Commits {
         boolean due = effects.nowNanos - intervalBeganNanos >= settings.commitInterval().toNanos();
         if (due) intervalBeganNanos = effects.nowNanos;
         due |= hurries() || freesScarceData();
-        effects.tell(new AllocatorEvent.Tick(transactions.share.level(), due && !transactions.open.dirty()));
+        effects.tell(new AllocatorEvent.Tick(transactions.share.level(), due && !transactions.open.dirty() && transactions.frozen == null));
         if (due && (transactions.open.dirty() || transactions.share.hasSurplus())) soon();
     }
 
