@@ -11,6 +11,7 @@ import java.util.ArrayDeque;
 import java.util.concurrent.Executor;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
+import java.util.function.Consumer;
 import java.util.function.Predicate;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -18,6 +19,7 @@ import org.slf4j.LoggerFactory;
 /// Does for the devices of other nodes what the page cache does for a local one: [#writeBehind] returns when its bytes are in a buffer.
 /// Adjacent writes travel as one batch, and several batches are in flight.
 ///
+/// A read or write within one queued batch is served by the buffer, so small appends cost no transfer.
 /// Every other call first waits for the batches that it overlaps, and a flush for all earlier ones. A batch that fails keeps its bytes,
 /// and the next call that needs it tries again. Until then writes go straight to the device, so their programs hear of the failure.
 final class WriteBehind extends ForwardingDevice {
@@ -25,8 +27,9 @@ final class WriteBehind extends ForwardingDevice {
 
     private static final Logger LOG = LoggerFactory.getLogger(WriteBehind.class);
     private static final int BATCH_BYTES_MAX = 1 << 20;
-    /// A smaller batch at the end of the queue waits for more bytes while another one is in flight.
+    /// Fewer queued bytes, in at most so many batches, wait for more bytes or for the flush.
     private static final int LARGE_BATCH_BYTES = 256 << 10;
+    private static final int OPEN_BATCHES_MAX = 8;
     /// Each call looks at all batches.
     private static final int BATCHES_MAX = 256;
     private static final int WRITERS_MAX = 4;
@@ -60,6 +63,8 @@ final class WriteBehind extends ForwardingDevice {
     private MemorySegment buffer;
     private volatile long lastNr;
     private volatile boolean isEmpty = true;
+    /// A flush has asked for the batches up to this one.
+    private long flushNr;
     private int writers;
     private boolean closed;
 
@@ -91,15 +96,17 @@ final class WriteBehind extends ForwardingDevice {
             }
             buffer.asSlice(at).copyFrom(from);
             var last = batches.peekLast();
+            // A single block may be a file's tail, which should not leave with the batch that it fills.
+            long bytesMax = from.byteSize() > blockBytes() ? BATCH_BYTES_MAX : LARGE_BATCH_BYTES - 1;
             if (last == null || last.state != State.QUEUED || last.byteOffset + last.bytes != byteOffset
-                    || last.bufferOffset + last.bytes != at || last.bytes + from.byteSize() > BATCH_BYTES_MAX) {
+                    || last.bufferOffset + last.bytes != at || last.bytes + from.byteSize() > bytesMax) {
                 last = new Batch(lastNr + 1, byteOffset, at);
                 batches.add(last);
                 lastNr = last.nr;
                 isEmpty = false;
             }
             last.bytes += from.byteSize();
-            startsWriter = writers < WRITERS_MAX && nextFor(writers) != null;
+            startsWriter = writers < WRITERS_MAX && nextDue() != null;
             writers += startsWriter ? 1 : 0;
         } finally {
             lock.unlock();
@@ -129,10 +136,33 @@ final class WriteBehind extends ForwardingDevice {
         return null;
     }
 
-    /// The batch that a writer takes beside so many others, or null.
-    private Batch nextFor(int otherWriters) {
+    /// The batch that a writer takes, or null.
+    private Batch nextDue() {
         var next = closed ? null : first(batch -> batch.state == State.QUEUED);
-        return next != null && otherWriters > 0 && next.nr == lastNr && next.bytes < LARGE_BATCH_BYTES ? null : next;
+        long queuedBytes = 0;
+        for (var batch : batches) {
+            queuedBytes += batch.state == State.QUEUED ? batch.bytes : 0;
+        }
+        return next != null && (queuedBytes >= LARGE_BATCH_BYTES || next.nr <= Math.max(flushNr, lastNr - OPEN_BATCHES_MAX)) ? next : null;
+    }
+
+    /// Passes the buffer's bytes to `access` if one queued batch has them all.
+    private boolean inBuffer(long byteOffset, long bytes, Consumer<MemorySegment> access) {
+        if (isEmpty) {
+            return false;
+        }
+        lock.lock();
+        try {
+            var found = first(batch -> batch.overlaps(byteOffset, bytes));
+            if (closed || found == null || found.state != State.QUEUED || byteOffset < found.byteOffset
+                    || byteOffset + bytes > found.byteOffset + found.bytes) {
+                return false;
+            }
+            access.accept(buffer.asSlice(found.bufferOffset + byteOffset - found.byteOffset, bytes));
+            return true;
+        } finally {
+            lock.unlock();
+        }
     }
 
     private void startWriter() {
@@ -146,7 +176,7 @@ final class WriteBehind extends ForwardingDevice {
     private void writeQueued() {
         lock.lock();
         try {
-            for (var batch = nextFor(writers - 1); batch != null; batch = nextFor(writers - 1)) {
+            for (var batch = nextDue(); batch != null; batch = nextDue()) {
                 carryOut(batch);
             }
         } finally {
@@ -223,6 +253,10 @@ final class WriteBehind extends ForwardingDevice {
 
     @Override
     public CheckedRead.Findings readChecked(CheckedRead read) throws DeviceException {
+        if (!read.everyCopy() && inBuffer(read.byteOffset(), read.into().byteSize(), read.into()::copyFrom)
+                && read.check().accepts(0, read.into())) {
+            return CheckedRead.Findings.GOOD;
+        }
         awaitOverlapping(read.byteOffset(), read.into().byteSize());
         return device.readChecked(read);
     }
@@ -243,15 +277,33 @@ final class WriteBehind extends ForwardingDevice {
 
     @Override
     public void write(long byteOffset, MemorySegment from) throws DeviceException {
-        awaitOverlapping(byteOffset, from.byteSize());
-        device.write(byteOffset, from);
+        if (!inBuffer(byteOffset, from.byteSize(), queued -> queued.copyFrom(from))) {
+            awaitOverlapping(byteOffset, from.byteSize());
+            device.write(byteOffset, from);
+        }
     }
 
     @Override
     public void flush() throws DeviceException {
         long throughNr = lastNr;
+        for (long more = isEmpty ? 0 : makeDue(throughNr); more > 0; more--) {
+            startWriter();
+        }
         await(batch -> batch.nr <= throughNr && batch.state != State.DONE);
         device.flush();
+    }
+
+    /// Returns how many writers the caller has to start. The caller writes one batch itself.
+    private int makeDue(long throughNr) {
+        lock.lock();
+        try {
+            flushNr = Math.max(flushNr, throughNr);
+            int more = Math.clamp(batches.stream().filter(batch -> batch.state == State.QUEUED).count() - 1, 0, WRITERS_MAX - writers);
+            writers += more;
+            return more;
+        } finally {
+            lock.unlock();
+        }
     }
 
     /// No batch begins any more, and none is in flight when this returns. A flush that would need one fails.

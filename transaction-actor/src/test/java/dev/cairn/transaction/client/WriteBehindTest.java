@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.Extent;
 import dev.cairn.block.ForwardingDevice;
@@ -23,6 +24,8 @@ import org.junit.jupiter.api.Test;
 class WriteBehindTest {
     private static final int BLOCK = 4096;
     private static final int BLOCKS = 8192;
+    /// So many blocks leave without a flush.
+    private static final int LARGE = 64;
 
     private final SimulatedDevice disk = SimulatedDevice.create("disk", BLOCK, BLOCKS);
     /// The writers run when a test says so.
@@ -91,6 +94,25 @@ class WriteBehindTest {
     }
 
     @Test
+    void small_appends_cost_no_transfers_of_their_own() throws Exception {
+        var expected = blocks(100, 0);
+        var tail = blocks(1, 0);
+        for (long at = 0; at < expected.byteSize(); at += 512) {
+            var block = expected.asSlice(at - at % BLOCK, BLOCK);
+            if (at % BLOCK == 0) {
+                behind.writeBehind(at, block);
+            }
+            var read = new CheckedRead(at - at % BLOCK, tail, false, (_, found) -> found.mismatch(block) < 0);
+            assertThat(behind.readChecked(read).accepted()).isTrue();
+            behind.write(at, expected.asSlice(at, 512).fill((byte) (at / 512)));
+            runWriters();
+        }
+        behind.flush();
+        assertThat(disk.history()).filteredOn(SimulatedDevice.Write.class::isInstance).hasSize(2);
+        assertThat(firstDifference(disk, 0, expected)).isEqualTo(-1);
+    }
+
+    @Test
     void a_local_device_is_written_at_once() throws Exception {
         new WriteBehind(disk, writers::add).writeBehind(0, blocks(1, 7));
         assertHas(disk, 0, 1, 7);
@@ -106,9 +128,9 @@ class WriteBehindTest {
     @Test
     void a_failed_write_fails_each_flush_until_it_has_reached_the_device_and_new_writes_fail_at_once() throws Exception {
         disk.failWrites(new Extent(0, BLOCKS));
-        behind.writeBehind(0, blocks(1, 7));
+        behind.writeBehind(0, blocks(LARGE, 7));
         runWriters();
-        assertThatThrownBy(() -> behind.writeBehind(BLOCK, blocks(1, 8))).isInstanceOf(DeviceException.class);
+        assertThatThrownBy(() -> behind.writeBehind((long) LARGE * BLOCK, blocks(1, 8))).isInstanceOf(DeviceException.class);
         for (int i = 0; i < 2; i++) {
             assertThatThrownBy(behind::flush).as("the commit is tried again").isInstanceOf(UnreachableException.class);
         }
@@ -129,7 +151,7 @@ class WriteBehindTest {
 
     @Test
     void nothing_is_written_after_the_end_and_no_flush_succeeds_without_it() throws Exception {
-        behind.writeBehind(0, blocks(1, 7));
+        behind.writeBehind(0, blocks(LARGE, 7));
         behind.close();
         runWriters();
         assertThatThrownBy(behind::flush).isInstanceOf(DeviceException.class);
@@ -152,10 +174,10 @@ class WriteBehindTest {
                 }
             }, threads);
             try {
-                device.writeBehind(0, blocks(1, 7));
+                device.writeBehind(0, blocks(LARGE, 7));
                 stalled.join();
-                device.writeBehind(BLOCK, blocks(1, 8));
-                assertHas(device, 1, 1, 8);
+                device.writeBehind((long) LARGE * BLOCK, blocks(1, 8));
+                assertHas(device, LARGE, 1, 8);
             } finally {
                 goesOn.complete(null);
             }
