@@ -17,12 +17,15 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 import java.util.function.Supplier;
+import org.apache.pekko.actor.ActorRef;
 import org.apache.pekko.actor.BootstrapSetup;
 import org.apache.pekko.actor.CoordinatedShutdown;
 import org.apache.pekko.actor.setup.ActorSystemSetup;
 import org.apache.pekko.actor.typed.ActorSystem;
 import org.apache.pekko.actor.typed.Behavior;
 import org.apache.pekko.actor.typed.javadsl.Adapter;
+import org.apache.pekko.cluster.sharding.ClusterSharding;
+import org.apache.pekko.cluster.sharding.ShardRegion;
 import org.apache.pekko.cluster.sharding.typed.ShardedDaemonProcessSettings;
 import org.apache.pekko.cluster.sharding.typed.javadsl.EntityTypeKey;
 import org.apache.pekko.cluster.sharding.typed.javadsl.ShardedDaemonProcess;
@@ -95,6 +98,13 @@ final class ClusterMember {
                 ShardedDaemonProcessSettings.create(joining).withRole("quorum"), Optional.of(ServerEntity.Stop.STOP));
         stopped.thenRun(worker::wake);
         Termination.watch(joining, stopped);
+    }
+
+    /// Sends the keep-alive of the daemon process ahead of its time. Sharding starts the server unless it runs.
+    static void startServer(ActorSystem<?> system) {
+        var sharding = ClusterSharding.get(system);
+        if (sharding.getShardTypeNames().contains(SERVER_TYPE.name()))
+            sharding.shardRegion(SERVER_TYPE.name()).tell(new ShardRegion.StartEntity("0"), ActorRef.noSender());
     }
 
     /// Replaces the actor system if it has ended or has to end.

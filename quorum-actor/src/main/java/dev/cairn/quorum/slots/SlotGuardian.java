@@ -214,6 +214,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
             joining.serverPlaced(System.nanoTime());
             return;
         }
+        if (cluster.selfMember().status().equals(MemberStatus.up())) ClusterMember.startServer(getContext().getSystem());
         var sharding = ClusterSharding.get(getContext().getSystem()).shardState();
         sharding.tell(new GetShardRegionState(ClusterMember.SERVER_TYPE,
                 getContext().messageAdapter(CurrentShardRegionState.class, here -> new Placed(!here.getShards().isEmpty()))));
