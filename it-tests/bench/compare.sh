@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Runs fsbench and views on Cairn and on other file systems, and prints one table of medians.
 #
-#   it-tests/bench/compare.sh [-a] [-n FILES] [-p PROCS] [-m MIB] [-t TURNS] [-u WARM_UPS] [-r ROUNDS] [-w WORK] [KIND[:NAME=LAUNCHER] ...]
+#   it-tests/bench/compare.sh [-a] [-j] [-n FILES] [-p PROCS] [-m MIB] [-t TURNS] [-u WARM_UPS] [-r ROUNDS] [-w WORK] [KIND[:NAME=LAUNCHER] ...]
 #
 #   one       a volume of 'cairn up'
 #   slots     three slots with shared devices, and a fourth node that they serve; no measured mount is on the server's node
@@ -18,14 +18,15 @@
 #
 # One kind runs at a time, because idle nodes cost CPU time. Its first rounds warm up caches and compilers, and are not counted.
 # With -a all kinds run at once and take turns, so that a change in the machine's speed hits them alike. A cluster comes last.
+# With -j the kinds with two mounts run jobs.py too.
 # A further kind is a function start_KIND, which mounts below $at and names each thing to measure with 'column'.
 set -euo pipefail
 
-files=1000 procs=1 mib=128 turns=20 warm_ups=1 rounds=3 parent=/tmp at_once=false
-while getopts an:p:m:t:u:r:w: option; do
+files=1000 procs=1 mib=128 turns=20 warm_ups=1 rounds=3 parent=/tmp at_once=false jobs_too=false
+while getopts ajn:p:m:t:u:r:w: option; do
     case $option in
         n) files=$OPTARG ;; p) procs=$OPTARG ;; m) mib=$OPTARG ;; t) turns=$OPTARG ;; r) rounds=$OPTARG ;; w) parent=$OPTARG ;;
-        u) warm_ups=$OPTARG ;; a) at_once=true ;;
+        u) warm_ups=$OPTARG ;; a) at_once=true ;; j) jobs_too=true ;;
         *) exit 2 ;;
     esac
 done
@@ -182,13 +183,14 @@ measure() {
         { "$work/views" -n "$turns" "$2" "$3" || [ $? = 1 ] || echo "views has failed on $1; its last rows lack this round" >&2; } |
             awk -v column="$1" 'NR > 1 { print column, "turn:" $1, $4 / 1000; stale += $3 } END { print column, "stale", stale }'
     fi
+    if [ -n "$3" ] && $jobs_too; then "$here/jobs.py" "$mib" "$2" "$3" | awk -v column="$1" '{ print column, $0 }'; fi
     rm -rf "$2"/fsbench.*
     sync "$2"
 }
 
 print_table() {
     echo "fsbench -n $files -p $procs -m $mib and views -n $turns, medians of $rounds rounds after $warm_ups; $(uname -r), $(nproc) CPUs"
-    echo "operations/s; MiB/s for seq*; ms for a turn; stale looks in all rounds"
+    echo "operations/s; MiB/s for seq*; ms for a turn or a job; stale looks in all rounds"
     python3 - "$work/results" <<'PYTHON'
 import statistics, sys
 

@@ -19,6 +19,9 @@ public final class Inodes {
     public static final byte[] EMPTY = new byte[0];
     /// Inode numbers that one lock covers: see [Tx#newInodeGroup].
     public static final int GROUP = Tx.GROUP_INODES;
+    /// A lock of its own costs little beside the transfer of such a file.
+    private static final long LARGE_FILE_BYTES = 16 << 20;
+    private static final int SECTOR_BYTES = 512, UNFINISHED_SECONDS = 60;
 
     /// The lock is the caller's business.
     public static Inode load(Items items, long ino) {
@@ -73,10 +76,23 @@ public final class Inodes {
     /// The next number for a file of `dir`, whose inode remembers it and has to be stored. A directory is the first of its inode
     /// group and its files follow it there, so one lock covers them all, and mounts that work in different directories never
     /// meet. One with more files takes another group for the next thousand, and each mount that makes files there has its own.
-    public static long numberOfFile(Tx tx, Inode dir) {
-        long ino = dir.nextFileIno / GROUP == dir.ino / GROUP ? dir.nextFileIno : tx.numberOfFile(dir.ino, dir.nextFileIno);
+    ///
+    /// A file also begins a group if its predecessor is large, or another mount may still be writing that one. Machines that transfer the
+    /// two files would otherwise hand one lock back and forth.
+    public static long numberOfFile(Tx tx, Inode dir, Time now) {
+        long ino = tx.numberOfFile(dir.ino, dir.nextFileIno, (previous, foreign) -> {
+            if (previous == dir.ino) return false;
+            tx.lockInode(previous, LockMode.WRITE);
+            var file = loadOrNull(tx, previous);
+            return file != null && file.isRegular() && (file.size >= LARGE_FILE_BYTES || (foreign && seemsUnfinished(file, now)));
+        });
         dir.nextFileIno = ino + 1;
         return ino;
+    }
+
+    /// A stream grows by whole sectors, and few finished files end at one.
+    private static boolean seemsUnfinished(Inode file, Time now) {
+        return file.size % SECTOR_BYTES == 0 && now.sec() - file.ctimeSec < UNFINISHED_SECONDS;
     }
 
     /// A new inode in `dir`, both locked, not stored yet.

@@ -569,8 +569,8 @@ public final class MemoryVolume {
         }
 
         @Override
-        public long numberOfFile(long dir, long next) {
-            return next % 1024 == 0 ? newInodeGroup() : next;
+        public long numberOfFile(long dir, long next, GroupEnd end) {
+            return next % 1024 == 0 || end.isAt(next - 1, false) ? newInodeGroup() : next;
         }
 
         @Override

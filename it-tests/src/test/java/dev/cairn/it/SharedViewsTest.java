@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.fuse.wire.FuseProtocol;
 import java.io.IOException;
+import java.io.RandomAccessFile;
 import java.nio.ByteBuffer;
 import java.nio.channels.FileChannel;
 import java.nio.file.Files;
@@ -98,6 +99,22 @@ class SharedViewsTest extends OnTwoMounts {
         assertThat(numbers.get(b)).hasSize(3 * TURNS / 2);
         for (var own : numbers.values()) assertThat(own.last() - own.first()).as("numbers go on where they stopped").isLessThan(1024);
         for (var mount : List.of(a, b)) assertThat(mount.toFile().list()).hasSize(1024 + 3 * TURNS);
+    }
+
+    @Test
+    void streams_in_one_directory_share_no_lock_and_small_files_do() throws IOException {
+        long small = lockOfNewFile(a.resolve("small"), 100);
+        assertThat(lockOfNewFile(b.resolve("small too"), 100)).isEqualTo(small);
+        long begun = lockOfNewFile(a.resolve("begun"), 1 << 20);
+        long large = lockOfNewFile(b.resolve("large"), 16 << 20);
+        assertThat(List.of(begun, large, lockOfNewFile(b.resolve("next"), 0))).doesNotHaveDuplicates();
+    }
+
+    private static long lockOfNewFile(Path path, long bytes) throws IOException {
+        try (var file = new RandomAccessFile(path.toFile(), "rw")) {
+            file.setLength(bytes);
+        }
+        return (Long) Files.getAttribute(path, "unix:ino") / 1024;
     }
 
     @Test

@@ -55,9 +55,15 @@ public interface Tx extends ReadTx {
     /// asked for it.
     long newInodeGroup();
 
-    /// A number for a file of a directory whose own inode group is full: `next`, if this mount holds the group of that to write, or one of
+    /// Says whether a file is to stay the last one of its inode group.
+    interface GroupEnd {
+        /// @param foreign another mount may have made the file
+        boolean isAt(long ino, boolean foreign);
+    }
+
+    /// A number for a file of a directory: `next`, if this mount holds the group of that to write and the group has not ended, or one of
     /// another group that it holds.
-    long numberOfFile(long dir, long next);
+    long numberOfFile(long dir, long next, GroupEnd end);
 
     /// Adds to a total, in the same transaction as what it counts. An inode's own are added where its item is stored.
     /// EDQUOT beyond a hard limit, but for what was planned: that had room then.

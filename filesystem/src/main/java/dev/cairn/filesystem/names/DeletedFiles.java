@@ -91,7 +91,7 @@ public final class DeletedFiles {
         if (copy == null && !isMarked(old, notes)) throw ENODATA.failure();
         var dir = Inodes.loadLiveDirectory(tx, dirIno);
         long n = Directories.newNumber(tx, dirIno, name);
-        long fresh = old.isDirectory() ? tx.newInodeGroup() : Inodes.numberOfFile(tx, dir);
+        long fresh = old.isDirectory() ? tx.newInodeGroup() : Inodes.numberOfFile(tx, dir, now);
         tx.lockInode(fresh, LockMode.WRITE);
         var inode = Inode.decode(fresh, old.encode());
         inode.counted = null;

@@ -132,7 +132,7 @@ public final class Namespace {
         tx.want(Directories.firstKey(dirIno, name));
         var dir = Inodes.loadLiveDirectory(tx, dirIno);
         long n = Directories.newNumber(tx, dirIno, name);
-        long ino = directory ? tx.newInodeGroup() : Inodes.numberOfFile(tx, dir);
+        long ino = directory ? tx.newInodeGroup() : Inodes.numberOfFile(tx, dir, now);
         tx.lockInode(ino, LockMode.WRITE);
         if (directory) addSubdirectory(dir);
         var inode = Inodes.create(tx, dir, ino, type | mode & Inode.PERMISSIONS, caller, now);
@@ -345,7 +345,7 @@ public final class Namespace {
     }
 
     private static Inode whiteout(Tx tx, Inode dir, Creator caller, Time now) {
-        long ino = Inodes.numberOfFile(tx, dir);
+        long ino = Inodes.numberOfFile(tx, dir, now);
         tx.lockInode(ino, LockMode.WRITE);
         var inode = Inodes.create(tx, dir, ino, Inode.S_IFCHR, caller, now);
         Inodes.storeNew(tx, inode);

@@ -265,8 +265,8 @@ public final class Attempt implements Tx {
     }
 
     @Override
-    public long numberOfFile(long dir, long next) {
-        long number = mount.fileNumbers.next(dir, next);
+    public long numberOfFile(long dir, long next, GroupEnd end) {
+        long number = mount.fileNumbers.next(dir, next, end);
         numberedIn = dir;
         return numbered = number != 0 ? number : newInodeGroup();
     }

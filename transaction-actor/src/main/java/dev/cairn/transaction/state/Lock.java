@@ -32,6 +32,8 @@ public final class Lock {
     public long grantedAtNanos;
     /// Of an inode group that this mount fills: the number after the last file's; 0: none. Under another grant somebody else may have used it.
     long nextFile;
+    /// The last file that this mount has made in the group, under any grant.
+    long lastFile;
     /// The attempt that used it last, and the one that used it for writing.
     long touchedBy, writtenBy;
     /// Operations between two attempts, and what they have pinned. Released on any thread.
