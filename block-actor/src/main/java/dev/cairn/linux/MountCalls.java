@@ -148,7 +148,7 @@ public final class MountCalls {
         }
     }
 
-    private static MemorySegment strings(Arena arena, String[] strings) {
+    static MemorySegment strings(Arena arena, String[] strings) {
         var array = arena.allocate(ADDRESS, strings.length + 1L);       // the last one stays null
         for (int i = 0; i < strings.length; i++) array.setAtIndex(ADDRESS, i, arena.allocateFrom(strings[i]));
         return array;

@@ -8,6 +8,7 @@ import dev.cairn.node.scrub.Scrubber;
 import dev.cairn.proto.ChangeSecret;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.OrderReply;
+import dev.cairn.proto.RestartReply;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotChange;
 import dev.cairn.text.Json;
@@ -43,7 +44,7 @@ import org.slf4j.LoggerFactory;
 ///     /fence?rid=RID, /fence?slot=NR, /slots?do=add|replace|remove&slot=SLOT, /upgrade, /invite?seconds=N, /disks[?add=PATH],
 ///     /copies?do=list[&usage=true], /copies?do=set[&data=N][&metadata=N][&rate=BYTES][&rebuild_after=SECONDS][&force=true],
 ///     /copies?do=remove&device=NR,...[&force=true][&dry_run=true],
-///     /secret[?without=NODE,...][&dry_run=true]
+///     /secret[?without=NODE,...][&dry_run=true], /restart[?force=true]
 ///                     only with `Authorization: Bearer` and the token of the state directory, which only its owner can
 ///                     read; the answer comes when it is done
 ///
@@ -168,6 +169,7 @@ final class AdminHttp implements AutoCloseable {
             };
             case "/unmount" -> query -> done(node.unmount(dir(query), flag(query, "lazy")));
             case "/stop" -> query -> done(node.stop(flag(query, "lazy")));
+            case "/restart" -> query -> RestartReply.newBuilder().setWaitsFor(node.restart(flag(query, "force")).orElse(""));
             case "/sync" -> _ -> {
                 node.volume().sync();
                 var lost = node.volume().mounted().flatMap(mount -> mount.losses().takeForSync());

@@ -45,6 +45,7 @@ public record BootUnit(StateDirectory state, String name) {
             Type=notify
             %s
             ExecStart=/bin/sh -c 'exec "$$0" node "$$1/node.conf" >>"$$1/node.log" 2>&1' %s %s
+            ExecReload=/bin/sh -c 'exec "$$0" restart --state "$$1"' %5$s %6$s
             TimeoutStartSec=infinity
             TimeoutStopSec=240
             SuccessExitStatus=143

@@ -32,6 +32,7 @@ import java.util.Comparator;
 import java.util.List;
 import java.util.Locale;
 import java.util.Optional;
+import java.util.OptionalInt;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.TimeUnit;
@@ -149,6 +150,16 @@ final class ClusterWatch implements AutoCloseable {
 
     private CompletableFuture<Void> send(boolean wantsAll) {
         return NodeService.exchange(volume.server().heartbeatLinks(), summaries, wantsAll || volume.server().slots().isPresent());
+    }
+
+    /// With what the server and the other nodes say now.
+    RestartRules restartRules() {
+        long currentNanos = System.nanoTime();
+        Threads.await(CompletableFuture.allOf(askCopies(), send(true).completeOnTimeout(null, 1, TimeUnit.SECONDS)), SLOW_ANSWER_WITHIN);
+        var slot = volume.server().slots().isPresent() ? volume.config.slot() : OptionalInt.empty();
+        return new RestartRules(summaries.nodeId(), slot, health.slots(), summaries.all(),
+                volume.devices().servesDisks() ? copies.filter(last -> last.atNanos - currentNanos >= 0).map(Copies::report)
+                        : Optional.of(CopiesReport.getDefaultInstance()));
     }
 
     /// See [Departure#awaitOthers].

@@ -34,7 +34,7 @@ record DepartureRules(List<NodeSummary> nodes, List<SlotReport> slots) {
     }
 
     /// A machine that was replaced has left a summary with the same slot.
-    private Optional<NodeSummary> holder(SlotReport slot) {
+    Optional<NodeSummary> holder(SlotReport slot) {
         return nodes.stream().filter(node -> node.hasSlot() && node.getSlot() == slot.getNr())
                 .min(Comparator.comparingLong(NodeSummary::getAgeMillis));
     }

@@ -1,13 +1,16 @@
 package dev.cairn.node;
 
+import dev.cairn.block.Threads;
 import dev.cairn.filesystem.TreeUsage;
 import dev.cairn.filesystem.client.Deadline;
 import dev.cairn.fuse.calls.FailedWriteBacks;
 import dev.cairn.fuse.calls.Losses;
+import dev.cairn.fuse.calls.MountParking;
 import dev.cairn.fuse.mount.FuseSession;
 import dev.cairn.fuse.mount.MountOptions;
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.node.scrub.Scrubber;
+import dev.cairn.proto.SavedMount;
 import dev.cairn.proto.TreeCounts;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
@@ -40,7 +43,7 @@ final class LocalMount {
 
     private final NodeConfig.Mount mount;
     private final RegisteredMount registered;
-    private final FuseSession session;
+    final FuseSession session;
     final Scrubber scrubber;
     private final MeterRegistry meters;
     private final Set<Meter> metersBefore;
@@ -66,7 +69,8 @@ final class LocalMount {
     /// whoever ended it.
     ///
     /// @param source what the kernel's table names as the device
-    static LocalMount start(NodeConfig.Mount mount, String source, LocalVolume volume, MeterRegistry meters, Consumer<LocalMount> onEnd) throws IOException {
+    static LocalMount start(NodeConfig.Mount mount, String source, LocalVolume volume, MeterRegistry meters, Consumer<LocalMount> onEnd,
+            Optional<SavedMount> saved) throws IOException {
         var before = new HashSet<>(meters.getMeters());
         var registered = volume.register(mount.dir().toString());
         try {
@@ -76,8 +80,9 @@ final class LocalMount {
             var settings = new FuseSession.Settings(mount.dir(), mountOptions(mount, source), transport, mount.cpuLatency(),
                     volume.devices().label().fsid(), () -> registered.mount().status().rid(),
                     new FuseSession.Locks(registered.listener(), registered.mount()::leaseEndNanos, volume.devices().label().exclusive()));
-            var session = FuseSession.start(settings, registered.mount(), meters,
-                    _ -> made.thenAccept(LocalMount::sessionEnded));
+            Consumer<FuseSession.End> onSessionEnd = _ -> made.thenAccept(LocalMount::sessionEnded);
+            var session = saved.isPresent() ? FuseSession.resume(saved.get(), settings, registered.mount(), meters, onSessionEnd)
+                    : FuseSession.start(settings, registered.mount(), meters, onSessionEnd);
             var scrubber = Scrubber.open(registered.mount(), session::isReadOnly, volume.scrubState(), meters,
                     volume.summaries.nodeId(), device -> volume.devices().remoteDisks().orElseThrow().link(device));
             session.onDamage(damage -> scrubber.suspect(damage.ino(), damage.offset()));
@@ -192,6 +197,17 @@ final class LocalMount {
             throw e;
         }
         return Optional.ofNullable(ended.join()).map(why -> mount.dir() + " is unmounted, but its last changes are lost: " + why);
+    }
+
+    MountParking parking() {
+        return new MountParking(registered.client());
+    }
+
+    /// Says farewell to the server, and leaves the kernel's side to a successor. The programs' changes are committed already.
+    void leaveMounted() {
+        ordered = true;
+        sessionEnded();
+        if (!Threads.await(ended, STOPPED_WITHIN)) LOG.warn("{}: the server has not heard the mount's farewell", mount.dir());
     }
 
     // The kernel's side has gone: nothing new can come, and what has come is made durable.

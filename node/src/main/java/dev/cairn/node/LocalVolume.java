@@ -7,6 +7,7 @@ import dev.cairn.link.LinkService;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.node.scrub.Sweeps;
 import dev.cairn.proto.Introduce;
+import dev.cairn.proto.SavedMount;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.NodeService;
 import dev.cairn.quorum.access.NodeSummaries;
@@ -160,10 +161,10 @@ final class LocalVolume {
     }
 
     /// Returns when the mount serves, and its status says so.
-    void mount(NodeConfig.Mount wanted) throws IOException {
+    void mount(NodeConfig.Mount wanted, Optional<SavedMount> saved) throws IOException {
         var other = mount.get();
         if (other != null) throw new IOException("the volume is mounted at " + other.dir() + " already");
-        var made = LocalMount.start(wanted, config.volume().source(), this, node.meters, this::ended);
+        var made = LocalMount.start(wanted, config.volume().source(), this, node.meters, this::ended, saved);
         mount.set(made);
         // It may have ended before it was noted down.
         if (made.hasEnded()) ended(made);

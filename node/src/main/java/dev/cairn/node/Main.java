@@ -22,7 +22,11 @@ public final class Main {
                 case "train-node" -> Training.run(true);
                 case "train-commands" -> Training.run(false);
                 // `node`, for a command that waits for it: without the option parser, which takes a fifth of a node's start.
-                case "node-in-background" -> NodeRunner.run(NodeConfig.load(Path.of(args[1])), System.getenv());
+                case "node-in-background" -> switch (args[1]) {
+                    case Successor.CHECK -> NodeRunner.checkHandover(new StateDirectory(Path.of(args[2])));
+                    case Successor.RESUME -> NodeRunner.resume(new StateDirectory(Path.of(args[2])), System.getenv());
+                    default -> NodeRunner.run(NodeConfig.load(Path.of(args[1])), System.getenv());
+                };
                 case "up", "mount" -> {
                     int mounted = Cairn.run(args);
                     if (mounted == Cairn.OK) Training.startInBackgroundIfWanted();

@@ -17,6 +17,7 @@ import java.util.Optional;
 import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.locks.ReentrantReadWriteLock;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -28,11 +29,15 @@ final class Node implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Node.class);
 
     private static final Duration CANCELLED_WITHIN = Duration.ofSeconds(30);
+    private static final String RESTARTING = "the node is restarting; try again in a moment";
 
     private final NodeConfig config;
     private final StateDirectory state;
     private final MountPoints mountPoints;
     private final TierAgents agents;
+    private final Handover handover;
+    /// A restart has it alone. Unmounts share it, so that a lazy one can overtake one that waits.
+    private final ReentrantReadWriteLock unmounting = new ReentrantReadWriteLock();
     final PrometheusMeterRegistry meters = new PrometheusMeterRegistry(PrometheusConfig.DEFAULT);
     final HistoryRecorder history = new HistoryRecorder(this::status, meters);
     private final long startedNanos = System.nanoTime();
@@ -47,7 +52,8 @@ final class Node implements AutoCloseable {
     private final CompletableFuture<Void> started = new CompletableFuture<>();
     private boolean stopped;    // guarded by this: a second order to stop finds nothing to do
 
-    private Node(NodeConfig config, StateDirectory state, MountPoints mountPoints) {
+    private Node(NodeConfig config, StateDirectory state, MountPoints mountPoints, Handover handover) {
+        this.handover = handover;
         this.mountPoints = mountPoints;
         this.config = config;
         this.state = state;
@@ -57,8 +63,9 @@ final class Node implements AutoCloseable {
     /// Returns when the configured mount serves.
     ///
     /// @param stoppable gets the node as soon as it can be stopped, which may be long before the other slots let it mount
-    static Node start(NodeConfig config, StateDirectory state, MountPoints mountPoints, Consumer<Node> stoppable) throws IOException {
-        var node = new Node(config, state, mountPoints);
+    static Node start(NodeConfig config, StateDirectory state, MountPoints mountPoints, Handover handover, Consumer<Node> stoppable)
+            throws IOException {
+        var node = new Node(config, state, mountPoints, handover);
         try {
             node.http = AdminHttp.start(config.http(), state, node);
             state.announce(ProcessHandle.current().pid(), node.http.address());
@@ -72,7 +79,7 @@ final class Node implements AutoCloseable {
             stoppable.accept(node);
             volume.leftOut().thenRunAsync(node::leave, task -> Thread.ofPlatform().name("cairn-stop").start(task));
             try {
-                for (var mount : config.mounts()) node.mount(mount.dir());
+                for (var mount : handover.mounts(config)) node.mount(mount.dir());
                 if (volume.devices().servesDisks() && node.wanted != null) node.cluster.awaitDisks();
             } catch (CancellationException stopped) {
                 LOG.info(stopped.getMessage());
@@ -102,7 +109,7 @@ final class Node implements AutoCloseable {
 
     void mount(Path dir) throws IOException {
         synchronized (this) {
-            if (stopped) throw new IllegalStateException("the node is stopping");
+            if (stopped || unmounting.isWriteLocked() || handover.isOrdered()) throw new IllegalStateException("the node is stopping");
             // A lost mount is still wanted, which is why it is reported as missing; this one takes its place.
             if (wanted != null && !lost)
                 throw new IllegalStateException(wanted.equals(dir) ? dir + " is mounted already" : "the volume is mounted at " + wanted + " already");
@@ -111,7 +118,8 @@ final class Node implements AutoCloseable {
             lost = false;
         }
         try {
-            volume().mount(config.mountAt(dir));
+            volume().mount(config.mountAt(dir), handover.inherited());
+            handover.served();
         } catch (IOException | RuntimeException e) {
             gone(dir);
             throw e;
@@ -135,6 +143,8 @@ final class Node implements AutoCloseable {
 
     /// As [#unmount]; the process ends afterwards.
     Optional<String> stop(boolean lazy) throws IOException {
+        if (lazy) handover.cancel();
+        else if (unmounting.isWriteLocked() || handover.isOrdered()) throw new IllegalStateException(RESTARTING);
         if (!started.isDone() && volume != null) {
             volume.cancelMounting();
             awaitStart(CANCELLED_WITHIN);
@@ -144,6 +154,33 @@ final class Node implements AutoCloseable {
         var uncommitted = dir == null ? Optional.<String>empty() : takeAway(dir, lazy);
         endWith(uncommitted.isEmpty() ? 0 : 1);
         return uncommitted;
+    }
+
+    /// Ends the node, but not its mount; the installed program then takes over.
+    ///
+    /// @return what has to happen first; empty when the restart has begun
+    Optional<String> restart(boolean force) throws IOException {
+        if (!started.isDone()) return Optional.of("the node is still starting");
+        if (!unmounting.writeLock().tryLock()) throw new IllegalStateException("the node is restarting or unmounting already");
+        try {
+            if (end.isDone() || handover.isOrdered()) throw new IllegalStateException("the node is stopping");
+            var mount = volume.mounted();
+            if (mount.isEmpty() && wanted != null && !lost) return Optional.of(wanted + " is being mounted");
+            var obstacle = new Restart(config, volume, cluster, handover).prepare(force);
+            if (obstacle.isPresent()) return obstacle;
+            try {
+                // From now on the command waits for the successor.
+                state.withdraw();
+                cluster.announce();
+                mount.ifPresent(LocalMount::leaveMounted);
+            } finally {
+                mount.map(LocalMount::dir).ifPresent(this::gone);
+                endWith(0);
+            }
+            return Optional.empty();
+        } finally {
+            unmounting.writeLock().unlock();
+        }
     }
 
     private void leave() {
@@ -162,10 +199,13 @@ final class Node implements AutoCloseable {
         // A scrub that has just finished is known only to this mount.
         if (cluster != null) cluster.announce();
         Optional<String> uncommitted;
-        agents.pause();
+        unmounting.readLock().lock();
         try {
+            if (handover.isOrdered()) throw new IllegalStateException(RESTARTING);
+            agents.pause();
             uncommitted = volume().unmount(dir, lazy);
         } finally {
+            unmounting.readLock().unlock();
             agents.resume();
         }
         gone(dir);

@@ -1,10 +1,16 @@
 package dev.cairn.node;
 
+import com.typesafe.config.ConfigFactory;
+import dev.cairn.block.DiskSearch;
 import dev.cairn.linux.TrustedPath;
+import dev.cairn.node.member.MemberFile;
+import dev.cairn.quorum.slots.QuorumNode;
 import java.io.IOException;
 import java.nio.channels.FileLock;
+import java.nio.file.NoSuchFileException;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -35,13 +41,46 @@ public final class NodeRunner {
 
     /// @param opened gets the node when its volume is open
     static int run(NodeConfig config, Map<String, String> environment, Consumer<Node> opened) {
+        return run(config, environment, new Handover(new StateDirectory(config.state())), opened);
+    }
+
+    /// As [#run], after a restart.
+    static int resume(StateDirectory state, Map<String, String> environment) throws IOException {
+        var handover = new Handover(state);
+        return run(handover.take(), environment, handover, _ -> {});
+    }
+
+    /// Tries what a start does, as far as that is possible beside the node that is about to restart.
+    static int checkHandover(StateDirectory state) {
+        try {
+            var config = new Handover(state).read();
+            state.create();
+            requireTrusted(config);
+            requireFiles(config, state);
+            QuorumNode.startMounts(ConfigFactory.empty()).terminate();
+            System.out.println(Successor.AGREED);
+            return 0;
+        } catch (IOException | NodeConfig.Invalid e) {
+            System.out.println(e instanceof NoSuchFileException ? e.getMessage() + " is missing" : describe(e));
+            return 1;
+        }
+    }
+
+    private static void requireFiles(NodeConfig config, StateDirectory state) throws IOException {
+        if (config.volume() instanceof NodeConfig.Served served) VolumeSecret.read(served.secret());
+        if (config.volume() instanceof NodeConfig.Owned) new MemberFile(state).read();
+        for (var device : config.volume() instanceof NodeConfig.Owned ? List.of(state.label()) : config.volume().paths())
+            if (DiskSearch.read(device).isEmpty()) throw new IOException(device + " is missing, or has no label of a volume");
+    }
+
+    private static int run(NodeConfig config, Map<String, String> environment, Handover handover, Consumer<Node> opened) {
         LogSetup.level(config.logLevel());
         var service = new ServiceManager(environment);
         service.starting(config.state());
         var state = new StateDirectory(config.state());
         long pid = ProcessHandle.current().pid();
         var nodes = config.volume() instanceof NodeConfig.Owned ? RunningNodes.of(environment).members() : RunningNodes.of(environment);
-        try (var _ = lock(state)) {
+        try (var _ = lock(state); handover) {
             state.withdraw();    // of a node that was killed
             state.clearFailure();
             try {
@@ -54,11 +93,12 @@ public final class NodeRunner {
             }
             var started = new CompletableFuture<Node>();
             onSignals(started);
-            try (var node = Node.start(config, state, MountPoints.of(environment), opened.andThen(started::complete))) {
+            try (var node = Node.start(config, state, MountPoints.of(environment), handover, opened.andThen(started::complete))) {
                 service.ready(config.state());
                 logStart();
                 int code = node.end().join();
                 LOG.info("stopping");
+                if (handover.isOrdered()) restart(node, handover);
                 return code;
             } catch (IOException | RuntimeException | Error e) {
                 state.reportFailure(Advice.NONE.of(config).complete(describe(e)));
@@ -69,6 +109,15 @@ public final class NodeRunner {
         } catch (IOException e) {
             throw new NodeConfig.Invalid(Advice.NONE.of(config).complete(describe(e)), e);
         }
+    }
+
+    private static void restart(Node node, Handover handover) throws IOException {
+        try {
+            node.close();
+        } catch (IOException | RuntimeException e) {
+            LOG.warn("the node has not stopped in good order; its successor starts all the same", e);
+        }
+        handover.executeSuccessor();
     }
 
     private static void requireTrusted(NodeConfig config) throws IOException {

@@ -23,6 +23,7 @@ import java.nio.file.Path;
 import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.List;
+import java.util.Optional;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.LockSupport;
@@ -89,7 +90,7 @@ final class Training {
         var node = start(List.of(new NodeConfig.Mount(mount, false, false)));
         if (!node.isDone()) {
             for (long end = System.nanoTime() + WORK.toNanos(); System.nanoTime() < end; ) useFiles();
-            other.join().mount(new NodeConfig.Mount(otherMount, false, false));
+            other.join().mount(new NodeConfig.Mount(otherMount, false, false), Optional.empty());
             for (long end = System.nanoTime() + WORK.toNanos(); System.nanoTime() < end; ) takeTurns();
             commands();
             other.join().unmount(otherMount, true);

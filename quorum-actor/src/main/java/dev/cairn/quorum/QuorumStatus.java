@@ -24,7 +24,7 @@ public record QuorumStatus(List<Slot> slots, OptionalInt leader, OptionalInt ser
     public record Slot(QuorumSlot slot, boolean up, boolean votes, long behind) {}
 
     /// A slot that works is never so far behind for long.
-    private static final long BEHIND = 2_000;
+    public static final long BEHIND = 2_000;
 
     public QuorumStatus {
         slots = List.copyOf(slots);

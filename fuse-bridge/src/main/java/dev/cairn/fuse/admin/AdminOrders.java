@@ -209,7 +209,8 @@ final class AdminOrders {
             case AWAIT_FULL -> body.setAwaitFull(call.asked.getAwaitFull().toBuilder().setWaiter(waiter));
             default -> body.setFailWaits(call.asked.getFailWaits());
         }
-        var said = call.request.calls.ask(waiter, body).join();
+        var answered = call.request.calls.ask(waiter, body);
+        var said = body.hasFailWaits() ? answered.join() : call.request.awaitOthers(answered);
         if (said == null) throw new AdminCall.Refusal(Errno.EAGAIN, "the mount is registering again; repeat the command");
         switch (said.getBodyCase()) {
             case WAITS_LISTED -> reply.setWaitsListed(said.getWaitsListed());

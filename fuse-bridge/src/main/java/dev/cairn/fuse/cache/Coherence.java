@@ -268,14 +268,12 @@ public final class Coherence {
         }
 
         private boolean drop(long ino) {
-            List<PageRange> locked;
-            synchronized (waitingPages) {
-                locked = List.copyOf(waitingPages.getOrDefault(ino, List.of()));
-            }
+            var locked = waitingPages(ino);
             if (locked.isEmpty()) return dropPages(ino);
             kernelCache.attributesChanged(ino);
             PageRange.ALL.dropExcept(locked, ino, kernelCache::contentsChanged);
-            tell(() -> dropPages(ino));
+            // The page of a waiting read is empty, and is filled under a later lock. A thread that waited for it would prevent a restart.
+            if (!mappedFiles.waitingReads(ino).containsAll(locked)) tell(() -> dropPages(ino));
             return true;
         }
 
@@ -291,6 +289,12 @@ public final class Coherence {
             pageDrops.remove(this);
             dropper = null;
             next--;
+        }
+    }
+
+    List<PageRange> waitingPages(long ino) {
+        synchronized (waitingPages) {
+            return List.copyOf(waitingPages.getOrDefault(ino, List.of()));
         }
     }
 
@@ -332,7 +336,7 @@ public final class Coherence {
 
     /// The kernel may read the rest of a listing only after a lookup that waits for a machine which needs this lock. So the lock
     /// goes, and the listing's attributes are dropped as soon as the kernel has them.
-    private void tellLate(long ino) {
+    public void tellLate(long ino) {
         lateInodes.add(ino);
         if (tellsLate.compareAndSet(false, true)) later(TELL_LATE_EVERY, this::tellLateInodes);
     }

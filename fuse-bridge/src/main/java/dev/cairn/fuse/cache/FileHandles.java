@@ -1,6 +1,7 @@
 package dev.cairn.fuse.cache;
 
 import dev.cairn.fuse.wire.FuseProtocol;
+import dev.cairn.proto.SavedMount;
 import dev.cairn.transaction.Errno;
 import java.time.Duration;
 import java.util.Map;
@@ -51,6 +52,11 @@ public final class FileHandles {
             Errno error = writeBackError;
             writeBackError = null;
             return error;
+        }
+
+        private synchronized SavedMount.File.Builder saved() {
+            return SavedMount.File.newBuilder().setIno(ino).setAccessMode(accessMode).setDirectIo(directIo)
+                    .setWriteBackErrno(writeBackError == null ? 0 : writeBackError.number());
         }
 
         private synchronized void writeBackFailed(Errno cause) {
@@ -133,5 +139,20 @@ public final class FileHandles {
     /// Whether a program on this machine can store into the file's cached pages through a shared mapping. Looks at all open files.
     public boolean mayBeMappedForWriting(long ino) {
         return files.values().stream().anyMatch(file -> file.ino == ino && file.accessMode == FuseProtocol.O_RDWR);
+    }
+
+    public void save(SavedMount.Builder saved) {
+        saved.putAllDirectories(directories);
+        files.forEach((handle, file) -> saved.addFiles(file.saved().setHandle(handle)));
+    }
+
+    /// After [KnownInodes#restore].
+    public void restore(SavedMount saved) {
+        saved.getDirectoriesMap().forEach(this::directoryOpened);
+        for (var was : saved.getFilesList()) {
+            var file = new OpenFile(was.getIno(), was.getAccessMode(), was.getDirectIo() ? FuseProtocol.FOPEN_DIRECT_IO : 0);
+            if (was.getWriteBackErrno() != 0) file.writeBackFailed(Errno.of(was.getWriteBackErrno()));
+            opened(was.getHandle(), file);
+        }
     }
 }

@@ -36,15 +36,20 @@ final class InodeTable {
 
     /// Returns the inode's row. The values of a new row are 0.
     long add(long ino) {
-        if (size * 8 >= rows * 5) {
-            resize(Math.max(ROWS_MIN, rows * 2));
-        }
+        reserve(size);
         long row = probe(ino);
         if (get(row, INO) == 0) {
             set(row, INO, ino);
             size++;
         }
         return row;
+    }
+
+    /// Makes room for more than so many inodes.
+    void reserve(long count) {
+        while (count * 8 >= rows * 5) {
+            resize(Math.max(ROWS_MIN, rows * 2));
+        }
     }
 
     void remove(long row) {

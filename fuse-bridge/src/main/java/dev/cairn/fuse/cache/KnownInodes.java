@@ -3,8 +3,12 @@ package dev.cairn.fuse.cache;
 import static dev.cairn.fuse.cache.InodeTable.ABSENT;
 import static dev.cairn.fuse.cache.InodeTable.INO;
 
+import com.google.protobuf.ByteString;
+import com.google.protobuf.CodedOutputStream;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.proto.SavedMount;
 import dev.cairn.transaction.Tx;
+import java.io.IOException;
 import java.util.concurrent.atomic.AtomicInteger;
 import java.util.function.Consumer;
 import java.util.function.IntSupplier;
@@ -38,7 +42,7 @@ public final class KnownInodes {
     /// Another mount may have removed or changed a name under which the kernel keeps the inode.
     private static final long STALE_NAME = 256;
     private static final long ABANDONED = 512;
-    /// The count lies above the flags.
+    /// The count lies above the flags. A restart hands both to a later version: see restart.proto.
     private static final long ONE = 1024;
 
     private final InodeTable[] tables = new InodeTable[STRIPES];
@@ -379,5 +383,52 @@ public final class KnownInodes {
                 size += table.size();
             }
         return size;
+    }
+
+    /// Delivers the inodes of which the kernel may have something cached.
+    void forEachCached(LongConsumer each) {
+        forEachInPart(0, 1, ino -> {
+            if ((get(ino, STATE) & CACHED) != 0) each.accept(ino);
+        });
+    }
+
+    /// The size of a regular file that the kernel was last told.
+    long fileBytes(long ino) {
+        return get(ino, SIZE);
+    }
+
+    public void save(SavedMount.Builder saved) throws IOException {
+        for (var table : tables) {
+            var bytes = ByteString.newOutput();
+            var out = CodedOutputStream.newInstance(bytes);
+            var rows = new LongArrayList();
+            synchronized (table) {
+                table.forEachRow(rows::addLong);
+                for (int i = 0; i < rows.size(); i++)
+                    for (int column = INO; column <= SIZE; column++) out.writeUInt64NoTag(table.get(rows.getLong(i), column));
+            }
+            out.flush();
+            saved.addInodes(bytes.toByteString());
+        }
+    }
+
+    /// Other mounts may have had every lock meanwhile.
+    public void restore(SavedMount saved) throws IOException {
+        for (var part : saved.getInodesList()) {
+            var values = new LongArrayList();
+            for (var in = part.newCodedInput(); !in.isAtEnd(); ) values.addLong(in.readUInt64());
+            // They come in the order of their hashes, and would pile up at the start of a table that is still growing.
+            int count = values.size() / 3;
+            for (int i = 0; i < count; i++) {
+                long ino = values.getLong(3 * i), state = values.getLong(3 * i + STATE);
+                var table = table(ino);
+                synchronized (table) {
+                    table.reserve(count);
+                    long row = table.add(ino);
+                    table.set(row, STATE, state & ~PRIVATE | ((state & UNLINKED) == 0 ? STALE_NAME : 0));
+                    table.set(row, SIZE, values.getLong(3 * i + SIZE));
+                }
+            }
+        }
     }
 }

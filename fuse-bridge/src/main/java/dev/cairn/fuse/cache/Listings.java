@@ -2,6 +2,7 @@ package dev.cairn.fuse.cache;
 
 import dev.cairn.filesystem.Inode;
 import dev.cairn.fuse.wire.FuseProtocol;
+import dev.cairn.proto.SavedMount;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 
@@ -101,5 +102,19 @@ public final class Listings {
 
     public void end(long handle) {
         unfinished.remove(handle);
+    }
+
+    public void save(SavedMount.Builder saved) {
+        unfinished.forEach((handle, listing) -> saved.addListingsBuilder().setHandle(handle).setDir(listing.dir)
+                .setLastCookie(listing.lastCookie).setLacksNames(listing.lacksNames));
+    }
+
+    /// The kernel keeps no cache of these passes, so their versions do not matter.
+    public void restore(SavedMount saved) {
+        for (var was : saved.getListingsList()) {
+            var listing = new Listing(was.getDir(), new Version(0, 0, 0, 0), was.getLastCookie());
+            listing.lacksNames = was.getLacksNames();
+            unfinished.put(was.getHandle(), listing);
+        }
     }
 }

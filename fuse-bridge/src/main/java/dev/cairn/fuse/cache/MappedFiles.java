@@ -10,6 +10,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.Executor;
 import java.util.concurrent.TimeUnit;
+import java.util.function.LongPredicate;
 import java.util.stream.Stream;
 
 /// Has the kernel write back what programs have stored through mappings, for a snapshot. FUSE's only means is to drop the pages.
@@ -41,6 +42,8 @@ public final class MappedFiles {
     private final Map<Long, Boolean> lastPageWrittenBack = new ConcurrentHashMap<>();
     /// By inode, when the last drop ended. It is empty while the pages are being dropped.
     private final Map<Long, OptionalLong> droppedAtNanos = new ConcurrentHashMap<>();
+    /// The same for all files; null if they were never dropped.
+    private volatile OptionalLong allDroppedAtNanos;
 
     MappedFiles(Pages pages, Executor threads) {
         this.pages = pages;
@@ -65,7 +68,10 @@ public final class MappedFiles {
     /// Whether the pages of a buffered write may have been dropped before its bytes were on the volume. A reader may then have
     /// cached the old bytes again.
     public boolean droppedDuringWrite(long ino, long beganNanos) {
-        OptionalLong at = droppedAtNanos.isEmpty() ? null : droppedAtNanos.get(ino);
+        return isAround(allDroppedAtNanos, beganNanos) || (!droppedAtNanos.isEmpty() && isAround(droppedAtNanos.get(ino), beganNanos));
+    }
+
+    private static boolean isAround(OptionalLong at, long beganNanos) {
         return at != null && (at.isEmpty() || beganNanos - at.getAsLong() < REQUEST_ARRIVES_WITHIN.toNanos());
     }
 
@@ -125,5 +131,22 @@ public final class MappedFiles {
         droppedAtNanos.put(ino, OptionalLong.empty());
         new PageRange(start, end).dropExcept(waitingReads.getOrDefault(ino, List.of()), ino, pages);
         droppedAtNanos.put(ino, OptionalLong.of(System.nanoTime()));
+    }
+
+    List<PageRange> waitingReads(long ino) {
+        return waitingReads.getOrDefault(ino, List.of());
+    }
+
+    /// A restart has dropped the pages of every file.
+    public void allDropped() {
+        allDroppedAtNanos = OptionalLong.of(System.nanoTime());
+    }
+
+    /// Drops a whole file while it may be written. It remembers that only for a file with readers, because a restart drops millions.
+    void dropWhileServing(long ino, LongPredicate hasReaders) {
+        drop(ino, 0, Long.MAX_VALUE);
+        if (!hasReaders.test(ino)) {
+            droppedAtNanos.remove(ino);
+        }
     }
 }

@@ -91,6 +91,10 @@ public final class StalePages {
         begin();
     }
 
+    public synchronized boolean isIdle() {
+        return !dropping && blocked.isEmpty();
+    }
+
     private void begin() {
         if (dropping || stopped) return;
         dropping = true;

@@ -103,6 +103,16 @@ final class Appends {
         else append.extend(more == More.LIKELY ? STALLED_MAX : POSSIBLE_PIECE_WITHIN);
     }
 
+    /// Whether a WRITE of this thread is a further piece of its call.
+    boolean continues(long ino, int pid) {
+        Append append = unfinished.get(ino);
+        return append != null && append.pid == pid && !append.isOver();
+    }
+
+    boolean areFinished() {
+        return unfinished.isEmpty();
+    }
+
     private void end(long ino, Append append) {
         if (unfinished.remove(ino, append)) append.hold.release();
     }

@@ -42,7 +42,7 @@ final class ArchiveWait {
                 buffer.argU64(FuseProtocol.IO_OFFSET), buffer.argU32(FuseProtocol.IO_SIZE));
         var answered = calls.ask(waiter, ServerRequest.newBuilder().setAwaitContents(AwaitContents.newBuilder().setWaiter(waiter).setWait(wait)));
         if (readsPage && !program.name().isEmpty()) endWithProgram(calls, waiter, pid, answered);
-        var answer = answered.join();
+        var answer = request.awaitOthers(answered);
         readWaitsNoMore.run();
         pagesWaitNoMore.run();
         if (mayBeBackground) calls.backgroundLimit.addWaiting(-1);

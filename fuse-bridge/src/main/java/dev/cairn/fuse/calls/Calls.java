@@ -85,8 +85,9 @@ public final class Calls implements RequestHandler {
     /// Requests that wait for what other programs do: for locks, and for contents from an archive.
     private final Set<Long> waiting = ConcurrentHashMap.newKeySet();
     /// The latest requests for which a signal has come. The kernel says it once, perhaps before anything waits.
-    private final ConcurrentSkipListSet<Long> interrupted = new ConcurrentSkipListSet<>();
+    final ConcurrentSkipListSet<Long> interrupted = new ConcurrentSkipListSet<>();
     private volatile boolean ending;
+    final LongWaits longWaits = new LongWaits();
     final WriteGate gate = new WriteGate();
     final Appends appends = new Appends();
     final StalePages stalePages;

@@ -35,7 +35,7 @@ final class FuseMetrics {
     FuseMetrics(MeterRegistry registry, String mount, KnownInodes known, Transport transport) {
         this.registry = registry;
         this.mount = mount;
-        inFlight = Gauge.builder("cairn_fuse_requests_in_flight", this, m -> m.started.sum() - m.ended.sum())
+        inFlight = Gauge.builder("cairn_fuse_requests_in_flight", this, FuseMetrics::inFlight)
                 .tag("mount", mount).description("Kernel requests that have not been answered yet").register(registry);
         knownInodes = Gauge.builder("cairn_fuse_known_inodes", known, KnownInodes::size).tag("mount", mount)
                 .description("Inodes that the kernel has in its caches or in use").register(registry);
@@ -72,6 +72,10 @@ final class FuseMetrics {
     /// Requests that have come since the session began.
     long requests() {
         return started.sum();
+    }
+
+    long inFlight() {
+        return started.sum() - ended.sum();
     }
 
     void started() {

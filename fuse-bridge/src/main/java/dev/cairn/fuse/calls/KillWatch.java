@@ -69,6 +69,7 @@ final class KillWatch {
     }
 
     private final Set<Watched> requests = Collections.synchronizedSet(Collections.newSetFromMap(new WeakHashMap<>()));
+    private boolean paused;
     private final Submitter submitter;
     private final Worker worker = new Worker("fuse-kills", INTERVAL, this::look);
 
@@ -83,7 +84,13 @@ final class KillWatch {
         return request;
     }
 
-    private void look() {
+    /// A request that is handed to a successor must not be answered here too.
+    synchronized void setPaused(boolean paused) {
+        this.paused = paused;
+    }
+
+    private synchronized void look() {
+        if (paused) return;
         for (var request : requests.toArray(new Watched[0])) {
             long unique = request.state.get();
             if (unique == CLOSED || unique == CANCELLED) continue;

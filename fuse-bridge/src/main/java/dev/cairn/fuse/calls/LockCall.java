@@ -75,7 +75,7 @@ record LockCall(Request request, CompletableFuture<FileLockAnswer> answered, Fil
     @Override
     public void serve() {
         var calls = request.calls;
-        var answer = request.await(answered);
+        var answer = request.buffer.opcode() == SETLKW && taken != null ? request.awaitOthers(answered) : request.await(answered);
         if (answer == null) throw Errno.EIO.failure();
         if (request.buffer.opcode() == GETLK) {
             var holder = answer.getHolder();

@@ -1,6 +1,7 @@
 package dev.cairn.fuse.calls;
 
 import dev.cairn.proto.FileLock;
+import dev.cairn.proto.SavedMount;
 import java.util.ArrayList;
 import java.util.HashMap;
 import java.util.List;
@@ -85,5 +86,9 @@ final class LockOwners {
 
     private static FileLock range(FileLock lock, long first, long last) {
         return lock.toBuilder().setFirst(first).setLast(last).build();
+    }
+
+    void save(SavedMount.Builder saved) {
+        files.values().forEach(uses -> uses.forEach(use -> saved.addLockUsesBuilder().setHandle(use.handle).setSpan(use.span)));
     }
 }

@@ -2,6 +2,7 @@ package dev.cairn.fuse.calls;
 
 import dev.cairn.filesystem.Keys;
 import dev.cairn.fuse.cache.FileHandles;
+import dev.cairn.proto.SavedMount;
 import dev.cairn.transaction.mount.Loss;
 import io.micrometer.core.instrument.Counter;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -153,5 +154,20 @@ public final class Losses {
     /// Describes the latest loss of changes, if it is recent.
     public Optional<String> recent() {
         return Optional.ofNullable(latest).filter(report -> System.nanoTime() - report.atNanos < RECENT.toNanos()).map(Report::text);
+    }
+
+    void save(SavedMount.UntoldLosses.Builder saved) {
+        saved.setCount(count.get()).addAllHandles(untoldHandles).addAllInodes(untoldInodes).putAllUnlockedHandles(unlockedHandles)
+                .setForSyncfs(untoldToSyncfs.get());
+        Optional.ofNullable(untoldToSync.get()).ifPresent(saved::setForSync);
+    }
+
+    void restore(SavedMount.UntoldLosses saved) {
+        count.set(saved.getCount());
+        untoldHandles.addAll(saved.getHandlesList());
+        untoldInodes.addAll(saved.getInodesList());
+        unlockedHandles.putAll(saved.getUnlockedHandlesMap());
+        untoldToSync.set(saved.hasForSync() ? saved.getForSync() : null);
+        untoldToSyncfs.set(saved.getForSyncfs());
     }
 }

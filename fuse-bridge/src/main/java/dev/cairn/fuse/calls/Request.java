@@ -10,6 +10,7 @@ import static dev.cairn.fuse.wire.FuseProtocol.READ;
 import static dev.cairn.fuse.wire.FuseProtocol.WRITE;
 import static dev.cairn.fuse.wire.FuseProtocol.isOneWay;
 
+import com.google.protobuf.ByteString;
 import dev.cairn.filesystem.OperationKind;
 import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.values.KillPriv;
@@ -30,6 +31,7 @@ import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation.Hold;
 import java.time.Duration;
+import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -77,6 +79,8 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     private long payloadBytes;
     private Growth.Notice growth;
     private CompletableFuture<Errno> awaited;
+    /// Of a request whose arguments reach into the payload, which its call may overwrite.
+    private ByteString original;
 
     Request(Calls calls, ReplyLine line) {
         this.calls = calls;
@@ -126,6 +130,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
 
     private boolean handOver() {
         onReader = false;
+        if (call instanceof CopyCall || buffer.opcode() == IOCTL) original = buffer.copy();
         awaitedIno = buffer.node();
         calls.handles.users.add(awaitedIno, 1);
         if (blocksCallerOutsideListing()) calls.coherence.listingReplies.threadWaits(buffer.pid());
@@ -201,6 +206,7 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
         lockHold = null;
         growth = null;
         awaited = null;
+        original = null;
     }
 
     private void send() {
@@ -308,6 +314,18 @@ public final class Request implements RequestHandler.Exchange, KillPriv {
     <T> T await(CompletableFuture<T> future) {
         if (!future.isDone()) mayWait();
         return future.join();
+    }
+
+    /// Waits for what other programs do, perhaps for days. After a restart the request begins again, so that must do no harm here.
+    public <T> T awaitOthers(CompletableFuture<T> future) {
+        if (future.isDone()) return future.join();
+        mayWait();
+        return calls.longWaits.await(this, future);
+    }
+
+    /// For a successor; empty if the request has been answered because its program was killed.
+    Optional<ByteString> unanswered() {
+        return watched.isCancelled() ? Optional.empty() : Optional.of(original != null ? original : buffer.copy());
     }
 
     /// Returns when the kernel has dropped its pages of the range, or is about to.

@@ -5,6 +5,8 @@ import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountCalls;
 import dev.cairn.linux.MountNamespaces;
 import dev.cairn.linux.MountTable;
+import dev.cairn.linux.ProcessCalls;
+import dev.cairn.proto.SavedMount;
 import java.io.File;
 import java.io.IOException;
 import java.lang.foreign.Arena;
@@ -37,10 +39,14 @@ final class FuseMount {
     private int abortFile;
 
     FuseMount(Path point, int fd, String fusermount) {
+        this(point, fd, fusermount, MountTable.read().at(point).map(MountTable.Entry::device).orElse(""));
+    }
+
+    private FuseMount(Path point, int fd, String fusermount, String device) {
         this.point = point;
         this.fd = fd;
         this.fusermount = fusermount;
-        device = MountTable.read().at(point).map(MountTable.Entry::device).orElse("");
+        this.device = device;
         abortFile = device.isEmpty() ? -Libc.ENOENT
                 : Libc.open("/sys/fs/fuse/connections/" + device.split(":")[1] + "/abort", Libc.O_WRONLY | Libc.O_CLOEXEC);
     }
@@ -50,6 +56,18 @@ final class FuseMount {
         var point = prepare(directory);
         return Libc.effectiveUid() == 0 ? asRoot(point, options)
                 : byFusermount(point, options, findFusermount(System.getenv("PATH")));
+    }
+
+    /// The mount that an earlier program of this process has made.
+    static FuseMount inherit(SavedMount.Connection saved) {
+        ProcessCalls.setInherited(saved.getFd(), false);
+        return new FuseMount(Path.of(saved.getPoint()), saved.getFd(), saved.getFusermount().isEmpty() ? null : saved.getFusermount(),
+                saved.getDevice());
+    }
+
+    SavedMount.Connection.Builder saved() {
+        return SavedMount.Connection.newBuilder().setFd(fd).setPoint(point.toString()).setDevice(device)
+                .setFusermount(fusermount == null ? "" : fusermount);
     }
 
     /// The connection's descriptor; closed by its owner when nobody reads or writes it any more.
@@ -176,9 +194,8 @@ final class FuseMount {
 
     /// As [Libc.Stat] has it; 0 when the mount is not there.
     long device() {
-        var mounted = topMount(point);
-        if (mounted == null) return 0;
-        var numbers = mounted.device().split(":");
+        if (device.isEmpty()) return 0;
+        var numbers = device.split(":");
         return Long.parseLong(numbers[0]) << 32 | Long.parseLong(numbers[1]);
     }
 

@@ -8,6 +8,7 @@ import dev.cairn.fuse.calls.Calls;
 import dev.cairn.fuse.calls.Durability;
 import dev.cairn.fuse.calls.FailedWriteBacks;
 import dev.cairn.fuse.calls.Losses;
+import dev.cairn.fuse.calls.RequestPause;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.DeviceReaders;
 import dev.cairn.fuse.transport.KernelCache;
@@ -17,6 +18,7 @@ import dev.cairn.fuse.wire.CachePolicy;
 import dev.cairn.fuse.wire.InitNegotiation;
 import dev.cairn.fuse.wire.OlderKernel;
 import dev.cairn.linux.Libc;
+import dev.cairn.proto.SavedMount;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.mount.Submitter;
 import io.micrometer.core.instrument.MeterRegistry;
@@ -156,6 +158,7 @@ public final class FuseSession {
             Libc.close(mount.fd());
             throw e;
         }
+        session.listen(settings);
         session.serve();
         session.ended.thenAccept(onEnd);
         return session;
@@ -171,10 +174,13 @@ public final class FuseSession {
                 options.preallocation(),
                 settings.cache().with(negotiated), negotiated, transport(), settings.fsid(), settings.rid()),
                 submitter, AdminCall.ofOneMount(), mount::options, new KernelCache(mount.fd(), negotiated.minor()), cpuLatency, registry);
-        if (settings.locks() != null) settings.locks().listener.serves(calls.coherence, calls.losses);
         readers = new DeviceReaders(mount.point().toString(), mount.fd(), calls, rings != null, this::lost);
         // Each reader serves one client at a time. Beside rings, one is enough for what does not go over them.
         readersLeft = new AtomicInteger(rings == null ? DeviceReaders.COUNT : 1);
+    }
+
+    private void listen(Settings settings) {
+        if (settings.locks() != null) settings.locks().listener.serves(calls.coherence, calls.losses);
     }
 
     public Losses losses() {
@@ -200,6 +206,43 @@ public final class FuseSession {
             throw new RingsRefused(e.getMessage(), e);
         }
         orphansReaped = calls.reclaimer.reapLeftOvers();
+    }
+
+    // ---- a restart
+
+    /// As [#start], for the mount that an earlier program of this process has saved. Nothing may touch the mount point before.
+    public static FuseSession resume(SavedMount saved, Settings settings, Submitter submitter, MeterRegistry registry, Consumer<End> onEnd)
+            throws IOException {
+        var session = new FuseSession(FuseMount.inherit(saved.getConnection()), null, settings, negotiated(saved.getConnection()), submitter, registry);
+        var pause = session.newPause();
+        pause.restore(saved);
+        session.listen(settings);
+        pause.resume(saved);
+        session.serve();
+        session.ended.thenAccept(onEnd);
+        return session;
+    }
+
+    /// Takes away a saved mount that nobody will serve.
+    public static void abandon(SavedMount.Connection saved) {
+        var mount = FuseMount.inherit(saved);
+        // First: unmounting may send requests.
+        Libc.close(saved.getFd());
+        mount.abort();
+        mount.closeAbortFile();
+    }
+
+    public static InitNegotiation negotiated(SavedMount.Connection saved) {
+        return new InitNegotiation(saved.getMinor(), saved.getFlags(), saved.getMaxReadahead());
+    }
+
+    public SavedMount.Connection connection() {
+        return mount.saved().setMinor(negotiated().minor()).setFlags(negotiated().flags()).setMaxReadahead(negotiated().maxReadahead()).build();
+    }
+
+    /// Only for a session without rings.
+    public RequestPause newPause() {
+        return new RequestPause(calls, readers);
     }
 
     // ---- for others

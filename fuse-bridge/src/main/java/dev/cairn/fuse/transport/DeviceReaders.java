@@ -1,13 +1,22 @@
 package dev.cairn.fuse.transport;
 
+import com.google.protobuf.ByteString;
+import dev.cairn.block.Poll;
 import dev.cairn.block.Threads;
 import dev.cairn.fuse.wire.FuseProtocol;
 import dev.cairn.fuse.wire.RequestBuffer;
 import dev.cairn.linux.Libc;
+import dev.cairn.linux.ProcessCalls;
 import dev.cairn.transaction.Errno;
+import java.io.IOException;
 import java.lang.foreign.Arena;
+import java.time.Duration;
 import java.util.ArrayDeque;
+import java.util.Set;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.concurrent.locks.LockSupport;
+import java.util.function.Function;
 import java.util.function.IntConsumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -32,6 +41,10 @@ public final class DeviceReaders implements ReplyLine {
     private final IntConsumer onEnd;
     /// Guarded by itself; touched only when a request leaves its reader.
     private final ArrayDeque<RequestHandler.Exchange> idle = new ArrayDeque<>();
+    /// The threads that may read or serve a request.
+    private final Set<Integer> reading = ConcurrentHashMap.newKeySet();
+    /// Not null: the readers wait for it.
+    private volatile CompletableFuture<Void> resumed;
 
     /// @param mount       for the log
     /// @param fd          the connection; closed by its owner, after [#close]
@@ -47,6 +60,45 @@ public final class DeviceReaders implements ReplyLine {
 
     public void start(int readers) {
         for (int i = 0; i < readers; i++) Threads.start("cairn-fuse-reader-" + i, this::read);
+    }
+
+    /// Stops the readers between two requests. [#resume] has to follow, also after `false`.
+    ///
+    /// @return false when one is still busy after the time
+    public boolean pause(Duration within) {
+        resumed = new CompletableFuture<>();
+        ProcessCalls.setBlocking(fd, false);
+        reading.forEach(ProcessCalls::wake);
+        return new Poll(within, Duration.ofMillis(1)).until(reading::isEmpty);
+    }
+
+    public void resume() {
+        var pause = resumed;
+        ProcessCalls.setBlocking(fd, true);
+        resumed = null;
+        if (pause != null) pause.complete(null);
+    }
+
+    /// During a pause: gives the kernel's next request to `reader` without serving it. Null when there is none.
+    public <T> T poll(Function<RequestBuffer, T> reader) throws IOException {
+        var request = take();
+        try {
+            var into = request.buffer().forRequest();
+            long n = Libc.read(fd, into, into.byteSize());
+            if (n == -Libc.ENOENT || n == -Libc.EAGAIN) return null;
+            if (n <= 0) throw new IOException(mount + " has been unmounted");
+            request.buffer().readHeader(n);
+            return reader.apply(request.buffer());
+        } finally {
+            ended(request);
+        }
+    }
+
+    /// Begins a request that was read earlier, perhaps by another program.
+    public void serve(ByteString bytes) {
+        var request = take();
+        bytes.copyTo(request.buffer().forRequest().asByteBuffer());
+        if (request.begin(bytes.size())) ended(request);
     }
 
     /// When no request is away any more.
@@ -68,7 +120,14 @@ public final class DeviceReaders implements ReplyLine {
 
     private int readUntilTheEnd() {
         var request = take();
+        int thread = ProcessCalls.threadId();
+        reading.add(thread);
         for (;;) {
+            for (var pause = resumed; pause != null; pause = resumed) {
+                reading.remove(thread);
+                pause.join();
+                reading.add(thread);
+            }
             var into = request.buffer().forRequest();
             long n = Libc.read(fd, into, into.byteSize());
             if (n <= 0) {

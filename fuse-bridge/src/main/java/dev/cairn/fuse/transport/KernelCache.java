@@ -16,6 +16,7 @@ public final class KernelCache {
     private static final Logger log = LoggerFactory.getLogger(KernelCache.class);
     private static final int EFAULT = 14, NOTICE_BYTES = OUT_HEADER_BYTES + NOTIFY_INVAL_INODE_BYTES;
 
+    public final BlockingNotices blocking = new BlockingNotices();
     private final int fd, minor;
     /// A direct write tells the kernel something, and there are many.
     private final ThreadLocal<MemorySegment> notices =
@@ -57,7 +58,7 @@ public final class KernelCache {
             out.set(U64, OUT_HEADER_BYTES + NOTIFY_INVAL_ENTRY_PARENT, dir);
             out.set(U32, OUT_HEADER_BYTES + NOTIFY_INVAL_ENTRY_LENGTH, name.length);
             MemorySegment.copy(name, 0, out, ValueLayout.JAVA_BYTE, OUT_HEADER_BYTES + NOTIFY_INVAL_ENTRY_NAME, name.length);
-            long result = Libc.write(fd, out, bytes);
+            long result = blocking.send(dir, () -> Libc.write(fd, out, bytes));
             if (result < 0 && result != -Libc.ENOENT && !isGone(-result))
                 log.error("directory {} has a new name; the kernel may go on saying that it is missing: {}", dir, Libc.reason((int) -result));
         }
@@ -86,7 +87,8 @@ public final class KernelCache {
         out.set(U64, OUT_HEADER_BYTES + NOTIFY_STORE_OFFSET, offset);
         out.set(U32, OUT_HEADER_BYTES + NOTIFY_STORE_SIZE, bytes);
         try (var arena = Arena.ofConfined()) {
-            return Libc.writev(fd, arena.allocateFrom(ValueLayout.JAVA_LONG, out.address(), out.byteSize(), address, bytes), 2);
+            var vectors = arena.allocateFrom(ValueLayout.JAVA_LONG, out.address(), out.byteSize(), address, bytes);
+            return blocking.send(ino, () -> Libc.writev(fd, vectors, 2));
         }
     }
 
@@ -136,7 +138,7 @@ public final class KernelCache {
     /// @param length how much of them; 0: to the end
     /// @return an errno, ENOENT when the kernel does not know the inode; or 0, also when the connection has ended
     private int invalidate(long ino, long offset, long length) {
-        long result = sendInvalidation(ino, offset, length);
+        long result = offset < 0 ? sendInvalidation(ino, offset, length) : blocking.send(ino, () -> sendInvalidation(ino, offset, length));
         return result >= 0 || result != -Libc.ENOENT && isGone(-result) ? 0 : (int) -result;
     }
 

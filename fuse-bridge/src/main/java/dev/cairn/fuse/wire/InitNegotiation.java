@@ -69,6 +69,12 @@ public record InitNegotiation(int minor, long flags, int maxReadahead) {
                 readahead < 0 || readahead > IO_BYTES_MAX ? IO_BYTES_MAX : readahead);
     }
 
+    /// Whether this version can serve a connection for which another version has settled this.
+    public boolean isSupported() {
+        long known = WANTED | POSIX_LOCKS | FLOCK_LOCKS | AUTO_INVAL_DATA | EXPLICIT_INVAL_DATA | POSIX_ACL | DONT_MASK;
+        return minor >= MINOR_OLDEST && minor <= MINOR_NEWEST && (flags & ~known) == 0;
+    }
+
     public boolean has(long flag) {
         return (flags & flag) != 0;
     }

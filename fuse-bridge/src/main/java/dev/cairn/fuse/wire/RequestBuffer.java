@@ -2,15 +2,17 @@ package dev.cairn.fuse.wire;
 
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
+import com.google.protobuf.ByteString;
+import com.google.protobuf.UnsafeByteOperations;
 import dev.cairn.filesystem.DirectorySink;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.linux.Libc;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.SnapshotNodes;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.foreign.ValueLayout;
-import dev.cairn.linux.Libc;
 import java.util.function.LongPredicate;
 import org.agrona.collections.LongArrayList;
 
@@ -103,6 +105,11 @@ public final class RequestBuffer implements DirectorySink {
         end = inAt + bytes - 8L * Short.toUnsignedInt(in.get(U16, inAt + IN_EXTENSIONS));
         clearReply();
         return in.get(U32, inAt + IN_LEN) == bytes && end >= argumentsAt;
+    }
+
+    /// The request as the kernel has sent it, unless the payload has been used since.
+    public ByteString copy() {
+        return UnsafeByteOperations.unsafeWrap(in.asSlice(inAt, in.get(U32, inAt + IN_LEN)).toArray(ValueLayout.JAVA_BYTE));
     }
 
     public int opcode() {

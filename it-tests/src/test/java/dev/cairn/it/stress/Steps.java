@@ -81,6 +81,11 @@ final class Steps {
             new Kind("flip-bit", 1, CopySteps::flipBit),
             new Kind("recover", 1, CopySteps::recover));
 
+    /// They cost a node's start each, so only the long form has them unasked.
+    private static final List<Kind> RESTARTS = List.of(
+            new Kind("restart", 1, RestartSteps::between),
+            new Kind("restart-during", 4, RestartSteps::during));
+
     static final Kind BEGIN = new Kind("begin", 1, Run::begin);
 
     static final List<Kind> END = List.of(
@@ -93,7 +98,9 @@ final class Steps {
 
     /// @param names separated by commas; a name after `-` is left out of all kinds; null: all kinds
     static List<Kind> named(String names, Nodes nodes) {
-        var possible = nodes instanceof OwnedNodes ? all() : ALL;
+        boolean restarts = names != null || System.getProperty("cairn.long") != null;
+        var possible = all().stream().filter(kind -> nodes instanceof OwnedNodes || !OF_CLUSTER.contains(kind))
+                .filter(kind -> restarts || !RESTARTS.contains(kind)).toList();
         if (names == null) return possible;
         boolean without = names.startsWith("-");
         var named = Stream.of(names.substring(without ? 1 : 0).split(",")).map(Steps::kind).toList();
@@ -109,7 +116,11 @@ final class Steps {
     }
 
     private static List<Kind> all() {
-        return Stream.concat(ALL.stream(), OF_CLUSTER.stream()).toList();
+        return Stream.of(ALL, OF_CLUSTER, RESTARTS).flatMap(List::stream).toList();
+    }
+
+    static List<Kind> common() {
+        return ALL;
     }
 
     private static Kind kind(String name) {

@@ -230,7 +230,8 @@ final class ArchiveDesk {
     void drop(long rid) {
         waiters.keySet().removeIf(id -> id.rid == rid);
         questions.removeIf(question -> question.getRid() == rid);
-        agents.values().removeIf(agent -> agent.rid == rid);
+        // An agent outlives the restart of its node, and may have missed the last answer.
+        for (long agent : List.copyOf(agents.keySet())) if (agents.get(agent).rid == rid) ended(agent);
     }
 
     /// Time has passed.

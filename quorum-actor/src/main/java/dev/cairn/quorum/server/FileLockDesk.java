@@ -8,8 +8,12 @@ import dev.cairn.proto.ServerReply;
 import dev.cairn.transaction.FileLocks;
 import java.util.ArrayList;
 import java.util.HashSet;
+import java.util.LinkedHashMap;
 import java.util.List;
+import java.util.Map;
 import java.util.Set;
+import java.util.function.Predicate;
+import java.util.stream.Stream;
 
 /// Locks that programs take on files, with fcntl(2) and flock(2), between the mounts of a volume. Soft state: mounts bring theirs to a
 /// new server, and who waits asks again.
@@ -22,6 +26,14 @@ final class FileLockDesk {
 
     /// Mounts whose locks have made another mount's attempt fail since they were last heard.
     private final Set<Long> contested = new HashSet<>();
+    /// Requests of any kind that wait for the end of a parking, in the order in which they came.
+    private final Map<Waiter, LockFile> deferred = new LinkedHashMap<>();
+    private final Predicate<FileLock> reserved;
+
+    /// @param reserved see [ParkingDesk#reserves]
+    FileLockDesk(Predicate<FileLock> reserved) {
+        this.reserved = reserved;
+    }
 
     void heard(long rid) {
         contested.remove(rid);
@@ -52,6 +64,10 @@ final class FileLockDesk {
             return;
         }
         if (waiters.stream().anyMatch(waiter -> waiter.rid == rid && waiter.requestNr == requestNr)) return;
+        if (reserved.test(wanted)) {
+            deferred.put(new Waiter(rid, requestNr, request.getWaiter(), wanted), request);
+            return;
+        }
         var inTheWay = held.inTheWay(wanted);
         switch (request.getKind()) {
             case TEST, TRY, WAIT -> {
@@ -71,9 +87,18 @@ final class FileLockDesk {
         }
     }
 
+    /// A parking has ended.
+    void askAgain(DecisionDraft draft) {
+        serve(draft);
+        var again = new LinkedHashMap<>(deferred);
+        deferred.clear();
+        again.forEach((waiter, request) -> ask(draft, waiter.rid, waiter.requestNr, request));
+    }
+
     void stopWaiting(DecisionDraft draft, long rid, long requestNr, long number) {
-        for (var waiter : List.copyOf(waiters)) {
+        for (var waiter : Stream.concat(waiters.stream(), deferred.keySet().stream()).toList()) {
             if (waiter.rid != rid || waiter.number != number) continue;
+            deferred.remove(waiter);
             waiters.remove(waiter);
             answer(draft, rid, waiter.requestNr, Outcome.STOPPED);
         }
@@ -85,12 +110,13 @@ final class FileLockDesk {
         held.drop(rid);
         contested.remove(rid);
         waiters.removeIf(waiter -> waiter.rid == rid);
+        deferred.keySet().removeIf(waiter -> waiter.rid == rid);
         serve(draft);
     }
 
     private void serve(DecisionDraft draft) {
         for (var waiter : List.copyOf(waiters)) {
-            if (!held.inTheWay(waiter.wanted).isEmpty()) continue;
+            if (!held.inTheWay(waiter.wanted).isEmpty() || reserved.test(waiter.wanted)) continue;
             waiters.remove(waiter);
             held.lock(waiter.wanted);
             answer(draft, waiter.rid, waiter.requestNr, Outcome.DONE);

@@ -65,9 +65,17 @@ final class OpenFilesDesk {
     private void answer(DecisionDraft draft, long number) {
         var question = questions.get(number);
         if (!question.toHear.isEmpty()) return;
+        if (question.request.getInosCount() > 0 && state.pausedBeside(state.mounts().get(question.rid).nodeId).isPresent()) return;
         questions.remove(number);
         draft.reply(question.rid, question.requestNr,
                 ServerReply.newBuilder().setUsersFound(UsersFound.newBuilder().addAllInos(question.used)));
+    }
+
+    /// A parking has ended. Only now does the successor know its open files, so no earlier answer counts.
+    void askAgain(DecisionDraft draft) {
+        var open = List.copyOf(questions.values());
+        questions.clear();
+        open.forEach(question -> ask(draft, question.rid, question.requestNr, question.request));
     }
 
     /// A mount that is gone uses nothing.

@@ -42,7 +42,8 @@ public final class ServerCore {
     private final ManifestNews manifest;
     private final HorizonDesk horizon;
     private final OpenFilesDesk openFiles;
-    private final FileLockDesk fileLocks = new FileLockDesk();
+    private final FileLockDesk fileLocks;
+    private final ParkingDesk parking;
     private final ArchiveDesk archive;
     private final FreeingDesk freeing;
     private final MergeDesk merges;
@@ -77,6 +78,8 @@ public final class ServerCore {
         locks = new LockDesk(state, lockTable, manifest);
         horizon = new HorizonDesk(state, manifest);
         openFiles = new OpenFilesDesk(state);
+        fileLocks = new FileLockDesk(wanted -> ParkingDesk.reserves(state, wanted));
+        parking = new ParkingDesk(state, fileLocks, openFiles);
         archive = new ArchiveDesk(rid -> state.mounts().get(rid).nodeId);
         freeing = new FreeingDesk(state);
         merges = new MergeDesk(state, validator, manifest);
@@ -114,6 +117,7 @@ public final class ServerCore {
         draft.skipReservedSeqs();
         locks.startTerm(draft);
         leases.startTerm(nowNanos);
+        parking.startTerm(nowNanos);
         chunks.startTerm(draft, nowNanos);
         lastPushes = nowNanos;
         clock.start(nowNanos);
@@ -221,6 +225,7 @@ public final class ServerCore {
             case COMMIT_LOG -> once(request, nowNanos, () -> commits.commit(draft, request, request.getCommitLog(), nowNanos));
             case REFILL -> once(request, nowNanos, () -> commits.refill(draft, rid, nr, request.getRefill(), nowNanos));
             case CHANGE_SNAPSHOTS -> changeSnapshots(request, nowNanos);
+            case PARK -> once(request, nowNanos, () -> parking.park(draft, request, nowNanos));
             case SET_LIMITS -> once(request, nowNanos, () -> totals.setLimits(draft, request));
             case CLAIM_MERGE -> once(request, nowNanos, () -> merges.claim(draft, rid, nr, request.getClaimMerge(), nowNanos));
             case COMPLETE_MERGE -> once(request, nowNanos, () -> merges.complete(draft, request, request.getCompleteMerge(), nowNanos));
@@ -282,6 +287,7 @@ public final class ServerCore {
         }
         chunks.tick(draft, nowNanos);
         mounts.endFenced(draft);
+        parking.tick(draft, nowNanos);
         archive.tick(draft, nowNanos);
         freeing.tick(draft, nowNanos);
         clock.tick(draft, nowNanos);
@@ -330,6 +336,7 @@ public final class ServerCore {
 
     /// Until every mount has said what its programs hold, nobody is answered; they ask again.
     private void lockFile(ServerRequest request) {
+        if (request.getLockFile().getReclaim()) parking.beforeReclaim(draft, request.getRid());
         if (lockTable.allKnown()) fileLocks.ask(draft, request.getRid(), request.getRequestNr(), request.getLockFile());
         else fileLockAsked = true;
     }

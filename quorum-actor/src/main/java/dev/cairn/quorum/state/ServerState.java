@@ -15,6 +15,8 @@ import dev.cairn.proto.KeptReply;
 import dev.cairn.proto.Manifest;
 import dev.cairn.proto.ManifestDelta;
 import dev.cairn.proto.MergeTask;
+import dev.cairn.proto.Park;
+import dev.cairn.proto.Parking;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.proto.SlotNode;
@@ -26,6 +28,7 @@ import java.util.ArrayList;
 import java.util.Collections;
 import java.util.List;
 import java.util.NavigableMap;
+import java.util.Optional;
 import java.util.TreeMap;
 import java.util.function.BiConsumer;
 
@@ -55,6 +58,7 @@ public final class ServerState {
     private long nextJobId = 1;
     private final List<Long> round = new ArrayList<>();
     private List<Long> journalHeads = List.of();
+    private Parking parking = Parking.getDefaultInstance();
 
     /// Events carry numbers, and one that was applied already is passed over: [ServerCore] applies its events as it
     /// decides them, and the journal hands them over once more when they have been persisted.
@@ -109,6 +113,7 @@ public final class ServerState {
             case BODY_NOT_SET -> throw new IllegalStateException(
                     "event %d is of a kind that this version does not know".formatted(event.getNr()));
         }
+        if (event.hasParking()) parking = event.getParking();
         eventNr = event.getNr();
     }
 
@@ -237,6 +242,7 @@ public final class ServerState {
             snapshot.setGeometry(geometry).setMetadataAvail(encode(pools.metadataAvail()))
                     .setMetadataFreed(encode(pools.metadataFreed())).setDataFree(encode(pools.dataFree()));
         if (geometry != null) snapshots.store().ifPresent(snapshot::setVolumeSnapshots);
+        if (parking.hasPark()) snapshot.setParking(parking);
         if (chunks.version() > 0) snapshot.setChunkMap(chunks.toMessage());
         if (!journalHeads.isEmpty()) snapshot.getJournalBuilder().setBlocks(encode(journalBlocks())).addAllHeads(journalHeads);
         for (var mount : mounts.values()) {
@@ -254,6 +260,7 @@ public final class ServerState {
     public static ServerState restore(ServerSnapshot snapshot) {
         var state = new ServerState();
         state.eventNr = snapshot.getEventNr();
+        state.parking = snapshot.getParking();
         state.term = snapshot.getTerm();
         state.slot = snapshot.getSlot();
         state.seqEnd = snapshot.getSeqEnd();
@@ -343,6 +350,15 @@ public final class ServerState {
     /// For metrics.
     public int mergeJobsOut() {
         return tasks.size();
+    }
+
+    public Parking parking() {
+        return parking;
+    }
+
+    /// The parking of another node than this one, if that node's programs wait for its successor.
+    public Optional<Parking> pausedBeside(String nodeId) {
+        return parking.getPark().getStep() == Park.Step.PAUSE && !parking.getNodeId().equals(nodeId) ? Optional.of(parking) : Optional.empty();
     }
 
     public long seqEnd() {

@@ -12,7 +12,7 @@ import org.junit.jupiter.api.Test;
 
 final class FileLockDeskTest {
     private static final long A = 1, B = 2, C = 3;
-    private final FileLockDesk desk = new FileLockDesk();
+    private final FileLockDesk desk = new FileLockDesk(_ -> false);
     private final ServerState state = new ServerState();
     private long requests;
 

@@ -109,6 +109,7 @@ public final class MountCore {
             case MountEvent.Commit(var done) -> commit(done);
             case MountEvent.FindUsers(var inos, var then) -> openFiles.findUsers(inos, then);
             case MountEvent.FileLocking(var request, var then) -> openFiles.lockFile(request, then);
+            case MountEvent.ListFileLocks(var then) -> then.accept(openFiles.locks.all());
             case MountEvent.Ask(var body, var then) -> session.await(body.toBuilder(),
                     body.getFindUsers().hasGrew() ? revocations.busyUntil(body.getFindUsers().getGrew().getIno(), then) : then);
             case MountEvent.StopWaiting(long waiter) -> {
@@ -287,7 +288,7 @@ public final class MountCore {
             case LOCKS_RELEASED, IN_USE_TAKEN, FILE_LOCK -> {}
             case FAREWELL_TAKEN, HORIZON, USERS_FOUND, RESIZED, MOUNT_FOUND, MOUNTS_SEEN, STATE_PART, MOUNT_FENCED, TOTALS_READ,
                  TOTALS_MENDED, LIMITS_SET, SNAPSHOTS, SNAPSHOTS_CHANGED, CONTENTS, WAITS_LISTED, WAITS_TAKEN, WAITS_FAILED, VOLUME_FULL,
-                 FORMAT_RAISED, MAP_FOLLOWED, GATES_WANTED, COPIES_REPORT, BODY_NOT_SET -> log.warn("the server answered {} with {}", asked.request.getBodyCase(), reply.getBodyCase());
+                 FORMAT_RAISED, MAP_FOLLOWED, GATES_WANTED, COPIES_REPORT, PARKED, BODY_NOT_SET -> log.warn("the server answered {} with {}", asked.request.getBodyCase(), reply.getBodyCase());
             case null -> {}     // as above
         }
     }
@@ -299,6 +300,8 @@ public final class MountCore {
         else if (request.hasCompleteMerge() || request.hasAbandonMerge())
             log.warn("the server takes no report of a merge job: {}", refused.getWhy());
         else if (refused.getKind() == Refused.Kind.UNKNOWN_MOUNT) mountAgain(SILENT);
+        // Older servers do not know it.
+        else if (request.hasPark()) asked.asker.accept(ServerReply.getDefaultInstance());
         // A server of Cairn 0.2 that takes over during a long cut finds the request too old.
         else if (request.hasChangeSnapshots())
             asked.asker.accept(ServerReply.newBuilder().setSnapshotsChanged(SnapshotsChanged.newBuilder()

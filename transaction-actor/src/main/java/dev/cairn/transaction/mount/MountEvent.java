@@ -3,6 +3,7 @@ package dev.cairn.transaction.mount;
 import dev.cairn.allocator.AllocatorEffect;
 import dev.cairn.block.WritesLostException;
 import dev.cairn.proto.CopyJobEnded;
+import dev.cairn.proto.FileLock;
 import dev.cairn.proto.FileLockAnswer;
 import dev.cairn.proto.LockFile;
 import dev.cairn.proto.RunRef;
@@ -10,6 +11,7 @@ import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.Errno;
+import java.util.List;
 import java.util.function.Consumer;
 
 /// Everything that can happen to a [MountCore]: what its users ask, what the server says,
@@ -17,7 +19,7 @@ import java.util.function.Consumer;
 public sealed interface MountEvent permits Operation, MountEvent.Commit, MountEvent.FindUsers, MountEvent.FileLocking, MountEvent.Ask,
         MountEvent.StopWaiting, MountEvent.Cancel, MountEvent.Stop, MountEvent.Start, MountEvent.Connected, MountEvent.Heard,
         MountEvent.Tick, MountEvent.CommitWritten, MountEvent.WritesLost, MountEvent.MergeEnded, MountEvent.FromAllocator,
-        MountEvent.CopyEnded, MountEvent.Resume, MountEvent.Broken, MountEvent.HoldChanges {
+        MountEvent.CopyEnded, MountEvent.Resume, MountEvent.Broken, MountEvent.HoldChanges, MountEvent.ListFileLocks {
     /// Commits everything done so far (fsync, sync, umount). `done` is called once, with null or the error, when all of it is durable.
     record Commit(Consumer<Errno> done) implements MountEvent {}
 
@@ -26,6 +28,9 @@ public sealed interface MountEvent permits Operation, MountEvent.Commit, MountEv
 
     /// A program locks bytes of a file, or unlocks them. `then` gets null when the mount ends before the server has answered.
     record FileLocking(LockFile request, Consumer<FileLockAnswer> then) implements MountEvent {}
+
+    /// The locks that programs hold through this mount.
+    record ListFileLocks(Consumer<List<FileLock>> then) implements MountEvent {}
 
     /// Asks the server for an answer that may come late. `then` gets null when the mount ends before.
     ///

@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.nodes;
 
+import dev.cairn.block.Poll;
 import dev.cairn.linux.ServiceCalls;
 import dev.cairn.node.Advice;
 import dev.cairn.node.BootUnit;
@@ -96,6 +97,14 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
                 () -> state.running().isPresent() || !state.nodeAlive());
         if (!answering) throw new CommandFailure("the node is still starting after " + USABLE_WITHIN.toSeconds() + " s, see " + state.log());
         if (!state.nodeAlive()) throw new CommandFailure(whyItEnded(null));
+    }
+
+    /// For a node that is not going to mount.
+    void awaitStarted() throws IOException {
+        awaitAnswering();
+        var node = new NodeClient(state.running().orElseThrow(() -> new CommandFailure(whyItEnded(null))));
+        if (!new Poll(USABLE_WITHIN, Duration.ofMillis(100)).until(() -> !node.status().has(Condition.Name.STARTING)))
+            throw new CommandFailure("the node is still starting after " + USABLE_WITHIN.toSeconds() + " s, see " + state.log());
     }
 
     /// Of a node that somebody has started.
