@@ -59,6 +59,13 @@ def is_locked(path, lock):
             return True
 
 
+def fail_after_the_pause(mount):
+    install('cd "$3"; rm restart.state; mkdir restart.state; echo this version can take over; exit')
+    refused = run(commands, 'restart', mount, check=False)
+    assert refused.returncode == 1 and 'not restarted' in refused.stderr and 'restart.state' in refused.stderr, refused
+    os.rmdir(f'{mount}.state/restart.state')
+
+
 def restart(mount, other, other_runs_in_gap):
     here, there = mount / mount.name, other / mount.name
     (here / 'many').mkdir(parents=True)
@@ -80,7 +87,7 @@ def restart(mount, other, other_runs_in_gap):
     # Its lock leaves the mount while the readers wait.
     (there / 'offline').chmod(0o600)
 
-    stop, count = multiprocessing.Event(), multiprocessing.Value('i', 0)
+    go, stop, count = multiprocessing.Event(), multiprocessing.Event(), multiprocessing.Value('i', 0)
 
     def change():
         with open(here / 'log', 'ab', buffering=0) as log:
@@ -112,9 +119,13 @@ def restart(mount, other, other_runs_in_gap):
         until(in_gap.exists)
         assert is_locked(there / 'flocked', fcntl.flock)
 
-    # These start first: a child that closes an inherited descriptor of the paused mount waits for it.
+    def order():
+        go.wait()
+        assert 'stayed mounted' in run(commands, 'restart', mount).stdout
+
+    # These start first: a child that closes an inherited descriptor writes the dirty page back, or waits for the paused mount.
     gate.touch()
-    changer, helpers = start(change), [start(meanwhile), start(try_in_gap)]
+    changer, helpers = start(change), [start(order), start(meanwhile), start(try_in_gap)]
     with contextlib.ExitStack() as stack:
         files = {name: stack.enter_context(open(here / name, 'r+b', buffering=0))
                  for name in ('mapped', 'flocked', 'ranges', 'unlinked', 'removed', 'grows')}
@@ -125,13 +136,15 @@ def restart(mount, other, other_runs_in_gap):
         listing = os.scandir(here / 'many')
         listed = [next(listing).name]
         directory = os.open(here, os.O_PATH)
+        fail_after_the_pause(mount)
+        install(f'if [ "$2" = --resume ]; then touch "{in_gap}"; while [ -e "{gate}" ]; do sleep 0.1; done; fi')
         mapping = stack.enter_context(mmap.mmap(files['mapped'].fileno(), 0))
         mapping[:5] = b'dirty'
         same(mapping[PAGE:PAGE + 5], b'ooooo')
         assert not (here / 'created').exists()
         until(lambda: count.value > 0)
 
-        assert 'stayed mounted' in run(commands, 'restart', mount).stdout
+        go.set()
         finish(*helpers)
         in_gap.unlink()
         if not other_runs_in_gap:
@@ -176,7 +189,6 @@ try:
     refused = run(commands, 'restart', '--config', a.with_suffix('.conf'), check=False)
     assert refused.returncode == 1 and 'cannot take over (there is no Java)' in refused.stderr, refused
 
-    install(f'if [ "$2" = --resume ]; then touch "{in_gap}"; while [ -e "{gate}" ]; do sleep 0.1; done; fi')
     restart(b, a, other_runs_in_gap=True)
     restart(a, b, other_runs_in_gap=False)
     assert all(node.poll() is None for node in nodes)

@@ -27,7 +27,7 @@ public final class Main {
                     case Successor.RESUME -> NodeRunner.resume(new StateDirectory(Path.of(args[2])), System.getenv());
                     default -> NodeRunner.run(NodeConfig.load(Path.of(args[1])), System.getenv());
                 };
-                case "up", "mount" -> {
+                case "up", "mount", "restart" -> {
                     int mounted = Cairn.run(args);
                     if (mounted == Cairn.OK) Training.startInBackgroundIfWanted();
                     yield mounted;

@@ -63,8 +63,13 @@ final class LeaseDesk {
         heardNanos.replaceAll((_, heard) -> heard - nanos);
     }
 
+    /// Until then no mount is given up for the sake of others.
+    void reprieveUntil(long endNanos) {
+        if (endNanos - reprieveEnds > 0) reprieveEnds = endNanos;
+    }
+
     void heard(long rid, long nowNanos) {
-        if (isSilent(rid, nowNanos)) reprieveEnds = nowNanos + settings.lease().toNanos();
+        if (isSilent(rid, nowNanos)) reprieveUntil(nowNanos + settings.lease().toNanos());
         heardNanos.put(rid, nowNanos);
         var challengers = challenged.get(rid);
         if (challengers != null) challengers.replaceAll((_, _) -> true);

@@ -55,8 +55,8 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
                 return;
             }
         }
-        if (state.geometry().getExclusive()
-                && (state.mounts().keySet().stream().anyMatch(leases::lives) || state.pausedBeside(register.getNodeId()).isPresent())) {
+        if (state.geometry().getExclusive() && (state.mounts().keySet().stream().anyMatch(leases::lives)
+                || (register.getServed() && state.pausedBeside(register.getNodeId()).isPresent()))) {
             draft.refuse(request, Refused.Kind.IN_USE, "the volume was made for one mount at a time and is mounted elsewhere. "
                     + "Unmount it there first; only a volume that mkfs has made without --exclusive can be shared");
             return;

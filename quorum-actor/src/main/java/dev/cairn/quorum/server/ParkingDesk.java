@@ -16,6 +16,8 @@ import java.time.Duration;
 final class ParkingDesk {
     /// From the last step, or from the start of this server.
     static final Duration PARKED_MAX = Duration.ofMinutes(2);
+    /// The restart of the server's node must not cost a busy machine its locks.
+    private static final Duration MOUNTS_RETURN_WITHIN = Duration.ofSeconds(20);
 
     private final ServerState state;
     private final FileLockDesk fileLocks;
@@ -28,8 +30,20 @@ final class ParkingDesk {
         this.openFiles = openFiles;
     }
 
-    void startTerm(long nowNanos) {
+    void startTerm(LeaseDesk leases, long nowNanos) {
         sinceNanos = nowNanos;
+        if (state.parking().getPark().getStep() == Park.Step.PAUSE) {
+            leases.reprieveUntil(nowNanos + MOUNTS_RETURN_WITHIN.toNanos());
+        }
+    }
+
+    /// A node with the devices may take an exclusive volume from a parked mount. Its server would end with a refusal, so a parking
+    /// that a crash has left would never run out.
+    void registered(DecisionDraft draft, long rid) {
+        var mount = state.mounts().get(rid);
+        if (mount != null && state.geometry().getExclusive() && state.pausedBeside(mount.nodeId).isPresent()) {
+            change(draft, Parking.getDefaultInstance());
+        }
     }
 
     void park(DecisionDraft draft, ServerRequest request, long nowNanos) {

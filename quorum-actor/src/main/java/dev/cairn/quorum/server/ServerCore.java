@@ -117,7 +117,7 @@ public final class ServerCore {
         draft.skipReservedSeqs();
         locks.startTerm(draft);
         leases.startTerm(nowNanos);
-        parking.startTerm(nowNanos);
+        parking.startTerm(leases, nowNanos);
         chunks.startTerm(draft, nowNanos);
         lastPushes = nowNanos;
         clock.start(nowNanos);
@@ -387,6 +387,7 @@ public final class ServerCore {
         if (!formats.admits(rid, register)) draft.refuse(request, Refused.Kind.WRONG_PROTOCOL, formats.whyNotAdmitted(rid));
         else if (!state.mounts().containsKey(rid)) mounts.register(draft, request, register, nowNanos);
         else once(request, nowNanos, () -> mounts.registerAgain(draft, request, register));
+        parking.registered(draft, rid);
     }
 
     /// See [LeaseDesk#notFenced].

@@ -13,6 +13,7 @@ import dev.cairn.proto.ParkAnswer;
 import dev.cairn.proto.RegisterMount;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.state.ServerState;
 import java.util.HashMap;
 import java.util.Map;
@@ -28,6 +29,7 @@ class ParkingDeskTest {
     private final Map<Long, ServerReply> replies = new HashMap<>();
     private final Map<Long, Long> questions = new HashMap<>();
     private ServerState state = new ServerState();
+    private VolumeGeometry geometry = ScriptedMounts.GEOMETRY;
     private ServerCore core;
     private long requestNr;
 
@@ -43,7 +45,7 @@ class ParkingDeskTest {
     private void startServer() {
         state = ServerState.restore(state.snapshot());
         core = new ServerCore(state, ServerSettings.DEFAULT);
-        core.startTerm(ScriptedMounts.GEOMETRY, 0, 0);
+        core.startTerm(geometry, 0, 0);
     }
 
     private void hear(Decision decision) {
@@ -124,5 +126,18 @@ class ParkingDeskTest {
         assertThat(outcome(waiting)).isEqualTo(FileLockAnswer.Outcome.DONE);
         comeBack();
         assertThat(step(NEW, Park.Step.END).getDone()).isFalse();
+    }
+
+    @Test
+    void a_crash_in_the_gap_does_not_keep_a_new_node_from_an_exclusive_volume() {
+        state = new ServerState();
+        geometry = geometry.toBuilder().setExclusive(true).build();
+        park();
+        leave();
+        startServer();
+        var other = RegisterMount.newBuilder().setNodeId("b");
+        assertThat(replies.get(send(OTHER, ServerRequest.newBuilder().setRegisterMount(other.setServed(true)))).hasRefused()).isTrue();
+        assertThat(replies.get(send(OTHER, ServerRequest.newBuilder().setRegisterMount(other.setServed(false)))).hasRegistered()).isTrue();
+        assertThat(state.parking().hasPark()).as("a successor must not trust its kernel's caches").isFalse();
     }
 }
