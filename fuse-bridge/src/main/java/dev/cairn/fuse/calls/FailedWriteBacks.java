@@ -3,6 +3,7 @@ package dev.cairn.fuse.calls;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.feed.Indexes;
 import dev.cairn.linux.Libc;
+import dev.cairn.proto.SavedMount;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.mount.Operation.Hold;
 import java.nio.charset.StandardCharsets;
@@ -91,5 +92,19 @@ public final class FailedWriteBacks {
         int others = failures.size() - 1;
         var latest = failures.lastEntry().getValue();
         return Optional.of(new Latest(latest.text() + (others == 0 ? "" : "; other files with this loss: " + others), latest.path));
+    }
+
+    synchronized void save(SavedMount.Builder saved) {
+        failures.forEach((ino, failure) -> saved.addFailedWriteBacksBuilder().setIno(ino).setErrno(failure.cause.number())
+                .setUnixSeconds(failure.at.getEpochSecond()).setPath(failure.path));
+    }
+
+    synchronized void restore(SavedMount saved) {
+        for (var was : saved.getFailedWriteBacksList()) {
+            var failure = new Failure(Instant.ofEpochSecond(was.getUnixSeconds()), Errno.of(was.getErrno()),
+                    "inode " + was.getIno() + " of " + mount);
+            failure.path = was.getPath();
+            failures.put(was.getIno(), failure);
+        }
     }
 }

@@ -160,6 +160,7 @@ public final class Losses {
         saved.setCount(count.get()).addAllHandles(untoldHandles).addAllInodes(untoldInodes).putAllUnlockedHandles(unlockedHandles)
                 .setForSyncfs(untoldToSyncfs.get());
         Optional.ofNullable(untoldToSync.get()).ifPresent(saved::setForSync);
+        Optional.ofNullable(latest).ifPresent(last -> saved.setLatest(last.text).setLatestAgeNanos(System.nanoTime() - last.atNanos));
     }
 
     void restore(SavedMount.UntoldLosses saved) {
@@ -169,5 +170,6 @@ public final class Losses {
         unlockedHandles.putAll(saved.getUnlockedHandlesMap());
         untoldToSync.set(saved.hasForSync() ? saved.getForSync() : null);
         untoldToSyncfs.set(saved.getForSyncfs());
+        latest = saved.hasLatest() ? new Report(saved.getLatest(), System.nanoTime() - saved.getLatestAgeNanos()) : null;
     }
 }

@@ -228,6 +228,7 @@ public final class RequestPause {
         calls.known.save(saved);
         calls.handles.save(saved);
         calls.listings.save(saved);
+        calls.failedWriteBacks.save(saved);
         calls.losses.save(saved.getLossesBuilder());
         saved.addAllLateInodes(lateInodes).addAllInterrupted(calls.interrupted).addAllRequests(calls.longWaits.unanswered());
         held.forEach(request -> saved.addRequests(request.bytes));
@@ -241,6 +242,7 @@ public final class RequestPause {
         calls.known.restore(saved);
         calls.handles.restore(saved);
         calls.listings.restore(saved);
+        calls.failedWriteBacks.restore(saved);
         calls.losses.restore(saved.getLosses());
         calls.interrupted.addAll(saved.getInterruptedList());
         synchronized (calls.lockOwners) {

@@ -92,7 +92,8 @@ final class ContentSteps {
         if (refused) file.closeAfter(ENOSPC);
         else file.close();
         ended(run, target, target.file().with(offset, data), refused);
-        if (refused) assertThat(run.nodes.status(target.node())).as("status").contains("write-back-failed");
+        if (refused) Run.awaiting("a node that is not restarting").untilAsserted(() ->
+                        assertThat(run.nodes.status(target.node())).as("status").contains("write-back-failed"));
     }
 
     static void fallocate(Run run) {
