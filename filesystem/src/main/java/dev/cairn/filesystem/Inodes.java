@@ -159,6 +159,7 @@ public final class Inodes {
 
     /// A change of a regular file's contents: data_seq moves as well, and the version counts it.
     public static void storeContents(Tx tx, Inode inode) {
+        S3Gateway.dropChecksums(tx, inode);
         inode.dataVersion++;
         storeDataSeq(tx, inode);
     }

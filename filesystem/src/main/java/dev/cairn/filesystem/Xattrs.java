@@ -285,7 +285,11 @@ public final class Xattrs {
 
     /// New contents or a new owner take capabilities away, as they do set-user-id.
     public static void dropCapability(Tx tx, Inode inode) {
-        var place = find(tx, inode, CAPABILITY);
+        drop(tx, inode, CAPABILITY);
+    }
+
+    static void drop(Tx tx, Inode inode, byte[] name) {
+        var place = find(tx, inode, name);
         if (place != null) remove(tx, inode, place);
     }
 
@@ -412,8 +416,7 @@ public final class Xattrs {
     /// A hidden attribute goes, if it is there. Storing the inode is the caller's.
     public static void removeNote(Tx tx, Inode inode, byte[] name) {
         if (!Tags.isNote(name)) throw EINVAL.failure();
-        var place = find(tx, inode, name);
-        if (place != null) remove(tx, inode, place);
+        drop(tx, inode, name);
     }
 
     /// The notes that archives have in an inode.

@@ -60,6 +60,20 @@ class RetentionTest {
     }
 
     @Test
+    void an_unfinished_upload_is_not_retained_until_it_leaves_the_gateways_directory() {
+        long bucket = dir(1, "bucket");
+        retain(bucket, volume.seconds() + YEAR);
+        long uploads = dir(bucket, ".sgwtmp"), part = file(dir(uploads, "multipart"), "1"), object = file(uploads, "whole");
+        long lock = file(dir(bucket, ".vgwlocks"), "0"), namesake = file(dir(bucket, "d"), ".sgwtmp");
+        volume.doing(tx -> Namespace.rename(tx, uploads, n("whole"), bucket, n("object"), 0, Creator.ROOT, volume.now()));
+        refused(Errno.EXDEV, tx -> Namespace.rename(tx, bucket, n(".sgwtmp"), bucket, n("records"), 0, Creator.ROOT, volume.now()));
+        refused(Errno.EXDEV, tx -> Namespace.rename(tx, bucket, n("d"), bucket, n(".sgwtmp"), Flags.RENAME_EXCHANGE, Creator.ROOT, volume.now()));
+        passes(2 * HOUR);
+        assertThat(new Long[] {uploads, part, lock}).noneMatch(this::retained);
+        assertThat(new Long[] {object, namesake}).allMatch(this::retained);
+    }
+
+    @Test
     void a_retained_file_does_not_change_until_its_date() {
         long file = file(1, "f"), other = file(1, "other"), dir = dir(1, "d");
         volume.doing(tx -> Xattrs.set(tx, file, n("user.a"), n("1"), 0, false, volume.now()));

@@ -1,6 +1,7 @@
 package dev.cairn.tier;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.filesystem.DosAttributes;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.TreeCalls;
 import dev.cairn.proto.AdminRequest;
@@ -49,6 +50,8 @@ record TreeReader(MountedVolume volume, Tier tier) {
             if (names == null) return;
             for (var name : names) {
                 byte[] value = TreeCalls.xattr(fd, name);
+                // The agent's mount may compute the offline bit, which a restored file must not keep.
+                if (value != null && DosAttributes.isName(name)) value = DosAttributes.withOffline(value, false);
                 if (value != null) inode.addXattrs(CatalogueXattr.newBuilder().setName(Catalogue.text(ByteString.copyFrom(name))).setValue(ByteString.copyFrom(value)));
             }
         } finally {

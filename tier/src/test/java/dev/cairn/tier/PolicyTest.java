@@ -18,6 +18,12 @@ class PolicyTest {
     private static final Bucket BUCKET = Bucket.of("s3://archive/v", "http://127.0.0.1:9000", "eu-central-1", "", "");
 
     @Test
+    void the_line_of_the_s3_guide_adds_unfinished_uploads_to_the_exceptions() {
+        var copy = Policy.parse(Policy.text(7, BUCKET) + "copy.except = [\"*.iso\"]\ncopy.except += \".sgwtmp\"\n").copy();
+        assertThat(List.of("s3/b/.sgwtmp/multipart/1", "s3/b/a.iso", "s3/b/object")).filteredOn(copy::coversPath).containsExactly("s3/b/object");
+    }
+
+    @Test
     void only_a_policy_that_asks_for_it_keeps_a_history() {
         var url = "bucket.url = \"s3://b\"\n";
         assertThat(Policy.parse(url).history()).isEqualTo(HistoryPolicy.NONE);

@@ -20,6 +20,7 @@ import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.Retention;
+import dev.cairn.filesystem.S3Gateway;
 import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Flags;
 import dev.cairn.filesystem.values.Sizes;
@@ -136,7 +137,7 @@ public final class Namespace {
         tx.lockInode(ino, LockMode.WRITE);
         if (directory) addSubdirectory(dir);
         var inode = Inodes.create(tx, dir, ino, type | mode & Inode.PERMISSIONS, caller, now);
-        Retention.inherit(tx, inode, dir);
+        if (!directory || !S3Gateway.isScratchDirectory(name)) Retention.inherit(tx, inode, dir);
         Directories.add(tx, dir, name, n, ino, inode.type());
         dir.touched(now);
         Inodes.store(tx, dir);
@@ -300,9 +301,10 @@ public final class Namespace {
         var other = to == null ? null : target(tx, toDirIno, to);
         Retention.requireNotNeeded(tx, moved);
         if (other != null) Retention.requireNotNeeded(tx, other);
-        if (across) enter(tx, fromDir, toDir, moved);
+        // A scratch directory is exempt from retention only under its name.
+        if (across || S3Gateway.isScratchDirectory(fromName)) enter(tx, fromDir, toDir, moved);
         if (exchange) {
-            if (across) enter(tx, toDir, fromDir, other);
+            if (across || S3Gateway.isScratchDirectory(toName)) enter(tx, toDir, fromDir, other);
             RemovedNames.leave(tx, fromDirIno, from, moved, true);
             RemovedNames.leave(tx, toDirIno, to, other, true);
             exchange(tx, fromDir, from, moved, toDir, to, other, now);

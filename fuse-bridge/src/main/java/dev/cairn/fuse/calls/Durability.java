@@ -31,6 +31,11 @@ public final class Durability {
     }
 
     boolean wants(int opcode, boolean changes) {
-        return changes && (all || forced || (names && FuseProtocol.isOfNames(opcode)));
+        return changes && (all || forced || (names && (FuseProtocol.isOfNames(opcode) || isOfXattrs(opcode))));
+    }
+
+    /// `dirsync` covers xattrs for S3 gateways, which keep tags and locks there and never call fsync.
+    static boolean isOfXattrs(int opcode) {
+        return opcode == FuseProtocol.SETXATTR || opcode == FuseProtocol.REMOVEXATTR;
     }
 }

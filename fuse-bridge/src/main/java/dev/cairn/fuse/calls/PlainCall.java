@@ -40,6 +40,8 @@ final class PlainCall implements Call {
     /// A name that was looked up is not there.
     private boolean absent;
     private boolean created;
+    /// An xattr of a file without a name has changed. A crash takes such a file anyway, and its link commits.
+    private boolean nameless;
     private OpenFile opened;
     /// Not null: the attempt removes what the sticky bit may protect.
     private StickyBit.Removal doubtful;
@@ -68,7 +70,7 @@ final class PlainCall implements Call {
         if (absent) replyAbsent();
         try {
             // The call may have waited while commits were forced. On a reader it has not, and a hand-over would repeat its change.
-            if (durable || (kind.hold() != Hold.READ && !request.isOnReader() && calls.durability.isForced())) request.commit();
+            if ((durable && !nameless) || (kind.hold() != Hold.READ && !request.isOnReader() && calls.durability.isForced())) request.commit();
         } catch (Errno.Failure e) {
             takeBack();
             throw e;
@@ -208,6 +210,7 @@ final class PlainCall implements Call {
             case IOCTL -> Ioctls.setProject(buffer, tx);
             default -> throw new IllegalStateException("opcode " + buffer.opcode() + " has a kind but no call");
         }
+        nameless = Durability.isOfXattrs(buffer.opcode()) && Attributes.get(tx, node).nlink == 0;
         return outcome;
     }
 

@@ -3,6 +3,7 @@ package dev.cairn.fuse.calls;
 import static dev.cairn.fuse.wire.FuseProtocol.*;
 
 import dev.cairn.filesystem.Attributes;
+import dev.cairn.filesystem.DosAttributes;
 import dev.cairn.filesystem.Xattrs;
 import dev.cairn.filesystem.values.Sizes;
 import dev.cairn.filesystem.values.Time;
@@ -40,7 +41,9 @@ final class XattrCalls {
 
     static void get(RequestBuffer buffer, Calls calls, ReadTx tx) {
         buffer.need(GETXATTR_BYTES);
-        sized(buffer, Xattrs.get(tx, buffer.node(), name(buffer, calls, GETXATTR_BYTES)));
+        var name = name(buffer, calls, GETXATTR_BYTES);
+        boolean computed = DosAttributes.isName(name) && calls.settings.options().contains("dos_offline");
+        sized(buffer, computed ? DosAttributes.get(tx, buffer.node()) : Xattrs.get(tx, buffer.node(), name));
     }
 
     static void list(RequestBuffer buffer, Calls calls, ReadTx tx) {

@@ -19,12 +19,14 @@ public enum MountFlag {
     NOATIME(MountCalls.MS_NOATIME),
     /// Listing directories leaves theirs alone.
     NODIRATIME(MountCalls.MS_NODIRATIME),
-    /// What changes names is durable before it returns.
+    /// What changes names or xattrs is durable before it returns.
     DIRSYNC(MountCalls.MS_DIRSYNC),
     /// All changes are.
     SYNC(MountCalls.MS_SYNCHRONOUS),
     /// Cairn's own, unknown to the kernel: a call that needs offline blocks fails with ENODATA instead of recalling them.
-    NORECALL(0);
+    NORECALL(0),
+    /// Cairn's own too: Samba finds the offline attribute in the xattr `user.DOSATTRIB`.
+    DOS_OFFLINE(0);
 
     final long bit;
 

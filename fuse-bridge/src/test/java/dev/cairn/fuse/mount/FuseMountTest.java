@@ -179,6 +179,9 @@ class FuseMountTest {
         Files.write(moved, random(10_000, 2));
         Files.setPosixFilePermissions(moved, PosixFilePermissions.fromString("rw-------"));
         assertThat(volume.commits).as("what changes no names").hasValue(names);
+        var xattrs = Files.getFileAttributeView(moved, UserDefinedFileAttributeView.class);
+        isDurable(() -> xattrs.write("tags", ByteBuffer.wrap(new byte[10])));
+        isDurable(() -> xattrs.delete("tags"));
         Files.delete(moved);
         Files.delete(at.resolve("symlink"));
 

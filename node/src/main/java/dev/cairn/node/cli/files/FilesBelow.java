@@ -14,6 +14,7 @@ import java.nio.file.Path;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.Predicate;
 
 /// Changes all that is below a directory, as far as it is on the same volume, many files at a time.
 final class FilesBelow {
@@ -26,14 +27,17 @@ final class FilesBelow {
     }
 
     private final Path top;
+    private final Predicate<Path> skipped;
     private final Change change;
     private final long device;
     private final ArrayDeque<Path> directories = new ArrayDeque<>();
     private final List<Long> files = new ArrayList<>();
 
     /// The top first.
-    static void change(Path top, Change change) throws IOException {
-        var walk = new FilesBelow(top, change);
+    ///
+    /// @param skipped the directories below the top that are left out, with all that they have
+    static void change(Path top, Predicate<Path> skipped, Change change) throws IOException {
+        var walk = new FilesBelow(top, skipped, change);
         try (var near = new ShortPath(top)) {
             if (Files.isSymbolicLink(near.path())) throw new CommandFailure(top + " is a symbolic link: name its target");
             walk.visit(top, near.path());
@@ -42,8 +46,9 @@ final class FilesBelow {
         walk.flush();
     }
 
-    private FilesBelow(Path top, Change change) {
+    private FilesBelow(Path top, Predicate<Path> skipped, Change change) {
         this.top = top;
+        this.skipped = skipped;
         this.change = change;
         device = VolumeCommand.stat(top).device();
     }
@@ -54,8 +59,8 @@ final class FilesBelow {
         if (found.errno() == Errno.ENOENT.number()) return;
         if (found.errno() != 0) throw new IOException(file + ": " + Libc.reason(found.errno()));
         if (found.stat().device() != device) return;
-        if (found.stat().isDirectory()) directories.push(file);
-        else files.add(found.stat().inode());
+        if (!found.stat().isDirectory()) files.add(found.stat().inode());
+        else if (file.equals(top) || !skipped.test(file)) directories.push(file);
         if (files.size() == FILES_AT_ONCE) flush();
     }
 

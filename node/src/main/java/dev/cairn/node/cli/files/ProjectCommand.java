@@ -34,7 +34,7 @@ final class ProjectCommand extends VolumeCommand {
     }
 
     static void setBelow(VolumeCommand command, Path top, long project) throws IOException {
-        FilesBelow.change(top, (at, inos) -> set(command, at, project, inos));
+        FilesBelow.change(top, _ -> false, (at, inos) -> set(command, at, project, inos));
     }
 
     private static void set(VolumeCommand command, Path at, long project, List<Long> inos) {

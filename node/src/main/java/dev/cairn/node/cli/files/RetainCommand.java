@@ -1,5 +1,6 @@
 package dev.cairn.node.cli.files;
 
+import dev.cairn.filesystem.S3Gateway;
 import dev.cairn.linux.FileNames;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.VolumeCommand;
@@ -59,9 +60,13 @@ final class RetainCommand extends VolumeCommand.Printing {
         long until = what.end ? 0 : seconds(this, what.until);
         for (var file : files) {
             var at = environment().absolute(file);
-            if (recursive) FilesBelow.change(at, (path, inos) -> set(path, until, inos));
+            if (recursive) FilesBelow.change(at, this::isExempt, (path, inos) -> set(path, until, inos));
             else set(at, until, List.of());
         }
+    }
+
+    private boolean isExempt(Path dir) {
+        return !what.end && S3Gateway.isScratchDirectory(FileNames.bytes(dir.getFileName()));
     }
 
     private void set(Path at, long until, List<Long> inos) {

@@ -150,7 +150,8 @@ final class MountArguments {
         for (var setting : Setting.values())
             if (!setting.options.isEmpty()) text.append(row(setting.options, setting.help));
         return text + row("norecall", "reading offline contents fails with ENODATA instead of recalling them; 'cairn stage' still recalls")
-                + row("dirsync, sync", "changes of names, or all changes, are durable before the call returns")
+                + row("dos_offline", "Samba shows offline files with the offline attribute")
+                + row("dirsync, sync", "changes of names and xattrs, or all changes, are durable before the call returns")
                 + row("nosuid, nodev, noexec, nosymfollow, noatime, nodiratime", "as in mount(8); its other options are accepted and change nothing");
     }
 

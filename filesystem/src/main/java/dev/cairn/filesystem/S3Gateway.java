@@ -1,0 +1,35 @@
+package dev.cairn.filesystem;
+
+import static java.nio.charset.StandardCharsets.US_ASCII;
+
+import dev.cairn.transaction.Tx;
+import java.util.Arrays;
+
+/// What the file system knows of the files that versitygw keeps. The rules hold on every mount, because any machine can change an object.
+public final class S3Gateway {
+    private static final byte[] UPLOADS = ".sgwtmp".getBytes(US_ASCII);
+    private static final byte[] LOCKS = ".vgwlocks".getBytes(US_ASCII);
+    private static final byte[] CHECKSUMS = "user.checksums".getBytes(US_ASCII);
+    private static final byte[] ETAG = "user.etag".getBytes(US_ASCII);
+    private static final byte[] PART_SIZES = "user.mp-metadata".getBytes(US_ASCII);
+    /// Other programs use such names too, so only this start of the checksums marks a file as an object.
+    private static final byte[] SIGNATURE = "{\"Algorithm\":".getBytes(US_ASCII);
+
+    private S3Gateway() {}
+
+    /// Whether a directory of this name has unfinished uploads or lock files. If it were retained, an upload of more than an hour
+    /// could be neither completed nor aborted.
+    public static boolean isScratchDirectory(byte[] name) {
+        return Arrays.equals(name, UPLOADS) || Arrays.equals(name, LOCKS);
+    }
+
+    /// Removes what describes an object's former contents: clients would refuse the new ones as corrupt. The caller stores the inode.
+    static void dropChecksums(Tx tx, Inode inode) {
+        byte[] checksums = Xattrs.valueOrNull(tx, inode, CHECKSUMS);
+        if (checksums != null && Arrays.mismatch(checksums, SIGNATURE) == SIGNATURE.length) {
+            Xattrs.drop(tx, inode, CHECKSUMS);
+            Xattrs.drop(tx, inode, ETAG);
+            Xattrs.drop(tx, inode, PART_SIZES);
+        }
+    }
+}
