@@ -120,7 +120,7 @@ class DeployTest {
                 wants=root/etc/systemd/system/multi-user.target.wants; mkdir -p $wants
                 ln -s /usr/local/lib/systemd/system/cairn@.service $wants/cairn@a.service
                 ln -s /elsewhere/cairn@.service $wants/cairn@b.service
-                install --remove; ls $wants
+                install --remove; ls $wants; ls root/usr/local/lib/systemd/system
                 """)).isEqualTo("cairn@b.service\n");
     }
 
