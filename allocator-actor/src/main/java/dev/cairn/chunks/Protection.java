@@ -80,7 +80,10 @@ public final class Protection {
             }
         }
         if (whole.isEmpty()) {
-            report.setUnreachableBytes(report.getUnreachableBytes() + usedBytes(space, map.heldByAny(in, blocks).outside(blocks)));
+            long unreachable = usedBytes(space, map.heldByAny(in, blocks).outside(blocks));
+            // These blocks wait for a device or an operator, and not for repair.
+            report.setUnreachableBytes(report.getUnreachableBytes() + unreachable)
+                    .setRepairBytesLeft(report.getRepairBytesLeft() - unreachable * chunk.staying().stream().filter(map::isIn).count());
         }
         int enough = space == Role.METADATA && map.policy().getMetadataCopies() == 0
                 ? Math.min(Spread.METADATA_COPIES_MIN, spread.domainsWanted(space)) : spread.domainsWanted(space);

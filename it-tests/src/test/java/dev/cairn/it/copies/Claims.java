@@ -5,6 +5,7 @@ import static dev.cairn.it.copies.Block.CELL_BYTES;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.ForwardingDevice;
+import dev.cairn.chunks.Chunk;
 import dev.cairn.chunks.ChunkIo;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Copy;
@@ -44,6 +45,9 @@ final class Claims {
         }
         if (failed) {
             history.count("claims of failed health");
+            if (said.hasRepair() && oracle.chunks().stream().noneMatch(this::canBeRepaired)) {
+                throw new Violation(Kind.FALSE_CLAIM, "repair waits for blocks that have no source: " + said);
+            }
             return;
         }
         boolean machines = history.random.nextBoolean();
@@ -66,6 +70,12 @@ final class Claims {
                         .formatted(said.getSurvives(), gone, block));
             }
         }
+    }
+
+    private boolean canBeRepaired(Chunk chunk) {
+        var in = chunk.copies().stream().filter(oracle.map::isIn).toList();
+        return oracle.map.heldByAny(in, chunk.blocks()).toList().stream()
+                .anyMatch(blocks -> in.stream().anyMatch(copy -> oracle.map.missesAny(copy, blocks)));
     }
 
     private boolean isExcused(Block block, List<Copy> left) {

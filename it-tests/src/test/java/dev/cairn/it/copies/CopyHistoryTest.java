@@ -79,7 +79,7 @@ class CopyHistoryTest {
         assertThat(assertSound(1, HISTORIES)).as("what the histories have met").containsKeys("jobs", "commits with reports",
                 "merges with reports", "committed blocks moved", "mounts gone", "lost devices", "losses of all power", "verifications",
                 "claims of survival", "claims of failed health", "late errors", "lost writes", "misdirected writes", "clones",
-                "disks reverted while running");
+                "disks reverted while running", "dead partners of reverted disks");
     }
 
     @Test

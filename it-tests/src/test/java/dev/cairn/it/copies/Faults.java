@@ -76,7 +76,10 @@ final class Faults {
             }
         }
         history.time.sleep(history.upTo(2 * SECOND));
-        if (history.flavour == Flavour.HARSH && choice(4) == 0) {
+        if (history.ages && history.omits(Omission.NONE) && choice(2) == 0) {
+            revertOne();
+            history.disks.stream().filter(one -> !one.isReverted()).findFirst().ifPresent(this::loseDevice);
+        } else if (history.flavour == Flavour.HARSH && choice(4) == 0) {
             loseDevice(any(history.disks));
         }
     }
@@ -219,11 +222,14 @@ final class Faults {
                 spoil(disk, disk.unreadable::set);
             }
             case 3 -> disk.writesToLose = 1 + choice(3);
-            case 4 -> history.disks.stream().filter(one -> one.hasOldImage() && one.node.isUp() && one.erased == null).limit(1)
-                    .forEach(Disk::revert);
+            case 4 -> revertOne();
             case 5 -> bootClone(disk);
             default -> race(Race.MOVE_OF_ROT, disk);
         }
+    }
+
+    private void revertOne() {
+        history.disks.stream().filter(one -> one.hasOldImage() && one.node.isUp() && one.erased == null).limit(1).forEach(Disk::revert);
     }
 
     /// Harms the first cell of half of the committed blocks on the disk.
@@ -300,12 +306,37 @@ final class Faults {
     private void loseDevice(Disk disk) {
         var device = history.oracle.device(disk);
         if (device != null && history.oracle.isDispensable(device.getNr())
-                && history.disks.stream().allMatch(one -> one.erased == null && !one.isReverted())) {
+                && history.disks.stream().allMatch(one -> one.erased == null)) {
             history.say(() -> disk + " is destroyed");
             history.count("lost devices");
             history.forgetRepeats();
             loseAllPower();
             disk.destroyed = true;
+            history.await("a reverted disk is not noticed", () -> history.disks.stream().noneMatch(Disk::isReverted));
+            if (!history.oracle.isDispensable(device.getNr())) {
+                giveUp(disk);
+            }
+        }
+    }
+
+    /// The dead disk's partner has turned out to be an old image. The operator does what `status` advises, and gets all that it has.
+    private void giveUp(Disk dead) {
+        history.count("dead partners of reverted disks");
+        var oracle = history.oracle;
+        var intact = oracle.blocks().stream().filter(oracle::isIntactOnAllLiving).toList();
+        calm();
+        history.await("a forced removal does not end the wait", () -> {
+            var device = oracle.device(dead);
+            if (device != null && device.getOut() && !device.getAbandoned()) {
+                history.toServer(choice(NODES), Server.request().setRid(NODES + 1).setRequestNr(1)
+                        .setManageCopies(ManageCopies.newBuilder().addRemove(device.getNr()).setForce(true)).build());
+            }
+            return device == null || oracle.isDispensable(device.getNr());
+        });
+        for (var block : intact) {
+            if (oracle.blocks().contains(block) && oracle.soundCopies(block).isEmpty()) {
+                throw new Violation(Violation.Kind.GOOD_COPY_DROPPED, block + " was in the image, and cannot be read");
+            }
         }
     }
 

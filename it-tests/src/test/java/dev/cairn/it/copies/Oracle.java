@@ -188,6 +188,12 @@ final class Oracle {
                 .filter(copy -> block.matches(cells(copy, block)) && !disk(copy).unreadable.get(cell(copy, block.nr()))).toList();
     }
 
+    /// Whatever the map says that they miss.
+    boolean isIntactOnAllLiving(Block block) {
+        return map.chunkAt(block.space(), block.nr()).copies().stream().filter(copy -> !disk(copy).destroyed)
+                .allMatch(copy -> block.matches(cells(copy, block)) && !disk(copy).unreadable.get(cell(copy, block.nr())));
+    }
+
     private void checkVerified(Block block) {
         if (map.chunkAt(block.space(), block.nr()).copies().stream()
                 .allMatch(copy -> Arrays.stream(cells(copy, block)).anyMatch(cell -> cell < 0 && -cell < leavingSince.get(block)))) {
