@@ -2,6 +2,7 @@ package dev.cairn.chunks;
 
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.Extent;
 import dev.cairn.chunks.ChunkIo.Outcome;
@@ -58,6 +59,10 @@ public final class CopyWorker {
         var wanted = new ExtentSet(Extent.of(job.getTarget().getBlocksList()));
         Extent.of(job.getInShareList()).forEach(share -> copied.addAll(io.chunks().neverWritten(copy.space(), share)));
         copied.forEach(wanted::exclude);
+        if (copy.space() == Role.DATA && wanted.blocks() >= pieceBlocks) {
+            copied.addAll(io.chunks().unwrittenInFiles(wanted.toList()));
+            copied.forEach(wanted::exclude);
+        }
         wanted.toList().forEach(extent -> left.addAll(extent.pieces(pieceBlocks)));
     }
 

@@ -18,6 +18,7 @@ import java.util.NavigableMap;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.function.Function;
+import java.util.function.UnaryOperator;
 
 /// One mount's view of where blocks are: the map, less the copies that its own writes have left behind. It routes each call, and
 /// says what the server has to hear. No clock, no I/O; safe for many threads.
@@ -52,6 +53,7 @@ public final class MountChunks {
     private long term;
     private boolean ended;
     private volatile boolean inUse;
+    private volatile UnaryOperator<List<Extent>> unwritten = _ -> List.of();
 
     /// The view of a program that has a stopped volume for itself.
     public static MountChunks of(ChunkMap map) {
@@ -252,6 +254,16 @@ public final class MountChunks {
     /// Some of those blocks that no write of this mount has ended on.
     synchronized List<Extent> neverWritten(Role space, Extent blocks) {
         return written.get(space).outside(blocks);
+    }
+
+    /// @param finder says which of some data blocks files have allocated and not written, as seen under their locks. It may wait
+    public void findUnwrittenWith(UnaryOperator<List<Extent>> finder) {
+        unwritten = finder;
+    }
+
+    /// A write of this mount may have been reported, and have yet to change its file's extents. So its blocks are left out.
+    List<Extent> unwrittenInFiles(List<Extent> blocks) {
+        return unwritten.apply(blocks).stream().flatMap(found -> neverWritten(Role.DATA, found).stream()).toList();
     }
 
     /// Whether a call at this device may be abandoned. The device comes in again only when that call has ended or is refused.

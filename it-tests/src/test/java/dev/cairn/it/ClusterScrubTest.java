@@ -38,6 +38,7 @@ class ClusterScrubTest {
             cluster.machine("c").join(a.invite(), "--witness").orFail();
             a.awaitSurvivesOneMachine();
             var file = a.mount.resolve("file");
+            TestVolume.shell("cd '%s'; echo >odd; echo >even".formatted(a.mount)).orFail();
             TestVolume.shell("yes | dd of='%s' bs=1M count=20 iflag=fullblock conv=fsync".formatted(file)).orFail();
             Scratch.await(LIMIT, "both copies, and the facts of both disks", () -> copies(a).getDevicesList().stream()
                     .allMatch(device -> device.getMissingBytes() == 0 && device.getDisk().getLatencyMicros() > 0));
@@ -57,6 +58,7 @@ class ClusterScrubTest {
                 image.write('n');
                 b.up().orFail();
                 Scratch.await(LIMIT, "the rest of the scrub", () -> Scrubber.isComplete(status(a)));
+                assertThat(status(a).getProgress().getFiles()).isEqualTo(3);
                 Scratch.await(LIMIT, "the healing", () -> {
                     image.seek(Long.parseLong(place));
                     return image.read() == 'y';

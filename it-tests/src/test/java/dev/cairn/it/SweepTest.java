@@ -4,6 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.DeviceException;
 import dev.cairn.node.scrub.SteppedScrub;
+import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
@@ -75,5 +76,15 @@ class SweepTest extends OnTwoMounts {
         scrub.restartReader();
         finish(scrub);
         assertThat(scrub.progress().getDoneBytes()).isEqualTo(6 << 20);
+    }
+
+    @Test
+    void aRebuildPassesOverReservedBlocksOnlyUntilTheyAreWritten() {
+        shell("fallocate -l 2M reserved; sync reserved");
+        TestVolume.shell("stat '" + b + "/reserved'").orFail();
+        var unwritten = new SteppedScrub(mounts.b.client).unwrittenBlocks();
+        Scratch.await(Duration.ofMinutes(2), "the walk", () -> unwritten.getAsLong() == 512);
+        shell("dd if=/dev/urandom of=reserved bs=1M seek=1 count=1 conv=notrunc");
+        assertThat(unwritten.getAsLong()).isEqualTo(256);
     }
 }

@@ -146,8 +146,9 @@ repaired() {
 
 upgraded() {
     put old 5000000
+    put short 100
     says 1 'upgrade' cairn scrub schedule --days 7 "$mount"
-    says 0 '1221 blocks have no checksum' cairn scrub start --wait "$mount"
+    says 0 '1222 blocks have no checksum' cairn scrub start --wait "$mount"
     cairn upgrade "$mount"
     cairn scrub start --rate 64K "$mount"
     soon says 0 '"offset": [1-9]' cairn scrub status --json "$mount"
@@ -155,7 +156,8 @@ upgraded() {
 }
 
 resumed() {
-    says 0 '^1221 blocks of an older format got a checksum' cairn scrub start --rate 1G --wait "$mount"
+    says 0 '^1222 blocks of an older format got a checksum' cairn scrub start --rate 1G --wait "$mount"
+    says 0 "$(sha256sum < "$work/short" | cut -c1-64)\",\"read\":false" cairn sum --json "$mount/short"
     flip data "$work/old" 4999000
     says 1 'Input/output error' direct "$mount/old"
 }

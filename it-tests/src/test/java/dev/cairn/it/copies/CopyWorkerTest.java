@@ -85,4 +85,17 @@ class CopyWorkerTest {
         target.read(0, block);
         assertThat(block.toArray(ValueLayout.JAVA_BYTE)).containsOnly(1);
     }
+
+    @Test
+    void unwritten_extents_are_not_read_unless_this_mount_has_begun_to_write_them() throws DeviceException {
+        io.chunks().findUnwrittenWith(blocks -> blocks);
+        io.device(Role.DATA).write(0, Arena.ofAuto().allocate(4096).fill((byte) 1));
+        source.failReads(new Extent(1, 3));
+        var job = CopyJob.newBuilder().setTarget(ChunkMap.message(TARGET, List.of(BLOCKS))).setPieceBlocks(2).build();
+
+        assertThat(Extent.blocks(Extent.of(CopyWorker.run(io, job, 0, _ -> {}).getCopiedList()))).isEqualTo(BLOCKS.count());
+        var block = Arena.ofAuto().allocate(4096);
+        target.read(0, block);
+        assertThat(block.toArray(ValueLayout.JAVA_BYTE)).containsOnly(1);
+    }
 }

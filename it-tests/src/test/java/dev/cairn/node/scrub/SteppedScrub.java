@@ -1,6 +1,7 @@
 package dev.cairn.node.scrub;
 
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.Extent;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.proto.Damage;
 import dev.cairn.proto.ScrubProgress;
@@ -8,6 +9,7 @@ import dev.cairn.proto.SweepStep;
 import dev.cairn.transaction.client.MountClient;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.function.LongSupplier;
 
 /// A pass over the data device that a test runs one step at a time. A step ends with the transfer that completes 128 KiB.
 public final class SteppedScrub {
@@ -53,5 +55,11 @@ public final class SteppedScrub {
 
     public ScrubProgress progress() {
         return reached;
+    }
+
+    /// Counts the blocks that a copy job would pass over. Later counts start from what earlier ones have found.
+    public LongSupplier unwrittenBlocks() {
+        var extents = new UnwrittenExtents(mount);
+        return () -> Extent.blocks(extents.find(List.of(new Extent(0, 1L << 40))));
     }
 }

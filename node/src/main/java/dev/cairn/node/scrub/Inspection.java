@@ -27,6 +27,8 @@ import java.util.HexFormat;
 import java.util.LinkedHashMap;
 import java.util.Objects;
 import java.util.SequencedMap;
+import java.util.Set;
+import java.util.concurrent.ConcurrentHashMap;
 import java.util.function.Consumer;
 import java.util.function.Predicate;
 import org.slf4j.Logger;
@@ -40,7 +42,9 @@ final class Inspection {
     private static final Logger LOG = LoggerFactory.getLogger(Inspection.class);
     private static final int BLOCK = Sizes.BLOCK_BYTES;
     /// Beyond this the oldest files that are proven only in part are forgotten, and get no note.
-    private static final int PARTIAL_EXTENTS_MAX = 1 << 16;
+    /// One disk may be terabytes of stripes ahead of another.
+    private static final long PARTIAL_EXTENTS_MAX = Runtime.getRuntime().maxMemory() / 512;
+    private static final int PARTIAL_FILES_MAX = 1 << 16;
 
     private record Version(long ino, long dataVersion) {}
 
@@ -59,6 +63,8 @@ final class Inspection {
     /// The sound blocks of files that span devices or windows. Guarded by itself.
     private final SequencedMap<Version, ExtentSet> partial = new LinkedHashMap<>();
     private long partialExtents;
+    /// Another device may prove the last blocks of such a file later.
+    private final Set<Version> wrongDigests = ConcurrentHashMap.newKeySet();
 
     Inspection(ScrubView live, Repair repair, Consumer<Damage> found) {
         this.live = live;
@@ -187,8 +193,11 @@ final class Inspection {
         var file = new Version(sound.getIno(), sound.getDataVersion());
         try {
             boolean matches = sound.getSha256().isEmpty() || compareDigest(file, sound.getSha256().toByteArray());
+            if (!matches) {
+                wrongDigests.add(file);
+            }
             if (completes(file, sound) || !matches) {
-                note(file, matches);
+                note(file, !wrongDigests.contains(file));
             }
         } catch (Errno.Failure e) {
             unreadable(live, file.ino, e);
@@ -205,7 +214,7 @@ final class Inspection {
                 partial.put(file, blocks);
                 partialExtents += blocks.extents();
             }
-            while (partialExtents > PARTIAL_EXTENTS_MAX) {
+            while (partialExtents > PARTIAL_EXTENTS_MAX || partial.size() > PARTIAL_FILES_MAX) {
                 partialExtents -= partial.pollFirstEntry().getValue().extents();
             }
             return whole;

@@ -79,6 +79,7 @@ public final class Scrubber implements AutoCloseable {
     private final DiskPass.Surroundings around;
     private final ScrubView mount;
     private final Repair repair;
+    private final UnwrittenExtents unwritten;
     private final Path stateFile;
     private final Counter repaired;
     private final Counter failedReads;
@@ -110,6 +111,7 @@ public final class Scrubber implements AutoCloseable {
         this.meters = meters;
         mount = new ScrubView(client, readOnly);
         repair = new Repair(mount);
+        unwritten = new UnwrittenExtents(mount);
         this.stateFile = stateFile;
         saved = load(stateFile);
         saved.getDamageList().forEach(one -> damage.put(Place.of(one), one));
@@ -303,6 +305,8 @@ public final class Scrubber implements AutoCloseable {
     /// Returns whether the scrub's state has changed, or a verification has begun.
     private synchronized boolean tend() {
         var chunks = mount.chunks();
+        // Each registration of the mount has its own view of the chunks.
+        chunks.findUnwrittenWith(unwritten::among);
         if (closed || chunks.isBehind()) return false;
         var devices = new TreeMap<Integer, VolumeDevice>();
         chunks.look(map -> List.copyOf(map.devices())).forEach(device -> devices.put(device.getNr(), device));

@@ -1,14 +1,19 @@
 package dev.cairn.node.scrub;
 
+import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.Extent;
+import dev.cairn.filesystem.data.DataPlan;
 import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.filesystem.values.Sizes;
+import dev.cairn.node.scrub.Window.ForDigest;
 import dev.cairn.node.scrub.Window.OfFile;
 import dev.cairn.node.scrub.Window.OfRun;
 import dev.cairn.node.scrub.Window.Piece;
 import dev.cairn.proto.ScrubProgress;
 import dev.cairn.proto.SweepStep;
 import dev.cairn.proto.Swept;
+import dev.cairn.transaction.Errno;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.time.Duration;
@@ -100,7 +105,13 @@ final class Sweep {
         var first = pieces.getFirst();
         var bytes = buffer.asSlice(0, span(first, pieces.getLast()));
         try {
-            if (!live.readCopy(first.copy(), first.block(), bytes)) {
+            if (first.contents() instanceof ForDigest) {
+                // The other device's own pass waits for it, and reports what is wrong with it.
+                boolean wanted = pieces.stream().anyMatch(piece -> piece.contents() instanceof ForDigest part && part.file().hashes());
+                bytes = wanted && live.readCopy(first.copy(), first.block(), bytes) ? bytes : null;
+            } else if (live.readCopy(first.copy(), first.block(), bytes)) {
+                result.setReadBytes(result.getReadBytes() + bytes.byteSize());
+            } else {
                 if (skips) {
                     long blocks = pieces.stream().mapToLong(Piece::bytes).sum() / first.copy().space().blockBytes();
                     reached.setAwayBlocks(reached.getAwayBlocks() + blocks);
@@ -109,7 +120,6 @@ final class Sweep {
                 result.setIsOut(!skips);
                 return;
             }
-            result.setReadBytes(result.getReadBytes() + bytes.byteSize());
         } catch (DeviceException e) {
             LOG.debug("a read has failed, and the inspection repeats it", e);
             bytes = null;
@@ -130,14 +140,53 @@ final class Sweep {
                 }
             }
             case OfFile(var file, long first, var sums, boolean leads) -> {
-                if (bytes == null || !Scrubbing.matches(bytes, sums) || (leads && Scrubbing.lacksAny(sums))) {
-                    file.forgoDigest();
-                    result.addSuspects(file.suspect(first, sums.length).setSnapshot(window.snapshotNr));
-                } else if (leads) {
-                    file.addSound(first, bytes);
+                boolean matches = bytes != null && Scrubbing.matches(bytes, sums);
+                var all = new Extent(first, sums.length);
+                var suspects = bytes == null || (leads && Scrubbing.lacksAny(sums)) ? List.of(all)
+                        : matches ? List.<Extent>of() : mismatches(first, bytes, sums);
+                suspects.forEach(bad -> result.addSuspects(file.suspect(bad.start(), bad.count()).setSnapshot(window.snapshotNr)));
+                if (leads) {
+                    (suspects.isEmpty() ? List.of(all) : new ExtentSet(suspects).outside(all))
+                            .forEach(sound -> file.addSound(sound.start(), sound.count()));
                 }
-                reached.setIno(file.ino).setOffset((first + sums.length) * Sizes.BLOCK_BYTES);
+                hash(file, first, sums, matches ? bytes : null);
+                reached.setIno(file.ino).setOffset(all.end() * Sizes.BLOCK_BYTES);
             }
+            case ForDigest(var file, long first, var sums) ->
+                    hash(file, first, sums, bytes != null && Scrubbing.matches(bytes, sums) ? bytes : null);
+        }
+    }
+
+    /// The inspection reads a damaged range block by block, so it gets no sound ones.
+    private static List<Extent> mismatches(long first, MemorySegment bytes, long[] sums) {
+        var bad = new ExtentSet();
+        for (int i = 0; i < sums.length; i++) {
+            if (!Scrubbing.matches(bytes.asSlice((long) i * Sizes.BLOCK_BYTES, Sizes.BLOCK_BYTES), new long[] {sums[i]})) {
+                bad.add(first + i, 1);
+            }
+        }
+        return bad.toList();
+    }
+
+    /// @param bytes null unless they match the checksums that they have
+    private void hash(SweptFile file, long first, long[] sums, MemorySegment bytes) {
+        if (file.hashes() && bytes != null && (!Scrubbing.lacksAny(sums) || readUnderLock(file, first * Sizes.BLOCK_BYTES, bytes))) {
+            file.hash(first, bytes);
+        } else {
+            file.forgoDigest();
+        }
+    }
+
+    /// Without checksums, only the lock shows that blocks still are the file's.
+    private boolean readUnderLock(SweptFile file, long offset, MemorySegment into) {
+        var plan = new DataPlan();
+        try {
+            var now = live.get(tx -> Scrubbing.planNext(tx, file.ino, offset, (int) into.byteSize(), plan));
+            return live.read(plan, into) == null && now.dataVersion == file.dataVersion && plan.offset() == offset
+                    && plan.bytes() == Math.min(into.byteSize(), now.size - offset);
+        } catch (Errno.Failure e) {
+            LOG.debug("inode {} gets no digest ({})", file.ino, e.errno());
+            return false;
         }
     }
 }

@@ -12,13 +12,13 @@ import java.security.MessageDigest;
 import java.util.ArrayList;
 import java.util.List;
 
-/// What the sweep of one device has learnt about a file: the blocks that are sound, and its SHA-256 if the device has them all.
+/// What the sweep of one device has learnt about a file: the blocks that are sound, and its SHA-256 if this sweep computes that.
 final class SweptFile {
     private static final int BLOCK = Sizes.BLOCK_BYTES;
     private static final byte[] ZEROS = new byte[BLOCK];
 
     final long ino;
-    private final long dataVersion;
+    final long dataVersion;
     private final long size;
     private final long zeroFrom;
     private final long onlineBlocks;
@@ -39,6 +39,10 @@ final class SweptFile {
         zeroFrom = inode.zeroFrom;
         onlineBlocks = inode.onlineBlocks;
         hashes = fromBeginning && Digests.isWorthReading(size, onlineBlocks, inode.offlineBlocks);
+    }
+
+    boolean hashes() {
+        return hashes;
     }
 
     void forgoDigest() {
@@ -64,13 +68,13 @@ final class SweptFile {
     }
 
     /// These blocks have matched their checksums.
-    void addSound(long first, MemorySegment blocks) {
-        long count = blocks.byteSize() / BLOCK;
+    void addSound(long first, long count) {
         long start = !sound.isEmpty() && sound.getLast().end() == first ? sound.removeLast().start() : first;
         sound.add(new Extent(start, first + count - start));
-        if (!hashes) {
-            return;
-        }
+    }
+
+    /// Takes the next blocks, while it [#hashes].
+    void hash(long first, MemorySegment blocks) {
         digest = digest == null ? Digests.sha256() : digest;
         hashZerosUpTo(first * BLOCK);
         long cut = zeroFrom - hashedBytes;
@@ -79,7 +83,7 @@ final class SweptFile {
         }
         digest.update(blocks.asSlice(0, Math.min(blocks.byteSize(), size - hashedBytes)).asByteBuffer());
         hashedBytes += blocks.byteSize();
-        hashedBlocks += count;
+        hashedBlocks += blocks.byteSize() / BLOCK;
         if (hashedBlocks == onlineBlocks) {
             hashZerosUpTo(size);
             sha256 = digest.digest();

@@ -5,6 +5,7 @@ import dev.cairn.block.Extent;
 import dev.cairn.chunks.Chunk;
 import dev.cairn.chunks.Copy;
 import dev.cairn.chunks.Route;
+import dev.cairn.filesystem.Digests;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.data.Scrubbing;
@@ -18,6 +19,7 @@ import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.run.RunScrub;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.Comparator;
 import java.util.List;
 import java.util.stream.Stream;
@@ -30,6 +32,8 @@ final class Window {
     private static final int PIECE_BLOCKS_MAX = PIECE_BYTES_MAX / BLOCK;
     /// Of a piece with its file and its digest, but without its checksums.
     private static final int PIECE_HEAP_BYTES = 288;
+    /// So many extents of a file decide which machine hashes it.
+    private static final int SAMPLED_EXTENTS = 16;
 
     /// Consecutive blocks in one copy.
     ///
@@ -46,11 +50,14 @@ final class Window {
 
     record OfRun(RunScrub.Block block) implements Contents {}
 
-    /// @param leads of all copies, this one stands for the file: it is counted, hashed and noted
+    /// @param leads of all copies, this one stands for the file: it is noted, and gets the checksums that it lacks
     record OfFile(SweptFile file, long first, long[] sums, boolean leads) implements Contents {}
 
+    /// A piece on another device, which is read only for the file's first digest.
+    record ForDigest(SweptFile file, long first, long[] sums) implements Contents {}
+
     final List<Piece> pieces = new ArrayList<>();
-    /// Those that this device leads, in the order of their numbers.
+    /// Those that this device leads or hashes, in the order of their numbers.
     final ArrayDeque<SweptFile> files = new ArrayDeque<>();
     /// What the items themselves give reason to inspect.
     final ArrayDeque<ScrubSuspect> suspects = new ArrayDeque<>();
@@ -222,7 +229,8 @@ final class Window {
     }
 
     private void add(Route route, Copy copy, int bytes, long order, Contents contents) {
-        pieces.add(new Piece(copy, route.blocks().start(), bytes, order, Math.ceilDiv(bytes, copyCount(route)), contents));
+        int share = contents instanceof ForDigest ? 0 : Math.ceilDiv(bytes, copyCount(route));
+        pieces.add(new Piece(copy, route.blocks().start(), bytes, order, share, contents));
         heapBytes += PIECE_HEAP_BYTES + (long) bytes / BLOCK * Long.BYTES;
         shareBytes += pieces.getLast().shareBytes;
     }
@@ -261,39 +269,100 @@ final class Window {
         if (copyCount(route) == 0) {
             suspect(file.suspect(part.first(), part.count()));
         }
-        if (!own.isEmpty() && part.count() > PIECE_BLOCKS_MAX && !wasReadBefore(part)) {
+        if (file.hashes() && !goesOnHashing(route, part, own)) {
+            file.forgoDigest();
+        }
+        if ((!own.isEmpty() || file.hashes()) && part.count() > PIECE_BLOCKS_MAX && !wasReadBefore(part)) {
             part = part.slice(part.first(), part.first() + PIECE_BLOCKS_MAX);
         }
-        if (own.isEmpty() || part.count() > PIECE_BLOCKS_MAX || wasReadBefore(part)) {
-            file.forgoDigest();
-        } else {
+        if (own.isEmpty() && file.hashes()) {
+            addForDigest(route, part);
+        } else if (!own.isEmpty() && part.count() <= PIECE_BLOCKS_MAX && !wasReadBefore(part)) {
             addPart(route, own, part);
+        }
+        if (file.hashes()) {
+            reportOnFile();
+        }
+        if (end.getOffset() == 0 && isOfLiveScrub() && counts(part)) {
+            end.setFiles(end.getFiles() + 1);
         }
         end.setOffset(part.end() * BLOCK);
     }
 
+    private boolean isOfLiveScrub() {
+        return snapshotNr == 0 && disk.getVerifyVersion() == 0;
+    }
+
+    private Copy drawn(Stream<Copy> copies) {
+        var sorted = copies.sorted().toList();
+        return sorted.get(Math.floorMod(inode.ino, sorted.size()));
+    }
+
+    /// It does not depend on which devices are in, or a pass that returns would count files that another one has counted.
+    private boolean counts(Mapping first) {
+        var chunk = live.map(map -> map.chunkAt(Role.DATA, first.place()));
+        return chunk != null && drawn(chunk.copies().stream()).device() == disk.getDevice();
+    }
+
+    /// Other devices are read only for a file that has no digest yet, or no checksums.
+    private boolean goesOnHashing(Route route, Mapping part, List<Copy> own) {
+        if (!isOfLiveScrub() || route.targets().isEmpty() || own.size() > 1 || disk.getIsOut()) {
+            return false;
+        }
+        try {
+            return end.getOffset() == 0 ? !own.isEmpty() && own.contains(hasher(route, part))
+                    : !own.isEmpty() || Digests.known(items, inode) == null
+                            || Scrubbing.lacksAny(Scrubbing.sums(items, inode.ino, part.slice(part.first(), part.first() + 1)));
+        } catch (Errno.Failure lost) {
+            // The blocks before the lost item can still be checked.
+            return false;
+        }
+    }
+
+    /// One of the copies of a file's beginning, on a machine that has most of the rest. Mostly that machine has written the file.
+    private Copy hasher(Route route, Mapping first) {
+        var nodes = new ArrayList<String>();
+        var extent = first.count() < inode.onlineBlocks ? first : null;
+        for (int i = 0; extent != null && i < SAMPLED_EXTENTS; i++) {
+            live.route(Role.DATA, extent.blocks()).targets().stream().map(Window::node).distinct().forEach(nodes::add);
+            extent = Scrubbing.nextOnline(items, inode, extent.end() * BLOCK);
+        }
+        int most = route.targets().stream().mapToInt(target -> Collections.frequency(nodes, node(target))).max().orElseThrow();
+        return drawn(route.targets().stream().filter(target -> Collections.frequency(nodes, node(target)) == most).map(Route.Target::copy));
+    }
+
+    private static String node(Route.Target target) {
+        return target.device().getNodeId();
+    }
+
+    private void addForDigest(Route route, Mapping part) {
+        var device = live.map(map -> map.device(disk.getDevice()));
+        var near = route.targets().stream().filter(target -> device != null && node(target).equals(device.getNodeId())).toList();
+        var sums = Scrubbing.sums(items, inode.ino, part);
+        add(route, drawn((near.isEmpty() ? route.targets() : near).stream().map(Route.Target::copy)), sums.length * BLOCK, file.order(0),
+                new ForDigest(file, part.first(), sums));
+    }
+
     private void addPart(Route route, List<Copy> own, Mapping part) {
         var sums = Scrubbing.sums(items, inode.ino, part);
-        var in = route.targets().stream().map(Route.Target::copy).sorted().toList();
-        var leader = snapshotNr != 0 || disk.getVerifyVersion() != 0 || in.isEmpty() ? null : in.get(Math.floorMod(inode.ino, in.size()));
+        var leader = isOfLiveScrub() && !route.targets().isEmpty() ? drawn(route.targets().stream().map(Route.Target::copy)) : null;
         for (var copy : own) {
             boolean leads = copy.equals(leader);
             if (leads) {
                 lead(part);
-            } else {
-                file.forgoDigest();
             }
             add(route, copy, sums.length * BLOCK, file.order(copy.byteOffset(part.place())), new OfFile(file, part.first(), sums, leads));
         }
     }
 
-    private void lead(Mapping part) {
+    private void reportOnFile() {
         if (files.peekLast() != file) {
             files.add(file);
         }
-        if (end.getOffset() == 0) {
-            end.setFiles(end.getFiles() + 1);
-        }
+    }
+
+    private void lead(Mapping part) {
+        reportOnFile();
         long stretch = part.first() / PIECE_BLOCKS_MAX;
         if (file.countExtentIn(stretch) == Inspection.FRAGMENTED_EXTENTS && items.space().getSnapshotCount() == 0) {
             suspect(file.suspect(stretch * PIECE_BLOCKS_MAX, PIECE_BLOCKS_MAX));
