@@ -19,8 +19,7 @@ def fill(cluster):
         for _ in range(1024):
             file.write(piece)
         os.fsync(file.fileno())
-    for nr in range(DISKS):
-        os.system(f"blockdev --flushbufs $(losetup -nO NAME -j {cluster.work}/disk{nr}/disk)")
+    cluster.drop_caches()
     time.sleep(10)    # until the volume counts as idle
 
 

@@ -36,7 +36,7 @@ class Cluster:
         self.work = Path(tempfile.mkdtemp())
         cleanup.callback(run, "rm", "-rf", "--one-file-system", self.work)
         run("gcc", "-O2", "-o", self.work / "harddisk", HERE / "harddisk.c", *run("pkg-config", "--cflags", "--libs", "fuse3").split())
-        loops = [self.disk(nr) for nr in range(DISKS)]
+        self.loops = loops = [self.disk(nr) for nr in range(DISKS)]
         self.mounts = [self.work / f"mnt{nr}" for nr in range(machines)]
         for nr, mount in enumerate(self.mounts):
             mount.mkdir()
@@ -44,12 +44,22 @@ class Cluster:
             join = ["--join", cairn("invite", self.mounts[0]).strip()] if nr else []
             cleanup.callback(lambda state=state: state.exists() and cairn("down", "--lazy", "--state", state))
             cairn("up", "--state", state, "--listen", f"127.0.57.{nr + 1}", *join, *(f"--device={loop}" for loop in loops[nr::machines]), mount)
-        while "repair" in json.loads(cairn("device", "list", "--json", self.mounts[0])):
-            time.sleep(1)
+        self.settle()
+
+    def settle(self):
+        """Waits until moves and their verifications have ended."""
+        calm = 0
+        while calm < 2:
+            time.sleep(2)
+            copies = json.loads(cairn("device", "list", "--json", self.mounts[0]))
+            calm = 0 if "repair" in copies or copies.get("unverified_devices") else calm + 1
+
+    def drop_caches(self):
+        run("blockdev", "--flushbufs", *self.loops)
 
     def disk(self, nr):
         image, model = self.work / f"image{nr}", self.work / f"disk{nr}"
-        run("truncate", "-s", "4G", image)
+        run("truncate", "-s", "40G", image)
         model.mkdir()
         run(self.work / "harddisk", image, model, env={**os.environ, "DISK_MBPS": str(DISK_MBPS)})
         self.cleanup.callback(run, "umount", "-l", model)
@@ -82,8 +92,7 @@ def user_seconds(cluster):
     file = cluster.mounts[-1] / "user"
     began = time.monotonic()
     write(file, 160)
-    for nr in range(DISKS):
-        run("blockdev", "--flushbufs", run("losetup", "-nO", "NAME", "-j", cluster.work / f"disk{nr}/disk").strip())
+    cluster.drop_caches()
     run("dd", f"if={file}", "of=/dev/null", "bs=1M", "iflag=direct")
     seconds = time.monotonic() - began
     file.unlink()
@@ -94,11 +103,15 @@ def large(cluster):
     files = [cluster.mounts[nr % len(cluster.mounts)] / f"large{nr}/file" for nr in range(6)]
     for file in files:
         file.parent.mkdir()    # writers in one directory would take turns with its lock
+    for file in files[:len(cluster.mounts)]:    # uses up the blocks that each mount has got before all disks were there
+        run("fallocate", "-l", "1G", file.with_name("reserved"))
     with ThreadPoolExecutor(len(cluster.mounts)) as pool:
         list(pool.map(lambda file: write(file, 192), files))
-    seconds, _, sent, read = cluster.scrub()
-    yield "part of the speed of all disks", read / seconds / (DISKS * DISK_MBPS * 1e6), ">=", 0.6
-    yield "bytes sent for each byte read", sent / read, "<=", 0.02
+    cluster.settle()
+    for which in "first", "second":    # the first one reads each file once more, for its SHA-256
+        seconds, _, sent, read = cluster.scrub()
+        yield f"{which}: part of all disks' speed", read / seconds / (DISKS * DISK_MBPS * 1e6), ">=", 0.6
+        yield f"{which}: bytes sent per byte read", sent / read, "<=", 0.02
     alone = user_seconds(cluster)
     cairn("scrub", "start", cluster.mounts[0])
     beside = user_seconds(cluster)

@@ -50,6 +50,16 @@ public final class MountShare {
     private long dataInCommit;
     /// The commit under way returns so many blocks, which the server's last report does not count as free yet.
     private long metadataReturning, dataReturning;
+    private final Stripes stripes;
+
+    /// For one data device.
+    public MountShare() {
+        this(new Stripes(_ -> null));
+    }
+
+    public MountShare(Stripes stripes) {
+        this.stripes = stripes;
+    }
 
     public void take(AllocatorEffect.Supply supply) {
         supply.metadata().forEach(metadata::add);
@@ -91,6 +101,14 @@ public final class MountShare {
     /// are kept from other files as long as there is enough for these.
     public Extent reserveData(long count, long goal, long lead, long room) {
         if (lead > 0 && lead + room <= roomMax()) return reserveWithRoom(count, goal, lead, room);
+        if (room >= Stripes.BLOCKS && goal > 0 && roomMax() >= 2 * Stripes.BLOCKS && stripes.applyAt(goal - 1)) {
+            if (roomAhead.has(goal)) return reserveWithRoom(count, goal, 0, 0);
+            long start = stripes.next(data);
+            // A stripe ends where readers may change the copy. A larger preallocation makes it longer.
+            long length = Math.max(Stripes.BLOCKS, Math.min(room, roomMax()) / 2);
+            long end = (start + length + Stripes.BLOCKS / 2) / Stripes.BLOCKS * Stripes.BLOCKS;
+            if (start > 0) return reserveWithRoom(count, start, 0, Math.max(0, end - start - count));
+        }
         long most = Math.max(roomMax() - roomAhead.blocks(), roomMax() / ROOMS_AT_LEAST);
         return reserveWithRoom(count, goal, 0, Math.min(room, most));
     }

@@ -248,6 +248,13 @@ public final class ChunkMap {
         return entry != null && block < entry.getValue().blocks().end() ? entry.getValue() : null;
     }
 
+    /// The chunk of a data block, if other chunks can lie on other disks. Otherwise null.
+    public Chunk stripedChunkAt(long block) {
+        var chunk = hasOwnedDevices() ? chunkAt(Role.DATA, block) : null;
+        int diskCount = devices.size() - (devices.containsKey(METADATA_DEVICE) && devices.containsKey(DATA_DEVICE) ? 1 : 0);
+        return chunk != null && chunk.copies().size() < diskCount ? chunk : null;
+    }
+
     /// Up to `count` of the free data blocks, from the wanted chunks. The lowest blocks come first, so that other chunks stay wholly
     /// free for a rebuild.
     ///

@@ -10,6 +10,7 @@ import dev.cairn.block.UnreachableException;
 import dev.cairn.chunks.ChunkIo.Outcome;
 import dev.cairn.chunks.ChunkIo.Transfer;
 import dev.cairn.chunks.Route.Target;
+import dev.cairn.proto.VolumeDevice.Medium;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayList;
 import java.util.Collections;
@@ -25,6 +26,7 @@ final class ChunkReader {
 
     private final ChunkIo io;
     private final Role space;
+    private final ReadBalance balance = new ReadBalance();
 
     ChunkReader(ChunkIo io, Role space) {
         this.io = io;
@@ -42,8 +44,27 @@ final class ChunkReader {
         }
         var targets = new ArrayList<>(route.targets());
         Collections.rotate(targets, (int) (route.blocks().start() * space.blockBytes() / TURN_BYTES % targets.size()));
-        targets.sort(Comparator.comparing(target -> io.open(target.device()).isRemote()));
+        targets.sort(Comparator.comparingInt(this::cost));
+        if (space == Role.DATA && route.blocks().count() * space.blockBytes() >= Disk.STREAM_READ_BYTES) {
+            int least = cost(targets.getFirst());
+            var first = balance.choose(route.blocks().start(), targets.stream().filter(target -> cost(target) == least).toList());
+            Collections.swap(targets, 0, targets.indexOf(first));
+        }
         return targets;
+    }
+
+    /// For a block of metadata, a seek takes longer than the network.
+    private int cost(Target target) {
+        return (space == Role.METADATA && target.device().getMedium() == Medium.HDD ? 2 : 0)
+                + (io.open(target.device()).isRemote() ? 1 : 0);
+    }
+
+    private Route awaitRoute(long byteOffset, MemorySegment rest) throws DeviceException {
+        var route = route(byteOffset, rest);
+        for (; route == null; route = route(byteOffset, rest)) {
+            io.pauseFor(List.of());
+        }
+        return route;
     }
 
     boolean readWithoutWaiting(long byteOffset, MemorySegment into) throws DeviceException {
@@ -77,11 +98,7 @@ final class ChunkReader {
     void read(long byteOffset, MemorySegment into, boolean uncached) throws DeviceException {
         try {
             for (long done = 0; done < into.byteSize(); ) {
-                var route = route(byteOffset + done, into.asSlice(done));
-                if (route == null) {
-                    io.pauseFor(List.of());
-                    continue;
-                }
+                var route = awaitRoute(byteOffset + done, into.asSlice(done));
                 var piece = ChunkedDevice.piece(route, byteOffset + done, into.asSlice(done));
                 if (readAny(route, preferred(route), byteOffset + done, piece, uncached)) {
                     done += piece.byteSize();
@@ -198,11 +215,7 @@ final class ChunkReader {
     boolean readOneCopy(Copy copy, long byteOffset, MemorySegment into) throws DeviceException {
         try {
             for (long done = 0; done < into.byteSize(); ) {
-                var route = route(byteOffset + done, into.asSlice(done));
-                if (route == null) {
-                    io.pauseFor(List.of());
-                    continue;
-                }
+                var route = awaitRoute(byteOffset + done, into.asSlice(done));
                 if (route.away().stream().anyMatch(away -> away.copy().equals(copy))) {
                     return false;
                 }

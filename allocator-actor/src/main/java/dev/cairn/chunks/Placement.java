@@ -1,6 +1,5 @@
 package dev.cairn.chunks;
 
-import dev.cairn.allocator.ExtentSet;
 import dev.cairn.allocator.ReservePolicy;
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.DeviceLabel.Role;
@@ -27,7 +26,7 @@ import java.util.stream.Stream;
 ///
 /// 1. gives each chunk its copies, the least protected first. When room is lacking, **spare** chunks give up their places: those are
 ///    wholly free, and not needed for the share of metadata;
-/// 2. grows the metadata to its share, also at the cost of spare chunks;
+/// 2. grows the metadata to its share, and moves it to the devices that are preferred for it, both also at the cost of spare chunks;
 /// 3. moves copies to a domain whose room could otherwise not be used, because the others have none for the further copies;
 /// 4. makes new chunks of data from the remaining room.
 ///
@@ -45,23 +44,6 @@ public final class Placement {
     public record Step(ChunkMapDelta change, long metadataEnd, long dataEnd, boolean unfinished, boolean lacksRoom) {
         public boolean isEmpty() {
             return change.equals(ChunkMapDelta.getDefaultInstance());
-        }
-    }
-
-    /// A chunk or a part of one, as this step leaves it.
-    private static final class Piece {
-        Chunk chunk;
-        /// Nobody has a block of it, so its copies come and go without I/O.
-        final boolean free;
-        boolean spare;
-        boolean changed;
-        /// It is in use, and a copy of it is lost.
-        boolean rebuilt;
-        List<Copy> added = List.of();
-
-        Piece(Chunk chunk, boolean free) {
-            this.chunk = chunk;
-            this.free = free;
         }
     }
 
@@ -227,10 +209,11 @@ public final class Placement {
         long dataEnd = pools.end(Role.DATA);
         if (allIn && !waitsForRoom) {
             metadataEnd = growMetadata();
+            gatherMetadata();
         }
         if (allIn && !waitsForRoom && spread.copies(Role.DATA) == spread.domainsWanted(Role.DATA)) {
             balance();
-            var addresses = new Addresses(Role.DATA);
+            var addresses = new Addresses(pools, Role.DATA);
             boolean grows = true;
             while (grows && !isFull()) {
                 grows = addChunk(addresses, Math.ceilDiv(chunkUnits, 16));
@@ -332,7 +315,7 @@ public final class Placement {
         chunk.copies().stream().filter(copy -> mayStay(copy, chunk))
                 .sorted(Comparator.<Copy, Boolean>comparing(chunk.leaving()::contains).thenComparing(copy -> !map.isIn(copy))
                         .thenComparingLong(copy -> -Extent.blocks(map.held(copy, chunk.blocks())))
-                        .thenComparingLong(copy -> -room.domain(copy).projectedUnits()))
+                        .thenComparingLong(copy -> -room.domain(copy).projectedUnits()).thenComparingInt(copy -> spread.lot(copy, chunk)))
                 .forEach(copy -> {
                     if (kept.size() < spread.copies(chunk.space()) && (spread.doubles(chunk.space()) || spread.isApart(copy, kept))) {
                         kept.add(copy);
@@ -460,29 +443,6 @@ public final class Placement {
 
     // ---- growth
 
-    /// Gives out the blocks of a space that have no place: first the gaps, then those behind its end.
-    private final class Addresses {
-        final Role space;
-        final ExtentSet gaps;
-        long end;
-        long givenBlocks;
-
-        Addresses(Role space) {
-            this.space = space;
-            gaps = new ExtentSet(pools.unplaced(space).toList());
-            end = pools.end(space);
-        }
-
-        Extent take(long blocksMax) {
-            var blocks = gaps.isEmpty() ? new Extent(end, blocksMax) : gaps.within(0, end, 1).getFirst();
-            blocks = new Extent(blocks.start(), Math.min(blocksMax, blocks.count()));
-            gaps.exclude(blocks);
-            end = Math.max(end, blocks.end());
-            givenBlocks += blocks.count();
-            return blocks;
-        }
-    }
-
     private boolean addChunk(Addresses addresses, long unitsMin) {
         var space = addresses.space;
         var domains = new ArrayList<>(room.domainsFor(spread.copies(space), unitsMin, chunkUnits));
@@ -510,7 +470,7 @@ public final class Placement {
 
     /// @return the new end of the space
     private long growMetadata() {
-        var addresses = new Addresses(Role.METADATA);
+        var addresses = new Addresses(pools, Role.METADATA);
         long lacking = metadataBlocksWanted() - pools.policy().metadataBlocks();
         boolean grows = true;
         while (grows && addresses.givenBlocks < lacking && !isFull()) {
@@ -532,6 +492,60 @@ public final class Placement {
     }
 
     // ---- moves
+
+    /// Moves copies of metadata within their machines, those in use first.
+    private void gatherMetadata() {
+        var preferred = spread.usable().stream().filter(device -> Spread.isForMetadata(device, map.devices(), map.policy()))
+                .map(VolumeDevice::getNr).filter(nr -> room.device(nr) != null).toList();
+        for (int nr : spread.doubles(Role.METADATA) ? List.<Integer>of() : preferred) {
+            long lackingUnits = 0;
+            for (var piece : pieces.stream().filter(one -> one.chunk.space() == Role.METADATA && !one.changed && isRegular(one.chunk))
+                    .sorted(Comparator.comparing(one -> one.free)).toList()) {
+                var source = piece.chunk.copies().stream()
+                        .filter(copy -> !preferred.contains(copy.device()) && mayMove(piece.chunk, copy, nr)).findFirst();
+                if (source.isPresent() && !isFull()) {
+                    lackingUnits += moveWhatFits(piece, source.get(), room.device(nr));
+                }
+            }
+            for (var piece : pieces.reversed()) {
+                if (lackingUnits > 0 && piece.spare && !piece.changed && piece.chunk.space() == Role.DATA && piece.chunk.isOn(nr)
+                        && !isFull()) {
+                    lackingUnits -= Room.units(piece.chunk);
+                    set(piece, List.of(), List.of());
+                    waitsForRoom = true;
+                }
+            }
+        }
+    }
+
+    private boolean mayMove(Chunk chunk, Copy source, int toNr) {
+        return map.device(source.device()).getNodeId().equals(map.device(toNr).getNodeId())
+                && chunk.copies().stream().allMatch(copy -> !map.missesAny(copy, chunk.blocks())
+                        && (copy.equals(source) || !spread.domain(copy.device()).equals(spread.domain(toNr))));
+    }
+
+    /// @return the units that the device has no room for
+    private long moveWhatFits(Piece piece, Copy source, Room.Device to) {
+        if (to.free().isEmpty()) {
+            return Room.units(piece.chunk);
+        }
+        if (to.free().longestRun() < Room.units(piece.chunk)) {
+            // The next step moves the rest, and data must not take its room.
+            splitOff(piece, to.free().longestRun());
+            waitsForRoom = true;
+        }
+        moveCopy(piece, source, to);
+        return 0;
+    }
+
+    private void moveCopy(Piece piece, Copy source, Room.Device to) {
+        addCopy(piece, to);
+        if (piece.free) {
+            set(piece, piece.chunk.copies().stream().filter(copy -> !copy.equals(source)).toList(), List.of());
+        } else {
+            set(piece, piece.chunk.copies(), List.of(source));
+        }
+    }
 
     /// A domain takes chunks in use until it is as full as the others, then free ones, which cost nothing, and then any.
     private void balance() {
@@ -573,12 +587,7 @@ public final class Placement {
         if (room.domain(source).projectedUnits() + units > share || !to.fits(units)) {
             return;
         }
-        addCopy(piece, room.deviceIn(to, units, List.of()));
-        if (piece.free) {
-            set(piece, piece.chunk.copies().stream().filter(copy -> !copy.equals(source)).toList(), List.of());
-        } else {
-            set(piece, piece.chunk.copies(), List.of(source));
-            to.usedUnits += units;
-        }
+        moveCopy(piece, source, room.deviceIn(to, units, List.of()));
+        to.usedUnits += piece.free ? 0 : units;
     }
 }

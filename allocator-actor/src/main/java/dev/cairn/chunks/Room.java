@@ -92,6 +92,11 @@ final class Room {
         return device == null ? nowhere : device.domain;
     }
 
+    /// Null when it takes no new copies.
+    Device device(int nr) {
+        return devices.get(nr);
+    }
+
     Domain domain(String name) {
         return domains.getOrDefault(name, nowhere);
     }

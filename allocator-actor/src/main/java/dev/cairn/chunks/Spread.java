@@ -3,11 +3,13 @@ package dev.cairn.chunks;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.proto.VolumeDevice.Medium;
 import java.time.Duration;
 import java.util.Collection;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
+import java.util.SplittableRandom;
 import java.util.TreeMap;
 
 /// Says how many copies a chunk can have on the present devices, and which devices count as apart.
@@ -54,6 +56,15 @@ public final class Spread {
         return set.getRepairBytesPerSecond() != 0 ? set.getRepairBytesPerSecond() : deviceCount * REPAIR_BYTES_PER_SECOND_AND_DEVICE;
     }
 
+    /// Whether metadata and journal go to this device rather than to the others of its machine.
+    public static boolean isForMetadata(VolumeDevice device, Collection<VolumeDevice> all, CopyPolicy policy) {
+        if (policy.getMetadataAnywhere() || policy.getMetadataDevicesCount() > 0) {
+            return policy.getMetadataDevicesList().contains(device.getNr());
+        }
+        return device.getMedium() == Medium.SSD
+                && all.stream().anyMatch(other -> other.getMedium() == Medium.HDD && other.getNodeId().equals(device.getNodeId()));
+    }
+
     /// The pair of mkfs counts as one disk. It is often two files on one, and its metadata device is too small to mirror the data.
     public static int disk(int deviceNr) {
         return Math.max(deviceNr, ChunkMap.DATA_DEVICE);
@@ -93,6 +104,12 @@ public final class Spread {
             count += isApart(copies.get(i), copies.subList(0, i)) ? 1 : 0;
         }
         return count;
+    }
+
+    /// Decides which of a machine's copies stays when a second machine joins. The first one would leave the other disks without data.
+    int lot(Copy copy, Chunk chunk) {
+        return chunk.space() == Role.DATA && domains(chunk.copies()) == 1
+                ? new SplittableRandom(chunk.blocks().start() + copy.device()).nextInt() : 0;
     }
 
     boolean isApart(Copy copy, List<Copy> others) {

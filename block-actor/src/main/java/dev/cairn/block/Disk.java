@@ -18,6 +18,8 @@ public final class Disk implements AutoCloseable {
     /// Copies of chunks begin behind the label.
     public static final long FIRST_BYTE = LabelArea.BYTES;
     public static final long BYTES_MIN = 128L << 20;
+    /// A read of this size belongs to a stream, for which the mount reads ahead.
+    public static final int STREAM_READ_BYTES = 256 << 10;
     private static final Logger LOG = LoggerFactory.getLogger(Disk.class);
     private static final List<LabelNote> GENERATIONS = List.of(LabelNote.GENERATION, LabelNote.GENERATION_COPY);
     private static final long UNREADABLE = -1;
@@ -28,6 +30,7 @@ public final class Disk implements AutoCloseable {
     private Disk(LocalDevice file, long fsid) {
         this.file = file;
         this.fsid = fsid;
+        file.readStreamsExactly();
     }
 
     /// Writes nothing.

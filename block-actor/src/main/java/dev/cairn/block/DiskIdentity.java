@@ -1,6 +1,7 @@
 package dev.cairn.block;
 
 import dev.cairn.linux.ProcFiles;
+import dev.cairn.proto.VolumeDevice.Medium;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -18,11 +19,31 @@ public record DiskIdentity(String model, String serial) {
     /// Of a block device, or of the one that a file lies on. It may wait for that file's file system.
     public static DiskIdentity of(Path device) {
         try {
-            long nr = (Long) Files.getAttribute(device, Files.isRegularFile(device) ? "unix:dev" : "unix:rdev");
-            return read(Path.of("/sys/dev/block", ((nr >> 8) & 0xfff) + ":" + ((nr & 0xff) | ((nr >> 12) & 0xfff00))));
+            return read(inSysfs(device));
         } catch (IOException e) {
             LOG.debug("the kernel names no disk for {}", device, e);
             return UNKNOWN;
+        }
+    }
+
+    private static Path inSysfs(Path device) throws IOException {
+        long nr = (Long) Files.getAttribute(device, Files.isRegularFile(device) ? "unix:dev" : "unix:rdev");
+        return Path.of("/sys/dev/block", ((nr >> 8) & 0xfff) + ":" + ((nr & 0xff) | ((nr >> 12) & 0xfff00)));
+    }
+
+    /// Unknown for a file, whose file system may span several disks.
+    public static Medium medium(Path device) {
+        try {
+            var dir = inSysfs(device).toRealPath();
+            var disk = Files.exists(dir.resolve("partition")) ? dir.getParent() : dir;
+            return switch (Files.isRegularFile(device) ? "" : text(disk, "queue/rotational", 0)) {
+                case "0" -> Medium.SSD;
+                case "1" -> Medium.HDD;
+                default -> Medium.UNKNOWN;
+            };
+        } catch (IOException e) {
+            LOG.debug("the kernel names no disk for {}", device, e);
+            return Medium.UNKNOWN;
         }
     }
 

@@ -51,6 +51,7 @@ public final class LocalDevice implements BlockDevice {
     /// Minus errno. Some file systems report a failure only to the first who waits, whatever the descriptor.
     private volatile int writeBackAnswer;
     private volatile boolean discardUnsupported;
+    private volatile boolean readsStreamsExactly;
     /// Null where the lock keeps everybody else out, or the devices are shared.
     private volatile DeviceClaim claim;
 
@@ -155,6 +156,16 @@ public final class LocalDevice implements BlockDevice {
         blocks = usedBlocks;
     }
 
+    /// Keeps the kernel from reading on behind large reads of a block device, because a striped file goes on elsewhere. The advice
+    /// holds for one descriptor, so small files still bring their neighbours.
+    void readStreamsExactly() {
+        readsStreamsExactly = stat.isBlockDevice() && writeBackFd >= 0 && Libc.adviseRandom(writeBackFd) == 0;
+    }
+
+    private int fdToRead(MemorySegment into) {
+        return readsStreamsExactly && into.byteSize() >= Disk.STREAM_READ_BYTES ? writeBackFd : fd;
+    }
+
     /// Writes and discards fail from now on if another machine has taken the claim.
     void guardBy(DeviceClaim held) {
         claim = held;
@@ -190,7 +201,7 @@ public final class LocalDevice implements BlockDevice {
         enter();
         try {
             for (long done = 0; done < wanted; ) {
-                long count = Libc.pread(fd, done == 0 ? into : into.asSlice(done), wanted - done, offset + done);
+                long count = Libc.pread(fdToRead(into), done == 0 ? into : into.asSlice(done), wanted - done, offset + done);
                 if (count < 0) throw failed("read", offset + done, wanted - done, (int) -count);
                 if (count == 0) throw new DeviceException("%s: read of block %d (%d bytes at %d): device ends at %d"
                         .formatted(name, offset / blockBytes, wanted, offset, offset + done));
@@ -229,7 +240,7 @@ public final class LocalDevice implements BlockDevice {
         if (shared) return false;
         enter();
         try {
-            long count = Libc.preadNoWait(fd, into, into.byteSize(), offset);
+            long count = Libc.preadNoWait(fdToRead(into), into, into.byteSize(), offset);
             if (count == into.byteSize()) return true;
             // A short answer is the part in the cache, or the end of a file: the waiting read tells them apart.
             if (count >= 0 || count == -Libc.EAGAIN || count == -Libc.EOPNOTSUPP || count == -Libc.ENOSYS

@@ -253,6 +253,7 @@ public final class Libc {
     /// Bound when first asked for, as [ByHandle] is.
     private static final class Caches {
         static final int POSIX_FADV_DONTNEED = 4;
+        static final int POSIX_FADV_RANDOM = 1;
         static final MethodHandle FADVISE = call("posix_fadvise", JAVA_INT, JAVA_INT, JAVA_LONG, JAVA_LONG, JAVA_INT);
         static final MethodHandle SYNCFS = call("syncfs", JAVA_INT, JAVA_INT);
     }
@@ -261,6 +262,11 @@ public final class Libc {
     public static int dropCache(int fd) {
         // This call returns its errno.
         return -run("posix_fadvise", (errno, _) -> (int) Caches.FADVISE.invokeExact(errno, fd, 0L, 0L, Caches.POSIX_FADV_DONTNEED));
+    }
+
+    /// Turns read-ahead off for this descriptor. Answers 0 or minus errno.
+    public static int adviseRandom(int fd) {
+        return -run("posix_fadvise", (errno, _) -> (int) Caches.FADVISE.invokeExact(errno, fd, 0L, 0L, Caches.POSIX_FADV_RANDOM));
     }
 
     public static int syncfs(int fd) {

@@ -43,7 +43,7 @@ import org.slf4j.LoggerFactory;
 ///     /scrub?do=start|status|stop[&rate=BYTES][&restart=true],
 ///     /fence?rid=RID, /fence?slot=NR, /slots?do=add|replace|remove&slot=SLOT, /upgrade, /invite?seconds=N, /disks[?add=PATH],
 ///     /copies?do=list[&usage=true], /copies?do=set[&data=N][&metadata=N][&rate=BYTES][&rebuild_after=SECONDS][&force=true],
-///     /copies?do=remove&device=NR,...[&force=true][&dry_run=true],
+///     /copies?do=set&metadata_on=auto|any|NR,..., /copies?do=remove&device=NR,...[&force=true][&dry_run=true],
 ///     /secret[?without=NODE,...][&dry_run=true], /restart[?force=true]
 ///                     only with `Authorization: Bearer` and the token of the state directory, which only its owner can
 ///                     read; the answer comes when it is done
@@ -216,6 +216,7 @@ final class AdminHttp implements AutoCloseable {
                 Optional.ofNullable(query.get("rebuild_after")).map(Integer::valueOf).ifPresent(policy::setRebuildAfterSeconds);
                 Optional.ofNullable(query.get("scrub_days")).map(Integer::valueOf).ifPresent(policy::setScrubEveryDays);
                 bytes(query, "rate").ifPresent(policy::setRepairBytesPerSecond);
+                Optional.ofNullable(query.get("metadata_on")).ifPresent(where -> CopyOrders.placeMetadata(policy, where));
                 return policy;
             }, flag(query, "force"));
             default -> throw new IllegalArgumentException("want do=list, set or remove");

@@ -180,9 +180,13 @@ final class ClusterWatch implements AutoCloseable {
     }
 
     private boolean isJournalSlow() {
+        return someNodeHas(Condition.Name.JOURNAL_SLOW);
+    }
+
+    private boolean someNodeHas(Condition.Name name) {
         return summaries.all().stream().filter(node -> node.getAgeMillis() < SLOW_ANSWER_WITHIN.toMillis())
                 .flatMap(node -> node.getConditionsList().stream())
-                .anyMatch(found -> found.getName().equals(Condition.Name.JOURNAL_SLOW.text()));
+                .anyMatch(found -> found.getName().equals(name.text()));
     }
 
     private Duration slack() {
@@ -226,7 +230,8 @@ final class ClusterWatch implements AutoCloseable {
 
     private CopiesView view(CopiesReport report) {
         var paths = volume.config.volume().paths().stream().map(Path::toString).toList();
-        return new CopiesView(report, health.slots(), paths, Instant.now().getEpochSecond());
+        return new CopiesView(report, health.slots(), paths, Instant.now().getEpochSecond(),
+                someNodeHas(Condition.Name.DATA_DAMAGED) || someNodeHas(Condition.Name.METADATA_DAMAGED));
     }
 
     /// This node's report with all that the slots, the server and the other nodes say.

@@ -15,6 +15,8 @@ final class ReadAhead {
     private static final long KIB_MIN = 2 * (InitNegotiation.READ_BYTES_MAX >> 10);
     /// Where the device is another node's: its disk, both ends of the link and the mount all have a request to work on.
     private static final long KIB_SERVED = 4 << 10;
+    /// Two stripes. The kernel has up to two windows under way, so one stream keeps up to four disks busy.
+    private static final long KIB_STRIPED = 8 << 10;
     /// More is memory that other files could use.
     private static final long KIB_MAX = 16 << 10;
 
@@ -22,6 +24,7 @@ final class ReadAhead {
 
     /// @param data a device, or a file on a file system that has one
     static long kibibytes(String data) {
+        if (data.equals("cluster")) return KIB_STRIPED;
         try {
             var path = Path.of(data);
             boolean device = Files.readAttributes(path, BasicFileAttributes.class).isOther();

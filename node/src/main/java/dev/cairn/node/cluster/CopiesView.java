@@ -22,13 +22,18 @@ import java.util.stream.Collectors;
 ///
 /// @param slots     as this node sees them; empty when they are unknown
 /// @param pairPaths of the metadata and the data device, if this node has a pair
-public record CopiesView(CopiesReport report, List<SlotReport> slots, List<String> pairPaths, long nowSeconds) {
+/// @param damaged   some node has found blocks that are bad in every copy that it can read. The server does not know of those
+public record CopiesView(CopiesReport report, List<SlotReport> slots, List<String> pairPaths, long nowSeconds, boolean damaged) {
     private static final Duration STALLED_AFTER = Duration.ofMinutes(1);
     private static final Duration BAD_BLOCKS_FOR = Duration.ofDays(1);
     /// A device begins out, and comes in within a second or two.
     private static final Duration ADDED_WITHIN = Duration.ofSeconds(30);
     private static final int DEVICES_NAMED_MAX = 4;
     private static final List<String> NUMBERS = List.of("one", "two", "three", "four", "five", "six", "seven");
+
+    public CopiesView(CopiesReport report, List<SlotReport> slots, List<String> pairPaths, long nowSeconds) {
+        this(report, slots, pairPaths, nowSeconds, false);
+    }
 
     public static boolean isCluster(CopiesReport report) {
         return report.getDevicesCount() > 0 && ChunkMap.isOwned(report.getDevices(0).getDevice());
@@ -38,7 +43,7 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
         var policy = Spread.effective(report.getPolicy());
         boolean cluster = isCluster(report);
         var copies = ClusterCopies.newBuilder().setOwnDisks(cluster).setSurvives(survives()).setImprovement(improvements())
-                .setSurvivesMachines(machines()).setSurvivesDevices(devices())
+                .setSurvivesMachines(damaged ? 0 : machines()).setSurvivesDevices(damaged ? 0 : devices())
                 .setDataCopies(report.getDataCopies())
                 .setMetadataCopies(cluster ? report.getMetadataCopies() : report.getFewestMetadataCopies())
                 .setDataCopiesWanted(policy.getDataCopies()).setMetadataCopiesWanted(policy.getMetadataCopies())
@@ -71,6 +76,8 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
                 .setPath(owned || pairPaths.isEmpty() ? device.getPath() : pairPaths.get(device.getNr())).setWhyOut(device.getWhyOut())
                 .setSizeBytes(owned ? Spread.bytes(device) + device.getJournalBytes() : found.getPlacedBytes())
                 .setPlacedBytes(found.getPlacedBytes())
+                .setPreferredForMetadata(Spread.isForMetadata(device,
+                        report.getDevicesList().stream().map(CopiesReport.Device::getDevice).toList(), report.getPolicy()))
                 .setMissingBytes(found.getMissingBytes()).setBadBlocks(device.getBadBlocks());
         return (found.hasUsedBytes() ? row.setUsedBytes(found.getUsedBytes()) : row).build();
     }
@@ -117,6 +124,9 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
         if (report.getUnreachableBytes() + unreadableBytes() > 0) {
             return "nothing: %s cannot be read now".formatted(Bytes.human(report.getUnreachableBytes() + unreadableBytes()));
         }
+        if (damaged) {
+            return "nothing: damaged blocks cannot be read now";
+        }
         if (machines() > 0) {
             return any(machines(), "machine") + (isCluster(report) ? "" : ", but not the loss of a shared device");
         }
@@ -154,6 +164,9 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
     }
 
     private String improvement() {
+        if (damaged && out().isEmpty() && report.getUnreachableBytes() + unreadableBytes() == 0) {
+            return "repair, restore or delete what is damaged";
+        }
         if (!isCluster(report)) {
             // Every status of a pair shows this, so it has no command that could be taken for the remedy of a problem.
             return (report.getFewestMetadataCopies() < 2 ? "keep the metadata twice, or " : "")

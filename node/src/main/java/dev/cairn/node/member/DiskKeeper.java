@@ -6,13 +6,16 @@ import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceHealth;
 import dev.cairn.block.Disk;
 import dev.cairn.block.DiskActivity;
+import dev.cairn.block.DiskIdentity;
 import dev.cairn.block.DiskSearch;
+import dev.cairn.block.Poll;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
 import dev.cairn.block.Worker;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.GatesWanted;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.proto.VolumeDevice.Medium;
 import dev.cairn.quorum.journal.JournalArea;
 import java.nio.file.Path;
 import java.security.SecureRandom;
@@ -60,6 +63,7 @@ final class DiskKeeper {
         final Path path;
         final String serial;
         final long endByte;
+        private final Medium medium;
         private volatile long generation;
         private volatile long wantedGeneration;
         private volatile long gateVersion;
@@ -73,6 +77,7 @@ final class DiskKeeper {
             this.path = path;
             serial = DiskSearch.isUnstable(path) ? DiskSearch.serial(path) : "";
             this.endByte = endByte;
+            medium = DiskIdentity.medium(path);
         }
 
         boolean serves() {
@@ -100,6 +105,7 @@ final class DiskKeeper {
     private Duration rest = REST_MIN;
     private volatile Opening opening;
     private volatile String notOpen;
+    private volatile boolean missing;
     private volatile DeviceHealth.Ongoing probing;
     private volatile Optional<DiskActivity> activity = Optional.empty();
     /// Guarded by this.
@@ -123,6 +129,7 @@ final class DiskKeeper {
         probing = new DeviceHealth.Ongoing(path + ": opening it", System.nanoTime());
         var open = open();
         probing = null;
+        missing = open == null;
         tried.complete(null);
         if (open == null) {
             worker.pause(REST_MIN);
@@ -222,6 +229,8 @@ final class DiskKeeper {
     private void followMark(Opening open) throws DeviceException {
         var mark = node.mark.get();
         if (mark.isPresent() && !mark.equals(open.mark)) {
+            // A mark on an emptied disk would keep it from being taken as a blank one.
+            open.disk.advanceGeneration(open.generation, open.generation);
             mark.get().write(open.disk.device(), node.fsid, node.slot.orElseThrow());
             open.mark = mark;
         }
@@ -247,6 +256,25 @@ final class DiskKeeper {
         serial = "";
         path = other;
         worker.wake();
+    }
+
+    /// Ends the rest of a failed disk, and waits until it has been opened anew or is known to be gone.
+    void reopen(Duration within) {
+        var failed = opening;
+        if (failed != null && failed.failure != null) {
+            new Poll(within, LOOK_AGAIN).until(() -> {
+                var now = opening;
+                if (failed.equals(now)) {
+                    worker.wake();
+                }
+                return now == null ? missing : !failed.equals(now);
+            });
+        }
+    }
+
+    boolean isOpenAt(Path other) {
+        var open = opening;
+        return open != null && Disk.areSame(open.path, other);
     }
 
     /// Null while the disk is not open.
@@ -281,7 +309,8 @@ final class DiskKeeper {
         }
         return Optional.ofNullable(opening).map(open -> DevicesHeard.Device.newBuilder()
                 .setDevice(JournalArea.ofDisk(open.endByte).reserve(self.toBuilder()).setUuid(MemberFile.bytes(uuid))
-                        .setPath(open.path.toString()).setFirstByte(Disk.FIRST_BYTE).setOpening(open.id).setGeneration(open.generation))
+                        .setPath(open.path.toString()).setFirstByte(Disk.FIRST_BYTE).setOpening(open.id).setGeneration(open.generation)
+                        .setMedium(open.medium))
                 .setBusy(gate.health().isBusy(System.nanoTime()))
                 .setStalled(open.failure == null && Stream.concat(Stream.ofNullable(probing), gate.health().oldest().stream())
                         .allMatch(call -> call.lasts().compareTo(DEAD_AFTER) < 0))

@@ -272,7 +272,10 @@ public final class OwnDisks implements AutoCloseable {
         synchronized (this) {
             var devices = devices();
             for (var keeper : keepers.values()) {
-                if (keeper.opening() != null && Disk.areSame(keeper.opening().path, path)) {
+                if (keeper.isOpenAt(path)) {
+                    keeper.reopen(REOPENED_WITHIN);
+                }
+                if (keeper.isOpenAt(path)) {
                     throw new IOException(path + ": is a disk of this node already");
                 }
             }

@@ -2,6 +2,7 @@ package dev.cairn.quorum.server;
 
 import dev.cairn.allocator.HolderId;
 import dev.cairn.allocator.MountShare;
+import dev.cairn.allocator.Stripes;
 import dev.cairn.block.Extent;
 import dev.cairn.chunks.Chunk;
 import dev.cairn.proto.VolumeDevice;
@@ -9,11 +10,14 @@ import dev.cairn.quorum.state.ServerState;
 import java.util.List;
 import java.util.Set;
 import java.util.function.Predicate;
+import java.util.function.Supplier;
 import java.util.stream.Collectors;
 
 /// Chooses the free data blocks of a refill. As long as there is such room, new data goes where it gets all its copies, and where one
 /// of them is on the writer's machine. That copy needs no network, neither for the write nor when the machine reads it.
 final class DataChoice {
+    private static final int STRIPED_SHARE_BLOCKS_MIN = 8 * Stripes.BLOCKS;
+
     private final ServerState state;
     private Set<Integer> failing = Set.of();
 
@@ -35,21 +39,32 @@ final class DataChoice {
             String node = state.mounts().get(rid).nodeId;
             var unsound = devices(device -> device.getOut() || failing.contains(device.getNr()));
             var local = devices(device -> device.getNodeId().equals(node) && !unsound.contains(device.getNr()));
-            if (!local.isEmpty() && zoneBlocks == 0) {
-                var found = map.freeIn(chunk -> isOnAny(chunk, local) && !isOnAny(chunk, unsound), pools.dataFree(), count,
-                        MountShare.LONG_BLOCKS, extentsMax);
-                if (Extent.blocks(found) == count) {
-                    return found;
-                }
-            }
-            if (!unsound.isEmpty()) {
-                var found = map.freeIn(chunk -> !isOnAny(chunk, unsound), pools.dataFree(), count, 1, extentsMax);
+            Predicate<Chunk> sound = chunk -> !isOnAny(chunk, unsound);
+            Predicate<Chunk> near = sound.and(chunk -> isOnAny(chunk, local));
+            boolean seeksNear = !local.isEmpty() && zoneBlocks == 0;
+            List<Supplier<List<Extent>>> choices = List.of(
+                    () -> seeksNear ? striped(rid, near, count, extentsMax) : List.of(),
+                    () -> seeksNear ? map.freeIn(near, pools.dataFree(), count, MountShare.LONG_BLOCKS, extentsMax) : List.of(),
+                    () -> striped(rid, sound, count, extentsMax),
+                    () -> unsound.isEmpty() ? List.of() : map.freeIn(sound, pools.dataFree(), count, 1, extentsMax),
+                    // A mount may start before the disks are in.
+                    () -> unsound.isEmpty() ? List.of() : striped(rid, _ -> true, count, extentsMax));
+            for (var choice : choices) {
+                var found = choice.get();
                 if (Extent.blocks(found) == count) {
                     return found;
                 }
             }
         }
         return pools.chooseData(HolderId.mount(rid), count, extentsMax, zoneBlocks);
+    }
+
+    private List<Extent> striped(long rid, Predicate<Chunk> wanted, long count, int extentsMax) {
+        var pools = state.pools();
+        if (state.geometry().getDataZoneBlocks() > 0 || count < Stripes.BLOCKS || pools.policy().dataTarget() < STRIPED_SHARE_BLOCKS_MIN) {
+            return List.of();
+        }
+        return new StripedRefill(state.chunks(), wanted, pools.dataFree(), pools.dataShare(HolderId.mount(rid))).choose(count, extentsMax);
     }
 
     private Set<Integer> devices(Predicate<VolumeDevice> which) {

@@ -161,7 +161,7 @@ final class DecisionDraft {
     }
 
     /// One mount is short: the others are told to give back what they have above their low marks.
-    private void askBack(long shortRid, boolean metadata, boolean data) {
+    void askBack(long shortRid, boolean metadata, boolean data) {
         if (!metadata && !data) return;
         var pools = state.pools();
         for (long rid : state.mounts().keySet()) {

@@ -239,7 +239,8 @@ final class DeviceDesk {
         boolean oldImage = reported.getGeneration() < device.getGeneration();
         putOut(draft, device.toBuilder().setOpening(reported.getOpening()).setGeneration(reported.getGeneration())
                 .setNodeId(reported.getNodeId()).setNodeIncarnation(reported.getNodeIncarnation()).setHost(reported.getHost())
-                .setLinkAddress(reported.getLinkAddress()).setLinkPort(reported.getLinkPort()).setPath(reported.getPath()),
+                .setLinkAddress(reported.getLinkAddress()).setLinkPort(reported.getLinkPort()).setPath(reported.getPath())
+                .setMedium(reported.getMedium()),
                 oldImage ? "it is older than it was" : faults.isFaulted(device) ? device.getWhyOut() : "its node has just opened it");
         if (oldImage) {
             outdated(draft, device.getNr());

@@ -206,10 +206,13 @@ final class DiskJournal implements TermJournal {
         failures.put(device.getNr(), new Failure(device.getSinceVersion(), nowNanos, why));
     }
 
-    /// One disk of each machine, and a second one of an only machine. A replica stays where it is while its disk works.
+    /// One disk of each machine, and a second one of an only machine. A replica leaves a working disk only for a preferred one.
     private void choose(ChunkMap map, long nowNanos) {
         var candidates = map.devices().stream().filter(device -> isCandidate(device, nowNanos))
-                .sorted(Comparator.comparing(VolumeDevice::getRemoving).thenComparing(device -> !hasReplica(device))
+                .sorted(Comparator.comparing(VolumeDevice::getRemoving)
+                        .thenComparing(device -> failures.containsKey(device.getNr())
+                                || !Spread.isForMetadata(device, map.devices(), map.policy()))
+                        .thenComparing(device -> !hasReplica(device))
                         .thenComparing(device -> failures.containsKey(device.getNr()))
                         .thenComparingLong(device -> -device.getJournalBytes())).toList();
         var chosen = new ArrayList<VolumeDevice>();

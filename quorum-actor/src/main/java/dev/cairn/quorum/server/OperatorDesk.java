@@ -95,8 +95,13 @@ final class OperatorDesk {
             requireOtherCopies(devices);
         }
         var policy = order.hasPolicy() ? checked(order.getPolicy()) : map.policy();
+        for (int nr : policy.getMetadataDevicesList()) {
+            if (!devices.containsKey(nr) && !map.policy().getMetadataDevicesList().contains(nr)) {
+                throw unknown(nr);
+            }
+        }
         var spread = new Spread(devices.values(), policy, unixSeconds.getAsLong());
-        long shortfallBytes = order.getRemoveCount() > 0 || order.hasPolicy() ? shortfallBytes(order, devices, policy, spread) : 0;
+        long shortfallBytes = order.getRemoveCount() > 0 || order.hasPolicy() ? shortfallBytes(draft, order, devices, policy, spread) : 0;
         var change = ChunkMapDelta.newBuilder();
         devices.values().stream().filter(device -> !device.equals(map.device(device.getNr()))).forEach(change::addDevices);
         if (!policy.equals(map.policy())) {
@@ -155,6 +160,10 @@ final class OperatorDesk {
                 .build());
     }
 
+    private static Refusal unknown(int nr) {
+        return new Refusal("the volume has no device %d; 'cairn device list DIR' shows its devices".formatted(nr));
+    }
+
     private VolumeDevice lost(VolumeDevice device) {
         return device.getLostInVersion() > device.getSinceVersion() ? device
                 : device.toBuilder().setLostInVersion(maps.nextVersion()).build();
@@ -163,7 +172,7 @@ final class OperatorDesk {
     private void remove(Map<Integer, VolumeDevice> devices, int nr, boolean force) throws Refusal {
         var device = devices.get(nr);
         if (device == null && (nr < 0 || nr >= maps.map().nextDeviceNr())) {
-            throw new Refusal("the volume has no device %d; 'cairn device list DIR' shows its devices".formatted(nr));
+            throw unknown(nr);
         }
         if (device != null) {
             var removed = (device.getOut() ? lost(device) : device).toBuilder().setRemoving(true).clearReplaced();
@@ -187,7 +196,8 @@ final class OperatorDesk {
     }
 
     /// A dead device protects nothing, so it may go even if its copies find no room elsewhere.
-    private long shortfallBytes(ManageCopies order, Map<Integer, VolumeDevice> devices, CopyPolicy policy, Spread spread) throws Refusal {
+    private long shortfallBytes(DecisionDraft draft, ManageCopies order, Map<Integer, VolumeDevice> devices, CopyPolicy policy,
+            Spread spread) throws Refusal {
         var map = maps.map();
         var removed = order.getRemoveList().stream().filter(devices::containsKey).map(devices::get).toList();
         if (!removed.isEmpty() && spread.copies(Role.DATA) == 0) {
@@ -202,6 +212,8 @@ final class OperatorDesk {
         boolean needsRoom = removed.stream().anyMatch(device -> !device.getOut()) || after.getDataCopies() > before.getDataCopies()
                 || after.getMetadataCopies() > before.getMetadataCopies();
         if (shortfallBytes > 0 && needsRoom && !order.getForce()) {
+            // Mounts may hold the blocks of deleted files. The node repeats the order while the figure in this text falls.
+            draft.askBack(0, false, true);
             throw new Refusal(("the copies would not fit: the devices lack %d MiB, and small gaps between files do not count; "
                     + "add a device or delete files first, or go on with --force").formatted(Math.ceilDiv(shortfallBytes, 1 << 20)));
         }

@@ -4,6 +4,7 @@ import dev.cairn.allocator.AllocatorEffect;
 import dev.cairn.allocator.AllocatorEvent;
 import dev.cairn.allocator.AllocatorEvent.Signal;
 import dev.cairn.allocator.MountShare;
+import dev.cairn.allocator.Stripes;
 import dev.cairn.block.FencedException;
 import dev.cairn.block.WritesLostException;
 import dev.cairn.proto.Farewell;
@@ -75,7 +76,8 @@ public final class MountCore {
     public MountCore(MountSettings settings, Consumer<MountEvent> inbox, long nowNanos) {
         this.settings = settings;
         effects = new Effects(inbox, nowNanos);
-        transactions = new Transactions(new MountShare(), settings.cache(), settings.data(), settings.dirtyBytesMax(),
+        var share = new MountShare(new Stripes(block -> settings.chunkIo().chunks().look(map -> map.stripedChunkAt(block))));
+        transactions = new Transactions(share, settings.cache(), settings.data(), settings.dirtyBytesMax(),
                 lock -> effects.later(() -> lockUnused(lock)));
         session = new ServerSession(settings.fsid(), settings.rid(), effects);
         registration = new Registration(settings, effects, session, transactions);

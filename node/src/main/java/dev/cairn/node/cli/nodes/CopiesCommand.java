@@ -2,6 +2,7 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.proto.ClusterCopies;
+import dev.cairn.proto.ClusterDevice;
 import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
 import java.io.IOException;
@@ -24,6 +25,10 @@ final class CopiesCommand extends Cairn.Subcommand {
 
     @Option(names = "--metadata", paramLabel = "N", description = "Copies of metadata, at least 2. Default: 3 where there is room.")
     Integer metadata;
+
+    @Option(names = "--metadata-on", paramLabel = "WHERE",
+            description = "Devices to prefer for metadata and journal: NR,... or any. Default: auto, the SSDs beside hard disks.")
+    String metadataOn;
 
     @Option(names = "--rate", paramLabel = "SIZE", description = "What repair may copy per second in all. Default: 200M for each device.")
     String rate;
@@ -55,7 +60,11 @@ final class CopiesCommand extends Cairn.Subcommand {
 
     @Override
     public void run() throws IOException {
+        if (metadataOn != null && !metadataOn.matches("auto|any|[0-9]{1,9}(,[0-9]{1,9})*")) {
+            throw usage("--metadata-on is %s: want auto, any, or numbers of devices with commas".formatted(metadataOn));
+        }
         var settings = setting("--data", "data", data) + setting("--metadata", "metadata", metadata)
+                + (metadataOn == null ? "" : "&metadata_on=" + metadataOn)
                 + setting("--rebuild-after", "rebuild_after", rebuildAfterSeconds) + (rate == null ? "" : "&rate=" + rate(rate));
         var dir = environment().absolute(dirArgument);
         var copies = order(NodeClient.mountedAt(environment(), dir), settings.isEmpty() ? "do=list" : "do=set&force=" + force + settings);
@@ -68,7 +77,10 @@ final class CopiesCommand extends Cairn.Subcommand {
             return;
         }
         print("%-10s %s", "data", kept(copies, copies.getDataCopies(), copies.getDataCopiesWanted()));
-        print("%-10s %s", "metadata", kept(copies, copies.getMetadataCopies(), copies.getMetadataCopiesWanted()));
+        var preferred = copies.getDevicesList().stream().filter(ClusterDevice::getPreferredForMetadata)
+                .map(device -> "device " + device.getNr()).toList();
+        print("%-10s %s%s", "metadata", kept(copies, copies.getMetadataCopies(), copies.getMetadataCopiesWanted()),
+                preferred.isEmpty() ? "" : "; preferably on " + String.join(", ", preferred));
         if (copies.getOwnDisks()) {
             print("%-10s after a device has been out for %s, at up to %s/s", "rebuild",
                     Ages.text(Duration.ofSeconds(copies.getRebuildAfterSeconds())), Bytes.human(copies.getRepairBytesPerSecondMax()));

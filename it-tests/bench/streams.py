@@ -1,0 +1,40 @@
+#!/usr/bin/env python3
+"""Measures large streams with two copies on one machine, on the modelled disks of scrub.py. It needs a quiet machine.
+
+Exits with 1 if a figure misses its target."""
+import contextlib
+import sys
+import time
+from concurrent.futures import ThreadPoolExecutor
+
+from scrub import DISK_MBPS, MIB, Cluster, run, write
+
+TOTAL_MIB = 512
+
+
+def read(path, _):
+    run("dd", f"if={path}", "iflag=nocache", "count=0")
+    run("dd", f"if={path}", "of=/dev/null", "bs=128K")
+
+
+def measure(cluster, job, streams, target):
+    cluster.drop_caches()
+    before, began = cluster.counts(), time.monotonic()
+    with ThreadPoolExecutor(streams) as pool:
+        list(pool.map(lambda nr: job(cluster.mounts[0] / f"{nr}-of-{streams}", TOTAL_MIB // streams), range(streams)))
+    speed = TOTAL_MIB * MIB / (time.monotonic() - began) / (DISK_MBPS * 1e6)
+    seeks, _, *mib = (now - then for now, then in zip(cluster.counts(), before))
+    print(f"{job.__name__:5} {streams}: {speed:.2f} times one disk (target {target}); {seeks} seeks, MiB read {mib}", flush=True)
+    return speed >= target
+
+
+def main():
+    with contextlib.ExitStack() as cleanup:
+        cluster = Cluster(cleanup, 1)
+        for job in write, read:
+            job(cluster.mounts[0] / "warm-up", 1024)
+        return not all([measure(cluster, *case) for case in ((write, 1, 2), (write, 4, 2.3), (read, 1, 2), (read, 4, 3.5))])
+
+
+if __name__ == "__main__":
+    sys.exit(main())

@@ -1,0 +1,87 @@
+package dev.cairn.quorum.server;
+
+import static dev.cairn.quorum.server.PlacedVolume.GIB;
+import static dev.cairn.quorum.server.PlacedVolume.MIB;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.allocator.AllocatorEffect;
+import dev.cairn.allocator.MountShare;
+import dev.cairn.allocator.Stripes;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.CopyPolicy;
+import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.VolumeDevice.Medium;
+import java.util.List;
+import java.util.TreeMap;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/// Streams go to all disks, and metadata to the fast ones.
+class AllDisksTest {
+    /// @param machines a letter for each disk after the first, and a space between those that come at different times
+    private static PlacedVolume volume(long diskBytes, String machines) {
+        var volume = new PlacedVolume(diskBytes);
+        for (var group : machines.split(" ", -1)) {
+            group.chars().forEach(name -> volume.add(Character.toString(name), diskBytes));
+            volume.settle();
+        }
+        return volume;
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"aaaaa", "a bb cc"})
+    void aStreamFarShorterThanAChunkUsesSixDisksAlike(String machines) {
+        var volume = volume(16_000 * GIB, machines);
+        var share = new MountShare(new Stripes(volume.map::stripedChunkAt));
+        share.take(new AllocatorEffect.Supply(List.of(), volume.draft.dataChoice.choose(PlacedVolume.RID, 512), share.terms(), false));
+        var mibByDevice = new TreeMap<Integer, Integer>();
+        long goal = 0;
+        int extents = 0;
+        for (int mib = 0; mib < 240; mib++) {
+            var blocks = share.reserveData(256, goal, 0, Math.min(256L * mib, 2048));
+            extents += blocks.start() == goal ? 0 : 1;
+            goal = blocks.end();
+            volume.map.chunkAt(Role.DATA, blocks.start()).copies().forEach(copy -> mibByDevice.merge(copy.device(), 1, Integer::sum));
+        }
+
+        assertThat(mibByDevice.values()).hasSize(6).allSatisfy(mib -> assertThat(mib).isBetween(64, 96));
+        assertThat(extents).isLessThan(64);
+    }
+
+    private static int addSsd(PlacedVolume volume, long bytes) {
+        int ssd = volume.add("a", bytes);
+        var change = ChunkMapDelta.newBuilder();
+        volume.map.devices().forEach(one -> change.addDevices(one.toBuilder().setMedium(one.getNr() == ssd ? Medium.SSD : Medium.HDD)));
+        volume.maps.change(volume.draft, change);
+        volume.settle();
+        return ssd;
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"aaa", "abbcc"})
+    void metadataGoesToAnSsdUnlessTheOperatorNamesAnotherDisk(String machines) {
+        var volume = volume(2 * GIB, machines);
+        volume.useMetadata(10 * MIB);
+        volume.fill(0.2);
+        int ssd = addSsd(volume, GIB);
+        assertThat(volume.map.chunks(Role.METADATA)).allMatch(chunk -> chunk.isOn(ssd));
+
+        volume.order(ManageCopies.newBuilder().setPolicy(CopyPolicy.newBuilder().addMetadataDevices(2)));
+        volume.settle();
+        assertThat(volume.map.chunks(Role.METADATA)).allMatch(chunk -> chunk.isOn(2) && chunk.copies().size() == 3);
+        assertThat(volume.order(ManageCopies.newBuilder().setPolicy(CopyPolicy.newBuilder().addMetadataDevices(99))).getRefused().getWhy())
+                .contains("no device 99");
+    }
+
+    @Test
+    void aSmallSsdGetsTheMetadataThatIsInUse() {
+        var volume = volume(2 * GIB, "abb");
+        volume.useMetadata(10 * MIB);
+        int ssd = addSsd(volume, 100 * MIB);
+
+        assertThat(volume.map.chunks(Role.METADATA))
+                .allMatch(chunk -> chunk.isOn(ssd) || volume.state.pools().isFree(Role.METADATA, chunk.blocks()));
+    }
+}
