@@ -194,12 +194,12 @@ class AllocateTest extends PosixTest {
         Assumptions.assumeTrue(VolumeUnderTest.isMount(), "not a mount of its own");
     }
 
+    /// The files of the previous test go in the background.
     /// A new cluster still grows by whole chunks, and its free space follows discards and the other mounts' shares with a delay.
     private long atRest() {
-        if (!Boolean.getBoolean("cairn.posix.cluster")) return settled();
         var last = new AtomicLong(-1);
         return org.awaitility.Awaitility.await("free space that stays the same").pollInSameThread()
-                .during(Duration.ofSeconds(4)).atMost(Duration.ofMinutes(2))
+                .during(Duration.ofMillis(Boolean.getBoolean("cairn.posix.cluster") ? 4000 : 500)).atMost(Duration.ofMinutes(2))
                 .until(this::settled, now -> Math.abs(now - last.getAndSet(now)) < 1 << 20);
     }
 
