@@ -47,7 +47,7 @@ public final class ChunkedDevice implements BlockDevice {
     /// Whether another device could stand in for one that does not answer.
     static boolean hasAlternatives(List<Target> targets) {
         var first = targets.getFirst().device();
-        return ChunkMap.isOwned(first) && targets.stream().anyMatch(target -> target.device().getNr() != first.getNr());
+        return targets.stream().anyMatch(target -> target.device().getNr() != first.getNr());
     }
 
     /// The same for a call that a copy which is out or under repair could serve later.

@@ -154,12 +154,6 @@ public final class Disk implements AutoCloseable {
         }
     }
 
-    /// Whether the device has the label of a disk of this volume.
-    public boolean isOwned() throws DeviceException {
-        var label = LabelArea.read(file);
-        return label.fsid() == fsid && label.owned();
-    }
-
     /// Makes one device of the volume's pair a disk. From then on the pair cannot be opened any more. A repeat changes nothing.
     public Part takeOver(DeviceLabel volume, Role role) throws DeviceException {
         var part = volume.part(role).asDisk();

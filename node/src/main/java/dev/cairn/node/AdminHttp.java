@@ -224,7 +224,7 @@ final class AdminHttp implements AutoCloseable {
     }
 
     private VolumeOrders orders() {
-        return new VolumeOrders(node.volume());
+        return VolumeOrders.of(node.volume());
     }
 
     private Scrubber scrubber() {

@@ -36,7 +36,7 @@ public record Condition(Name name, String what, String action) {
         /// The slots refuse this node's secret.
         SECRET_REFUSED(Severity.CRITICAL, "give this node the volume's present secret; it then continues by itself"),
         /// This node's slot was removed or replaced.
-        SLOT_REMOVED(Severity.WARNING, "the mount keeps working; mount without quorum_slot_nr next time"),
+        SLOT_REMOVED(Severity.WARNING, "the mount keeps working; the next start ends this warning, and takes no quorum_slot_nr"),
         /// Each fsync fails.
         COMMIT_FAILED(Severity.CRITICAL, "changes are not becoming durable: look at the log for the device or server error"),
         /// A reader or a scrub has found damage that remains.

@@ -2,25 +2,13 @@ package dev.cairn.node;
 
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.DeviceLabel;
-import dev.cairn.block.LabelProof;
-import dev.cairn.block.LocalDevice;
-import dev.cairn.block.VolumeDevices;
-import dev.cairn.node.member.ClusterDisks;
 import dev.cairn.quorum.state.ServerState;
 import java.io.IOException;
-import java.nio.file.Path;
-import java.util.List;
 import java.util.Map;
 import java.util.Optional;
 
-/// The devices and the journal of a stopped volume, for a check, a repair or a rescue mount. [#open] alone knows the volume's layout.
+/// The devices and the journal of a stopped volume, for a check, a repair or a rescue mount. See [NodeConfig.Volume#openStopped].
 public interface DiskSet extends AutoCloseable {
-    /// @param journals of this machine's slots. A cluster has one, and the state directory around it names the disks
-    static DiskSet open(NodeConfig.Volume volume, List<Path> journals, LocalDevice.Mode mode, LabelProof proof) throws IOException {
-        return volume instanceof NodeConfig.Devices pair
-                ? new StoppedPair(VolumeDevices.open(pair.meta(), pair.data(), mode, proof), journals)
-                : ClusterDisks.open(new StateDirectory(journals.getFirst().getParent()), List.of(), mode);
-    }
 
     DeviceLabel label();
 

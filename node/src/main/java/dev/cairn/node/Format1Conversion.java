@@ -53,20 +53,27 @@ public final class Format1Conversion {
             throw new IOException("the volume has format 1 and several quorum slots: stop all its nodes, run 'cairn upgrade %s %s' once, "
                     .formatted(Advice.quote(devices.metadata().name()), Advice.quote(devices.data().name())) + "then mount it again");
         }
-        journalAndLabels(devices, journal);
+        if (devices.label().format() == Formats.V1) ofOnlySlot(devices, journal);
+        else deleteOldJournal(journal);
     }
 
-    /// No other node may have the devices.
-    static void journalAndLabels(VolumeDevices devices, Path journal) throws IOException {
+    static void ofOnlySlot(VolumeDevices devices, Path journal) throws IOException {
         var label = devices.label();
-        if (label.format() == Formats.V1) {
-            if (label.journalBorn()) check(devices, journal);
-            if (!label.slots().isShared() && (label.journalBorn() || Format1Journal.isIn(journal))) {
-                Format1Journal.convert(journal, label.fsid(), devices.data());
-            }
-            StoppedVolume.raiseFormat(devices, label.slots().isShared() ? null : RecordedState.read(journal, label.fsid()));
-            LOG.info("volume {} had format 1 and has format {} now", label.fsidText(), Formats.NEWEST);
-        }
+        if (label.journalBorn()) check(devices, journal);
+        if (label.journalBorn() || Format1Journal.isIn(journal)) Format1Journal.convert(journal, label.fsid(), devices.data());
+        StoppedVolume.raiseFormat(devices, RecordedState.read(journal, label.fsid()));
+        LOG.info("volume {} had format 1 and has format {} now", label.fsidText(), Formats.NEWEST);
+        deleteOldJournal(journal);
+    }
+
+    /// The journal of several slots needs no conversion. No other node may have the devices.
+    static void ofSlots(VolumeDevices devices, Path journal) throws IOException {
+        if (devices.label().journalBorn()) check(devices, journal);
+        StoppedVolume.raiseFormat(devices, null);
+        deleteOldJournal(journal);
+    }
+
+    private static void deleteOldJournal(Path journal) throws IOException {
         if (Format1Journal.isIn(journal)) Format1Journal.delete(journal);
     }
 

@@ -25,6 +25,7 @@ import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.access.SlotDoor;
 import dev.cairn.quorum.journal.SlotLabels;
 import dev.cairn.quorum.server.DeviceSizes;
+import dev.cairn.quorum.server.Fencing;
 import dev.cairn.quorum.server.JournalDevices;
 import dev.cairn.quorum.server.ServerEntity;
 import dev.cairn.quorum.slots.QuorumNode;
@@ -128,6 +129,17 @@ final class LocalDevices extends PairDevices implements DeviceSizes, SlotLabels 
             } while (shutOut != null);
             forgetFailures();
         }, Threads.each("cairn-let-in"));
+    }
+
+    @Override
+    boolean lacksFenceCommand() {
+        return fence.isEmpty() && label().slots().isShared();
+    }
+
+    @Override
+    List<String> remedies(List<QuorumSlot> silent) {
+        return silent.stream().map(slot -> "If the machine of slot %d is off, confirm that with %s, so that nobody waits for it"
+                .formatted(slot.nr(), Fencing.confirmation(slot.nr(), label().fsid()))).toList();
     }
 
     @Override

@@ -4,12 +4,20 @@ import com.typesafe.config.Config;
 import com.typesafe.config.ConfigException;
 import com.typesafe.config.ConfigRenderOptions;
 import com.typesafe.config.ConfigValueFactory;
+import dev.cairn.block.DeviceLabel;
+import dev.cairn.block.DiskSearch;
+import dev.cairn.block.Formats;
 import dev.cairn.block.HostPort;
+import dev.cairn.block.LabelProof;
+import dev.cairn.block.LocalDevice;
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.VolumeDevices;
 import dev.cairn.filesystem.data.Preallocation;
 import dev.cairn.fuse.mount.MountFlag;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.Transport;
+import dev.cairn.node.member.ClusterDisks;
+import dev.cairn.proto.FormatRaised;
 import dev.cairn.text.Bytes;
 import dev.cairn.text.ConfigText;
 import dev.cairn.text.Reason;
@@ -59,6 +67,32 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         default Volume moved(UnaryOperator<Path> move) {
             return this;
         }
+
+        /// Of the stopped volume, from this machine's devices.
+        default DeviceLabel label(StateDirectory state) throws IOException {
+            return StoppedVolume.label(pair());
+        }
+
+        default String fsid(StateDirectory state) throws IOException {
+            return label(state).fsidText();
+        }
+
+        /// @param journals of this machine's slots. A cluster has one, and the state directory around it names the disks
+        default DiskSet openStopped(List<Path> journals, LocalDevice.Mode mode, LabelProof proof) throws IOException {
+            return new StoppedPair(VolumeDevices.open(pair().meta, pair().data, mode, proof), journals);
+        }
+
+        /// Raises the format of the stopped volume to the newest.
+        default FormatRaised upgrade(StateDirectory state) throws IOException {
+            return StoppedVolume.upgrade(pair(), state);
+        }
+
+        /// The devices with the labels that all nodes read.
+        ///
+        /// @throws IOException saying what to do instead, if this machine has no such devices
+        default Devices pair() throws IOException {
+            throw new IOException("the devices are at " + source() + ": run the command there");
+        }
     }
 
     /// The two devices of the volume on this machine.
@@ -88,6 +122,11 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         public Volume moved(UnaryOperator<Path> move) {
             return new Devices(move.apply(meta), move.apply(data));
         }
+
+        @Override
+        public Devices pair() {
+            return this;
+        }
     }
 
     /// The disks of a machine of a cluster. The node keeps their list, and its slot, in its state directory.
@@ -101,6 +140,32 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         public Map<Setting, Object> settings() {
             return Map.of(Setting.OWNED, true);
         }
+
+        @Override
+        public DeviceLabel label(StateDirectory state) throws IOException {
+            var label = DiskSearch.read(state.label()).orElseThrow(() -> new IOException(
+                    state.label() + " cannot be read; restore it, or join again with an empty state directory and the same disks"));
+            // The node may have stopped before its label followed a new secret.
+            return label.withSecret(new SecretFiles(state.dir()).latest(VolumeSecret.of(label)).secret(), List.of());
+        }
+
+        @Override
+        public DiskSet openStopped(List<Path> journals, LocalDevice.Mode mode, LabelProof proof) throws IOException {
+            if (journals.isEmpty()) throw new Invalid("volume.journals is missing: want the journal in the node's state directory");
+            return ClusterDisks.open(new StateDirectory(journals.getFirst().getParent()), List.of(), mode);
+        }
+
+        @Override
+        public FormatRaised upgrade(StateDirectory state) throws IOException {
+            int format = label(state).format();
+            return format < Formats.NEWEST ? Volume.super.upgrade(state) : FormatRaised.newBuilder().setFormat(format).setFormatBefore(format).build();
+        }
+
+        @Override
+        public Devices pair() throws IOException {
+            throw new IOException("each machine of this volume has a label of its own, so this needs running nodes: start them with "
+                    + "'cairn up --state STATE DIR', where --listen gives another address, and name the mount");
+        }
     }
 
     /// Devices of this machine that the node only reads, for a rescue mount.
@@ -108,7 +173,6 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
     /// @param journals directories that may hold a slot's journal; they are only read as well
     public record Rescue(Volume devices, List<Path> journals) implements Volume {
         public Rescue {
-            if (devices instanceof Owned && journals.isEmpty()) throw new Invalid("volume.journals is missing: want the journal in the node's state directory");
             journals = List.copyOf(journals);
         }
 
@@ -164,6 +228,11 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         @Override
         public Volume moved(UnaryOperator<Path> move) {
             return new Served(hosts, move.apply(secret));
+        }
+
+        @Override
+        public String fsid(StateDirectory state) throws IOException {
+            return VolumeSecret.read(secret).fsidText();
         }
     }
 
@@ -231,7 +300,6 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         if (slot.isPresent() && (slot.getAsInt() < 0 || slot.getAsInt() > SLOT_MAX))
             throw new Invalid("slot is " + slot.getAsInt() + ": want 0 to " + SLOT_MAX);
         if (slot.isPresent() && volume instanceof Served) throw new Invalid("slot is " + slot.getAsInt() + ": a node with a quorum slot needs the volume's devices");
-        if (volume instanceof Rescue) slot = OptionalInt.empty();
         if (cacheBytes < 0) throw new Invalid("cache.items is negative");
     }
 

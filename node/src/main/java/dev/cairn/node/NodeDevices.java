@@ -31,8 +31,6 @@ import java.util.concurrent.TimeUnit;
 abstract class NodeDevices implements AutoCloseable {
     /// A device that has worked without a failure for this long counts as well again.
     private static final Duration ERROR_HOLDS = Duration.ofMinutes(5);
-    /// A cluster has conditions of its own for what a failure has cost, so the failure itself is only a warning after this time.
-    private static final Duration RECOVERED_AFTER = Duration.ofSeconds(30);
     /// A healthy disk under load answers within a second or two.
     private static final Duration STALLED_AFTER = Duration.ofSeconds(5);
 
@@ -101,8 +99,7 @@ abstract class NodeDevices implements AutoCloseable {
 
     /// For the orders that need a machine with disks of its own.
     OwnedDevices member() {
-        throw new QuorumException(label().owned() ? "this node is no machine of the cluster; run the command on one that is"
-                : "the volume is no cluster yet; 'cairn up --listen ADDR DIR' makes it one");
+        throw new QuorumException("this node is no machine of the cluster; run the command on one that is");
     }
 
     /// Gives the conversion from format 1 all room that the metadata device has.
@@ -143,6 +140,21 @@ abstract class NodeDevices implements AutoCloseable {
         forgottenNanos = System.nanoTime();
     }
 
+    /// After this time a failure is only a warning.
+    Duration recoveredAfter() {
+        return ERROR_HOLDS;
+    }
+
+    /// Whether the death of another machine would make this node wait for an operator.
+    boolean lacksFenceCommand() {
+        return false;
+    }
+
+    /// What to do if these slots do not come back, in sentences without their full stops.
+    List<String> remedies(List<QuorumSlot> silent) {
+        return List.of();
+    }
+
     List<Condition> conditions() {
         var conditions = new ArrayList<Condition>();
         for (var device : gates()) {
@@ -150,8 +162,7 @@ abstract class NodeDevices implements AutoCloseable {
             var failures = health.failures();
             var ago = Duration.ofNanos(System.nanoTime() - failures.lastNanos());
             if (failures.count() > 0 && failures.lastNanos() - forgottenNanos > 0 && ago.compareTo(ERROR_HOLDS) < 0) {
-                boolean recovered = label().owned() && ago.compareTo(RECOVERED_AFTER) > 0;
-                var name = recovered ? Condition.Name.DEVICE_RECOVERED : Condition.Name.DEVICE_ERROR;
+                var name = ago.compareTo(recoveredAfter()) > 0 ? Condition.Name.DEVICE_RECOVERED : Condition.Name.DEVICE_ERROR;
                 conditions.add(new Condition(name, "%d failures since the node started, the last one %d s ago: %s"
                         .formatted(failures.count(), ago.toSeconds(), failures.last())));
             }

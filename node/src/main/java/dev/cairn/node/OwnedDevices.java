@@ -48,6 +48,8 @@ import org.slf4j.LoggerFactory;
 final class OwnedDevices extends NodeDevices implements DeviceSizes, SlotLabels {
     private static final Logger LOG = LoggerFactory.getLogger(OwnedDevices.class);
     private static final Duration SYNCED_WITHIN = Duration.ofSeconds(5);
+    /// A cluster has conditions of its own for what a failure has cost.
+    private static final Duration RECOVERED_AFTER = Duration.ofSeconds(30);
 
     final OwnDisks disks;
     private final LabelFile labels;
@@ -167,6 +169,16 @@ final class OwnedDevices extends NodeDevices implements DeviceSizes, SlotLabels 
     }
 
     @Override
+    Duration recoveredAfter() {
+        return RECOVERED_AFTER;
+    }
+
+    @Override
+    List<String> remedies(List<QuorumSlot> silent) {
+        return List.of("If its machine is gone for good, let another one join: 'cairn invite DIR' prints a token");
+    }
+
+    @Override
     List<Condition> conditions() {
         var conditions = new ArrayList<>(super.conditions());
         disks.troubles().forEach(why -> conditions.add(new Condition(Condition.Name.DEVICE_ERROR, why,
@@ -191,8 +203,13 @@ final class OwnedDevices extends NodeDevices implements DeviceSizes, SlotLabels 
     }
 
     @Override
-    public boolean isOwn() {
-        return true;
+    public void heard(SlotTable slots) {
+        write(slots);
+    }
+
+    @Override
+    public String howToRecover() {
+        return "run 'cairn recover --state STATE', which takes the journal from the disks";
     }
 
     @Override

@@ -11,6 +11,7 @@ import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.journal.JournalNotes;
 import dev.cairn.quorum.journal.LogScan;
 import dev.cairn.quorum.server.RecordedState;
+import dev.cairn.quorum.state.ServerState;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;
@@ -37,12 +38,10 @@ public final class Recovery {
             if (devices.labelLost().isPresent() && !acceptLoss) {
                 return report.build();
             }
-            if (label.format() < Formats.V4 && label.slots().isShared()) {
-                throw new IOException(("the volume has format %d, whose journal is only in the slots' state directories; start the "
-                        + "slots, and do what their status says").formatted(label.format()));
-            }
-            if (label.journalBorn()) {
-                journal(devices, journals, acceptLoss, report);
+            if (label.slots().isShared()) {
+                ofSlots(devices, journals, acceptLoss, report);
+            } else if (label.journalBorn()) {
+                ofOnlySlot(devices, journals, acceptLoss, report);
             }
             return report.build();
         } catch (JournalException e) {
@@ -50,37 +49,52 @@ public final class Recovery {
         }
     }
 
-    private static void journal(VolumeDevices devices, List<Path> journals, boolean acceptLoss, RecoveredVolume.Builder report)
+    private static void ofSlots(VolumeDevices devices, List<Path> journals, boolean acceptLoss, RecoveredVolume.Builder report)
             throws IOException {
+        if (devices.label().format() < Formats.V4) {
+            throw new IOException(("the volume has format %d, whose journal is only in the slots' state directories; start the "
+                    + "slots, and do what their status says").formatted(devices.label().format()));
+        }
+        if (devices.label().journalBorn()) {
+            RecordedState.replace(devices.metadata(), devices.data(), whatIsLeft(devices, journals, true, acceptLoss, report));
+            // Slots that have forgotten their votes must not form a group with one that remembers, so all of them become new slots.
+            devices.refoundSlots();
+            report.setJournalReplaced(true);
+        }
+    }
+
+    private static void ofOnlySlot(VolumeDevices devices, List<Path> journals, boolean acceptLoss, RecoveredVolume.Builder report)
+            throws IOException {
+        // The files of an only slot end where the volume was upgraded.
+        boolean filesSuffice = devices.label().format() < Formats.V4;
+        var state = whatIsLeft(devices, journals, filesSuffice, acceptLoss, report);
+        report.setJournalReplaced(report.getLossAccepted());
+        if (!report.getLossAccepted()) {
+            return;
+        }
+        if (filesSuffice) {
+            JournalNotes.writeMark(devices.metadata(), devices.label().fsid(), state.eventNr());
+            devices.metadata().flush();
+        } else {
+            RecordedState.replace(devices.metadata(), devices.data(), state);
+        }
+    }
+
+    /// Notes in the report from when the state is, and whether it lacks something.
+    private static ServerState whatIsLeft(VolumeDevices devices, List<Path> journals, boolean filesSuffice, boolean acceptLoss,
+            RecoveredVolume.Builder report) throws IOException {
         var label = devices.label();
         var state = RecordedState.readWhatIsLeft(label, devices.metadata(), devices.data(), journals);
         var scan = LogScan.of(devices.metadata(), devices.data(), label.fsid());
-        boolean incomplete = state == null || state.eventNr() < scan.durableEventNr() || lacksJournal(label, scan);
+        boolean incomplete = state == null || state.eventNr() < scan.durableEventNr() || (!filesSuffice && scan.newest().isEmpty());
         if (state == null || (incomplete && !acceptLoss)) {
             // This names what is missing.
             RecordedState.read(label, devices.metadata(), devices.data(), journals);
             throw new IOException("the volume's journal is incomplete; 'cairn check META DATA' says why");
         }
         scan.newest().ifPresent(newest -> report.setAsOfSeconds(newest.written().getEpochSecond()));
-        report.setLossAccepted(incomplete).setJournalReplaced(incomplete || label.slots().isShared());
-        if (!report.getJournalReplaced()) {
-            return;
-        }
-        if (label.format() < Formats.V4) {
-            JournalNotes.writeMark(devices.metadata(), label.fsid(), state.eventNr());
-            devices.metadata().flush();
-            return;
-        }
-        RecordedState.replace(devices.metadata(), devices.data(), state);
-        // Slots that have forgotten their votes must not form a group with one that remembers, so all of them become new slots.
-        if (label.slots().isShared()) {
-            devices.refoundSlots();
-        }
-    }
-
-    /// The files of an only slot end where the volume was upgraded.
-    private static boolean lacksJournal(DeviceLabel label, LogScan scan) {
-        return label.format() >= Formats.V4 && !label.slots().isShared() && scan.newest().isEmpty();
+        report.setLossAccepted(incomplete);
+        return state;
     }
 
     private static LabelProof provedBy(ContentProof proof) {

@@ -1,5 +1,6 @@
 package dev.cairn.node;
 
+import dev.cairn.block.DeviceLabel;
 import dev.cairn.filesystem.Format1Items;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.SummaryRule;
@@ -84,11 +85,10 @@ record RegisteredMount(MountClient mount, VolumeClient client, KernelListener li
             var started = new RegisteredMount(mount, client, listener);
             var question = new ServerQuestion(server.system(), devices.label().fsid());
             started.awaitRoot(root, who, unlimited, question, cancelled);
-            Deadline.await(root, Duration.ZERO, () -> devices.label().owned()
-                    ? "the volume's root directory cannot be read from any copy; stop all nodes, then "
-                    + "copy the files out with 'cairn up --rescue --state STATE DIR', or run 'cairn check --repair --state STATE'"
-                    : "the volume's root directory cannot be read from " + devices.gates().getFirst().name()
-                    + "; copy the files out of a mount with -o rescue, or run 'cairn check --repair --state STATE'");
+            Deadline.await(root, Duration.ZERO, () -> "the volume's root directory cannot be read from "
+                    + mount.reading().device(DeviceLabel.Role.METADATA).name()
+                    + "; stop all nodes, then copy the files out with 'cairn up --rescue --state STATE DIR', "
+                    + "or run 'cairn check --repair --state STATE'");
             if (old.get()) Format1Conversion.items(client, () -> devices.growMetadata(question, REGISTERED_WITHIN));
             // A new volume's root shows in the index from the start; in every other there is nothing to commit.
             client.commit(REGISTERED_WITHIN, () -> "the volume cannot be written");

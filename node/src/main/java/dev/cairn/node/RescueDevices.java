@@ -70,7 +70,7 @@ public final class RescueDevices extends NodeDevices {
 
     static RescueDevices open(NodeContext node, NodeConfig.Rescue volume) throws IOException {
         var state = node.state;
-        var files = DiskSet.open(volume.devices(), volume.journals(), LocalDevice.Mode.READ_ONLY, LabelProof.NONE_NEEDED);
+        var files = volume.devices().openStopped(volume.journals(), LocalDevice.Mode.READ_ONLY, LabelProof.NONE_NEEDED);
         try {
             progress = "reading the journal";
             files.requireStopped();

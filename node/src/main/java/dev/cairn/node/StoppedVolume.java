@@ -54,15 +54,17 @@ public final class StoppedVolume {
         try (var devices = open(volume)) {
             before = devices.label();
             requireSilent(before.slots());
-            if (before.format() == Formats.V1) Format1Conversion.journalAndLabels(devices, state.journal());
-            // Several slots need a majority for any change: their first mount converts the items.
-            var recorded = before.slots().isShared() ? null
-                    : RecordedState.read(devices.label(), devices.metadata(), devices.data(), List.of(state.journal()));
-            raiseFormat(devices, recorded);
-            if (!before.slots().isShared()) {
-                var after = RecordedState.read(devices.metadata(), devices.data(), before.fsid());
-                raised.setMetadataTwice(after == null ? before.metadata().copies() > 1 : RecordedState.hasMetadataTwice(after));
+            if (before.slots().isShared()) {
+                // Several slots need a majority for any change: their first mount converts the items.
+                if (before.format() == Formats.V1) Format1Conversion.ofSlots(devices, state.journal());
+                raiseFormat(devices, null);
+                return raised.setFormatBefore(before.format()).build();
             }
+            if (before.format() == Formats.V1) Format1Conversion.ofOnlySlot(devices, state.journal());
+            var recorded = RecordedState.read(devices.label(), devices.metadata(), devices.data(), List.of(state.journal()));
+            raiseFormat(devices, recorded);
+            var after = RecordedState.read(devices.metadata(), devices.data(), before.fsid());
+            raised.setMetadataTwice(after == null ? before.metadata().copies() > 1 : RecordedState.hasMetadataTwice(after));
             itemsRemain = recorded != null && CheckedVolume.halfConverted(recorded, devices.metadata());
         } catch (JournalException e) {
             throw new IOException(e.getMessage(), e);

@@ -11,7 +11,6 @@ import dev.cairn.proto.SlotReport;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;
 import dev.cairn.quorum.QuorumStatus;
-import dev.cairn.quorum.server.Fencing;
 import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.text.Bytes;
 import dev.cairn.text.Redaction;
@@ -34,8 +33,7 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
     /// Adds what this node knows without asking anybody.
     void addFacts(NodeReport.Builder report) {
         report.setFsid(volume.devices().label().fsidText()).setServer(volume.server().where());
-        boolean sharesDevices = volume.server().slots().isPresent() && volume.slotTable().isShared() && !volume.devices().label().owned();
-        report.setLacksFenceCommand(sharesDevices && volume.config.fence().isEmpty());
+        report.setLacksFenceCommand(volume.server().slots().isPresent() && volume.devices().lacksFenceCommand());
         // The mount may have heard of a term before this node has.
         long term = Math.max(volume.server().status().term(), volume.mounted().map(mount -> mount.status().term()).orElse(0L));
         if (term > 0) report.setTerm(term);
@@ -122,17 +120,11 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
             linkedSlot().map(ClusterConditions::aboutSlots).ifPresent(found::addAll);
         }
         volume.lostSlot().ifPresent(lost -> found.add(new Condition(Name.SLOT_REMOVED,
-                "slot %d has been removed from the volume, or replaced".formatted(lost.nr()), volume.devices().label().owned()
-                        ? "the mount keeps working, and the next start ends this warning" : Name.SLOT_REMOVED.action)));
+                "slot %d has been removed from the volume, or replaced".formatted(lost.nr()))));
     }
 
     private Optional<Condition> slotDown(QuorumStatus quorum) {
-        var action = volume.devices().label().owned()
-                ? Name.SLOT_DOWN.action + ". If its machine is gone for good, let another one join: 'cairn invite DIR' prints a token"
-                : quorum.silent().stream()
-                .map(slot -> ". If the machine of slot %d is off, confirm that with %s, so that nobody waits for it"
-                        .formatted(slot.nr(), Fencing.confirmation(slot.nr(), volume.devices().label().fsid())))
-                .reduce(Name.SLOT_DOWN.action, String::concat);
+        var action = Name.SLOT_DOWN.action + ". " + String.join(". ", volume.devices().remedies(quorum.silent()));
         return quorum.missing().map(why -> new Condition(Name.SLOT_DOWN, why,
                 quorum.silent().isEmpty() ? "wait; if the slot does not join, its node's log says why" : action));
     }

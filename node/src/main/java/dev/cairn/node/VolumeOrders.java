@@ -24,23 +24,25 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// An operator's orders for the whole volume. Each returns when it is done. A refusal is an IOException or the server's
-/// QuorumException, and [AdminHttp] passes its message on.
-record VolumeOrders(LocalVolume volume) {
+/// QuorumException, and [AdminHttp] passes its message on. [ClusterOrders] has what differs where machines own the disks.
+sealed class VolumeOrders permits ClusterOrders {
     private static final Logger LOG = LoggerFactory.getLogger(VolumeOrders.class);
     private static final Duration ANSWERED_WITHIN = Duration.ofSeconds(20);
     private static final Duration SLOTS_CHANGED_WITHIN = Duration.ofSeconds(30);
-    private static final String FENCES_ITSELF =
-            "a cluster with disks of its own needs no confirmation: it shuts out a silent machine by itself";
+
+    final LocalVolume volume;
+
+    VolumeOrders(LocalVolume volume) {
+        this.volume = volume;
+    }
+
+    static VolumeOrders of(LocalVolume volume) {
+        return volume.devices().label().owned() ? new ClusterOrders(volume) : new VolumeOrders(volume);
+    }
 
     /// Grows the volume to these sizes, rounded down to blocks. Without any size, both parts grow to the size of their devices.
     Resized resize(OptionalLong metadataBytes, OptionalLong dataBytes) throws IOException {
         requireWritable();
-        if (volume.devices().label().owned()) {
-            if (metadataBytes.isPresent() || dataBytes.isPresent()) {
-                throw new QuorumException("the volume divides its disks between metadata and data by itself; leave out -m and -d");
-            }
-            return volume.devices().member().disks.grow();
-        }
         var sizes = Resize.newBuilder();
         metadataBytes.ifPresent(bytes -> sizes.setMetadataBlocks(bytes / DeviceLabel.METADATA_BLOCK_BYTES));
         dataBytes.ifPresent(bytes -> sizes.setDataBlocks(bytes / DeviceLabel.DATA_BLOCK_BYTES));
@@ -58,13 +60,11 @@ record VolumeOrders(LocalVolume volume) {
     }
 
     void fenceMount(long rid) {
-        refuseInCluster(FENCES_ITSELF);
         volume.question().fence(FenceMount.newBuilder().setRid(rid).build(), ANSWERED_WITHIN);
         LOG.warn("the operator confirmed that the machine of mount {} is off; its locks and space are released", "%016x".formatted(rid));
     }
 
     void fenceSlot(int nr) {
-        refuseInCluster(FENCES_ITSELF);
         var table = volume.slotTable();
         var slot = table.slot(nr).orElseThrow(() -> new QuorumException("the volume has no slot " + nr));
         if (!table.isShared()) {
@@ -78,23 +78,24 @@ record VolumeOrders(LocalVolume volume) {
         LOG.warn("the operator confirmed that the machine of slot {} at {} is off", slot.nr(), slot.hostAndPort());
     }
 
-    private void refuseInCluster(String why) {
-        if (volume.devices().label().owned()) throw new QuorumException(why);
+    /// For the orders that need a machine with disks of its own.
+    OwnedDevices member() {
+        throw new QuorumException("the volume is no cluster yet; 'cairn up --listen ADDR DIR' makes it one");
     }
 
     Invited invite(Duration validFor) throws IOException {
-        return volume.devices().member().inviter().invite(validFor);
+        return member().inviter().invite(validFor);
     }
 
     /// Returns the device when the volume uses it.
     VolumeDevice addDisk(Path disk) throws IOException {
         if (!disk.isAbsolute()) throw new IllegalArgumentException("want add=, an absolute path");
-        return volume.devices().member().disks.add(disk);
+        return member().disks.add(disk);
     }
 
     /// Returns when the volume uses all disks of this node.
     void awaitDisks() throws IOException {
-        volume.devices().member().disks.awaitIn();
+        member().disks.awaitIn();
     }
 
     FormatRaised upgrade() throws IOException {
@@ -110,19 +111,21 @@ record VolumeOrders(LocalVolume volume) {
 
     /// Replacing or removing a slot that is down also confirms that its machine is off.
     SlotsChanged change(SlotChange change) {
-        if (!(change instanceof SlotChange.Remove)) {
-            refuseInCluster("a machine of a cluster gets its slot when it joins: 'cairn invite DIR' prints a token");
-        }
         var down = volume.server().slots().stream().flatMap(quorum -> quorum.silent().stream())
-                .filter(slot -> slot.nr() == change.nr() && !volume.devices().label().owned()).findFirst();
-        var changed = volume.server().change(change, SLOTS_CHANGED_WITHIN).toBuilder().setExclusive(volume.devices().label().exclusive());
-        LOG.info("the volume has these quorum slots now: {}", String.join("  ", changed.getSlotsList()));
+                .filter(slot -> slot.nr() == change.nr()).findFirst();
+        var changed = changeSlots(change);
         try {
             down.ifPresent(this::fence);
             return changed.setFenced(down.isPresent()).build();
         } catch (QuorumException e) {
             return changed.setNotFenced(e.getMessage()).build();
         }
+    }
+
+    final SlotsChanged.Builder changeSlots(SlotChange change) {
+        var changed = volume.server().change(change, SLOTS_CHANGED_WITHIN).toBuilder().setExclusive(volume.devices().label().exclusive());
+        LOG.info("the volume has these quorum slots now: {}", String.join("  ", changed.getSlotsList()));
+        return changed;
     }
 
     /// @param recount correct the totals; refused when anything else is wrong
@@ -134,7 +137,7 @@ record VolumeOrders(LocalVolume volume) {
     }
 
     /// Orders about slots, fencing and the secret are exempt: they keep the cluster running, and change nothing in the file system.
-    private void requireWritable() {
+    final void requireWritable() {
         volume.mounted().filter(LocalMount::isReadOnly).ifPresent(mount -> {
             throw new QuorumException("%s is mounted read-only; remount it writable, or use a writable mount".formatted(mount.dir()));
         });

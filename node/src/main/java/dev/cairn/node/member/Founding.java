@@ -27,6 +27,7 @@ import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.ArrayList;
 import java.util.List;
+import java.util.Optional;
 import java.util.OptionalLong;
 
 /// Makes a stopped node the only slot of a cluster: of a new volume, of one that has a pair, or of one that has lost its other slots.
@@ -84,9 +85,7 @@ public record Founding(StateDirectory state) {
         if (!Files.exists(state.label()) || state.nodeAlive()) {
             return false;
         }
-        try (var metadata = Disk.open(pair.meta(), label().fsid())) {
-            return metadata.isOwned();
-        }
+        return Disk.labelAt(pair.meta()).map(DeviceLabel::fsid).equals(Optional.of(label().fsid()));
     }
 
     /// Refuses what [#convert] and [#addDisks] would refuse at once, so that no node is stopped in vain.

@@ -57,7 +57,12 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
     ///
     /// @throws JournalException saying which file is damaged, or what else is in the way
     public static Journal open(Settings settings) {
-        return settings.slots.isShared() ? RatisJournal.join(settings) : FileJournal.begin(settings);
+        return RatisJournal.join(settings);
+    }
+
+    /// As [#open], for the only slot of a volume before format 4.
+    public static Journal openAlone(Settings settings) {
+        return FileJournal.begin(settings);
     }
 
     /// For the only slot of a volume of format 4, whose server keeps its state on the metadata device. It reads no file, and writes

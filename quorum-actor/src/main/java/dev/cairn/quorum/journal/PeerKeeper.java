@@ -178,8 +178,7 @@ final class PeerKeeper {
             recovery = "It needs an answer from every other slot: start " + String.join(" and ", silent);
         } else if (labels.format() >= Formats.V4) {
             recovery = "Too few slots have theirs. Start the nodes with the state directories that they had. If those are gone for good, "
-                    + (labels.isOwn() ? "stop all nodes and run 'cairn recover --state STATE', which takes the journal from the disks"
-                    : "stop all nodes and run 'cairn recover META DATA', which takes the journal from the metadata device");
+                    + "stop all nodes and " + labels.howToRecover();
         } else {
             recovery = "Too few slots have theirs. Start the nodes with the state directories that they had. If those are gone for good, "
                     + "go on with the best journal that is left, which may lack the latest changes: touch " + acceptLossFlag;

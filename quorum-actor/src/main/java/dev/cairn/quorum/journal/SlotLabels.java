@@ -23,9 +23,12 @@ public interface SlotLabels {
     /// The volume's format as the labels have it now. `cairn upgrade` raises it while the slots run.
     int format();
 
-    /// Whether this node has a label of its own, which no other node writes.
-    default boolean isOwn() {
-        return false;
+    /// A node that need not host the server has heard of this table. Labels that nodes share are left to the server's node.
+    default void heard(SlotTable slots) {}
+
+    /// What brings the journal back when most slots have lost theirs, and all nodes are stopped.
+    default String howToRecover() {
+        return "run 'cairn recover META DATA', which takes the journal from the metadata device";
     }
 
     /// Whether a server has ever written to the journal.

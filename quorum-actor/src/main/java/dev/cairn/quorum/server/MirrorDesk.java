@@ -38,10 +38,6 @@ final class MirrorDesk {
         this.maps = maps;
     }
 
-    private boolean isMirrored() {
-        return !maps.map().hasOwnedDevices() && hasSecondCopy(state);
-    }
-
     static boolean hasSecondCopy(ServerState state) {
         var first = state.chunks().chunkAt(Role.METADATA, 0);
         return state.chunks().hasOwnedDevices() || (first != null && first.copies().size() > 1);
@@ -64,7 +60,7 @@ final class MirrorDesk {
 
     /// To be called when the metadata space has grown beyond this block.
     void grown(DecisionDraft draft, long formerEnd) {
-        if (isMirrored() && formerEnd < end()) {
+        if (hasSecondCopy(state) && formerEnd < end()) {
             mirrorNew(draft, formerEnd);
         }
     }
@@ -82,7 +78,7 @@ final class MirrorDesk {
     ///
     /// @return why that is not possible
     Optional<String> addSecondCopy(DecisionDraft draft, boolean dryRun) {
-        if (isMirrored()) {
+        if (hasSecondCopy(state)) {
             return Optional.empty();
         }
         if (state.format() < Formats.V4) {

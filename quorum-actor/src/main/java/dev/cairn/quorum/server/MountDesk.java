@@ -180,7 +180,7 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
 
     /// Nothing but an owned device can take a call of the mount any more. It is gone when their gates refuse it, too.
     void gone(DecisionDraft draft, long rid, Cause cause) {
-        if (state.chunks().hasOwnedDevices()) leases.end(rid, cause);
+        leases.end(rid, cause);
         if (!chunks.devices.refuses(draft, rid)) return;
         chunks.devices.drop(rid);
         draft.emit(ServerEvent.newBuilder().setMountGone(ServerEvent.MountGone.newBuilder().setRid(rid).setCause(cause)));

@@ -1,7 +1,6 @@
 package dev.cairn.quorum.server;
 
 import dev.cairn.block.Formats;
-import dev.cairn.chunks.ChunkMap;
 import dev.cairn.proto.FindMount;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.SlotNode;
@@ -20,7 +19,6 @@ import java.util.Optional;
 import java.util.Set;
 import java.util.TreeMap;
 import java.util.stream.Collectors;
-import java.util.stream.Stream;
 
 /// The server's table of who is alive, with or without a slot. Reports and ticks go in, and these verdicts follow:
 ///
@@ -90,7 +88,7 @@ final class NodeTable {
     /// A machine has no link to the disks of these starts of other nodes.
     void misses(String nodeId, List<Long> incarnations) {
         machineTicks.put(nodeId, ticks);
-        disks().filter(disk -> incarnations.contains(disk.getNodeIncarnation()))
+        state.chunks().devices().stream().filter(disk -> incarnations.contains(disk.getNodeIncarnation()))
                 .forEach(disk -> note(new Miss(nodeId, disk.getNodeId(), false)));
     }
 
@@ -182,12 +180,9 @@ final class NodeTable {
         return disks.stream().allMatch(nr -> state.chunks().device(nr).getOut()) ? Rank.DEVICES_OUT : Rank.DEVICES_IN;
     }
 
-    private Stream<VolumeDevice> disks() {
-        return state.chunks().devices().stream().filter(ChunkMap::isOwned);
-    }
-
     private Set<Integer> disks(String nodeId) {
-        return disks().filter(disk -> disk.getNodeId().equals(nodeId)).map(VolumeDevice::getNr).collect(Collectors.toSet());
+        return state.chunks().devices().stream().filter(disk -> disk.getNodeId().equals(nodeId)).map(VolumeDevice::getNr)
+                .collect(Collectors.toSet());
     }
 
     /// A slot that has been removed stays in the table, as a dead one.

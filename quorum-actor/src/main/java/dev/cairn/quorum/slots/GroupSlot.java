@@ -1,7 +1,6 @@
 package dev.cairn.quorum.slots;
 
 import dev.cairn.block.QuorumSlot;
-import dev.cairn.block.SlotTable;
 import dev.cairn.block.Worker;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkSettings;
@@ -84,20 +83,13 @@ final class GroupSlot extends QuorumNode {
                 .ifPresent(slot -> cluster.processEnded(slot.nr())));
         watch = new SlotWatch(identity.taking(settings.slot()), () -> journal.join().slots().all(),
                 () -> new LinkSettings(settings.fsid(), settings.labels().keyring(), Map.of()), neighbours,
-                new ServerQuestion(mounts, settings.fsid()), this::heardOf);
+                new ServerQuestion(mounts, settings.fsid()), settings.labels()::heard);
         watch.start();
     }
 
     @Override
     SlotReach reach() {
         return watch == null ? SlotReach.UNKNOWN : watch.reach();
-    }
-
-    /// The journal tells a removed slot nothing. Any node's label will do instead, since each follows the journal.
-    private void heardOf(SlotTable labelled) {
-        if (settings.labels().isOwn()) {
-            settings.labels().write(labelled);
-        }
     }
 
     @Override
@@ -116,9 +108,7 @@ final class GroupSlot extends QuorumNode {
     }
 
     private void leave() {
-        LOG.warn("slot {} has been removed from the volume, or replaced: this node continues without a slot. {}", settings.self(),
-                settings.labels().isOwn() ? "'cairn up --join TOKEN --listen ADDR DIR' gives it one"
-                        : "Start it without quorum_slot_nr from now on");
+        LOG.warn("slot {} has been removed from the volume, or replaced: this node continues without a slot", settings.self());
         // First of all another way to the server, for those who have a lease.
         removed.complete(null);
         leaveCluster(true);

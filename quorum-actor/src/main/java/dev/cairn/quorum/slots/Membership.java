@@ -36,7 +36,10 @@ final class Membership {
     synchronized boolean follow() {
         journal.follow();
         var table = journal.slots();
-        if ((labels.isOwn() || hostsServer.getAsBoolean()) && journal.settled()) labels.write(table);
+        if (journal.settled()) {
+            if (hostsServer.getAsBoolean()) labels.write(table);
+            else labels.heard(table);
+        }
         if (!table.equals(told) && labels.read().version() >= table.version()) {
             told = table;
             listener.accept(table);

@@ -26,7 +26,7 @@ final class OnlySlot extends QuorumNode {
     private volatile Membership membership;
 
     OnlySlot(Settings settings, ActorSystem<?> mounts) {
-        super(settings, mounts, settings.server().geometry().getFormat() >= Formats.V4 ? Journal::openWithoutFiles : Journal::open,
+        super(settings, mounts, settings.server().geometry().getFormat() >= Formats.V4 ? Journal::openWithoutFiles : Journal::openAlone,
                 OptionalInt.of(settings.self()));
     }
 

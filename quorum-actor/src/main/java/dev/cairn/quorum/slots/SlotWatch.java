@@ -66,7 +66,7 @@ final class SlotWatch implements AutoCloseable {
     }
 
     /// @param slots all slots of the volume as they are at the moment
-    /// @param labelled hears which slots the label of each other slot names
+    /// @param labelled hears which slots the label of each other slot names, because the journal tells a removed slot nothing
     SlotWatch(SlotNode self, Supplier<List<QuorumSlot>> slots, Supplier<LinkSettings> settings, Neighbours neighbours,
             ServerQuestion server, Consumer<SlotTable> labelled) {
         this.labelled = labelled;

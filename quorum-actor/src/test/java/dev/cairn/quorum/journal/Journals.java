@@ -31,7 +31,7 @@ public final class Journals {
 
     /// Of the only slot.
     static Journal open(Path directory) {
-        return Journal.open(new Journal.Settings(directory, FSID, 0, SlotTable.of(List.of(new QuorumSlot(0, "127.0.0.1", 1))), Duration.ofSeconds(5), null));
+        return Journal.openAlone(new Journal.Settings(directory, FSID, 0, SlotTable.of(List.of(new QuorumSlot(0, "127.0.0.1", 1))), Duration.ofSeconds(5), null));
     }
 
     public static List<QuorumSlot> slots(int count) {

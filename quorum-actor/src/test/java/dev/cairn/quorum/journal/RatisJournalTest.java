@@ -116,7 +116,7 @@ class RatisJournalTest {
     @Test
     void what_one_slot_kept_alone_is_the_beginning_of_the_journal_of_two() throws Exception {
         var two = SlotTable.of(List.of(table.all().get(0))).with(table.all().get(1));
-        try (var alone = Journal.open(new Journal.Settings(directory(0), Journals.FSID, 0, SlotTable.of(table.all().subList(0, 1)),
+        try (var alone = Journal.openAlone(new Journal.Settings(directory(0), Journals.FSID, 0, SlotTable.of(table.all().subList(0, 1)),
                 Duration.ofSeconds(10), labels))) {
             long epoch = claim(alone).getEpoch();
             submit(alone, append(epoch, 1, 4, 600_000));

@@ -4,7 +4,6 @@ import dev.cairn.block.LocalDevice;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.node.Advice;
 import dev.cairn.node.CheckedVolume;
-import dev.cairn.node.DiskSet;
 import dev.cairn.node.LogSetup;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
@@ -73,7 +72,7 @@ final class CheckCommand extends StateCommand.Printing {
         var found = switch (where.size()) {
             case 0 -> state().nodeAlive() ? online(running(state())) : offline(devicesToRead(), List.of(state().journal()));
             case 1 -> online(nodeOf(environment().absolute(where.getFirst())));
-            default -> offline(volume(where), journals(fsid(volume(where))));
+            default -> offline(volume(where), journals(volume(where).fsid(state())));
         };
         if (json) json(found);
         else print(found);
@@ -125,7 +124,7 @@ final class CheckCommand extends StateCommand.Printing {
     private CheckReport offline(NodeConfig.Volume volume, List<Path> journals) throws IOException {
         // A damaged block is a line of what is printed; the parts below would warn of it as well.
         LogSetup.level(NodeConfig.LogLevel.ERROR);
-        try (var disks = DiskSet.open(volume, journals, LocalDevice.Mode.READ_ONLY, VolumeDevices.NO_PROOF)) {
+        try (var disks = volume.openStopped(journals, LocalDevice.Mode.READ_ONLY, VolumeDevices.NO_PROOF)) {
             return CheckedVolume.offline(disks);
         }
     }

@@ -6,7 +6,6 @@ import dev.cairn.node.NodeConfig;
 import dev.cairn.node.NodeRunner;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.StoppedVolume;
-import dev.cairn.node.VolumeSecret;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import java.io.IOException;
@@ -55,33 +54,25 @@ final class MountCommand extends Cairn.Subcommand {
         MountTable.read().at(dir).ifPresent(other -> {
             throw new CommandFailure(dir + " is the mount point of " + other.source() + " (" + other.type() + ") already");
         });
-        // Looked at here although the node opens them again: what is wrong with a device belongs on this terminal.
-        var fsid = fsid(parsed.volume());
+        var named = parsed.state().equals(MountArguments.NO_STATE) ? null : new StateDirectory(parsed.state());
         if (parsed.volume() instanceof NodeConfig.Rescue(var devices, var _)) {
-            var named = parsed.state().equals(MountArguments.NO_STATE) ? null : new StateDirectory(parsed.state());
+            var fsid = StoppedVolume.label(devices.pair()).fsidText();
             var config = RescueMount.configure(this, parsed, new NodeConfig.Rescue(devices, StateCommand.journals(environment(), named, fsid)), fsid, dir);
             if (foreground) exitWith(NodeRunner.run(config, environment().variables()));
             else RescueMount.start(this, config);
             return;
         }
-        var state = new StateDirectory(parsed.state().equals(MountArguments.NO_STATE) ? defaultState(fsid, parsed.slot(), dir) : parsed.state());
+        // Looked at here although the node opens them again: what is wrong with a device belongs on this terminal.
+        var fsid = parsed.volume().fsid(new StateDirectory(parsed.state()));
+        var state = named != null ? named : new StateDirectory(defaultState(fsid, parsed.slot(), dir));
         state.create();
         if (state.nodeAlive()) throw new CommandFailure("a node runs with the state in " + state.dir() + " already: 'cairn status --state " + Advice.quote(state.dir()) + "' says what it does");
-        if (parsed.slot().isPresent() && parsed.volume() instanceof NodeConfig.Devices devices) Relocation.beforeMount(state, devices, progress());
+        if (parsed.slot().isPresent()) Relocation.beforeMount(state, parsed.volume().pair(), progress());
         var config = parsed.withState(state.dir());
         state.configure(config);
         state.setOrigin(Optional.empty());
         if (foreground) exitWith(NodeRunner.run(config, environment().variables()));
         else new NodeProcess(environment(), state, progress()).start();
-    }
-
-    private static String fsid(NodeConfig.Volume volume) throws IOException {
-        return switch (volume) {
-            case NodeConfig.Devices devices -> StoppedVolume.label(devices).fsidText();
-            case NodeConfig.Rescue rescue -> fsid(rescue.devices());
-            case NodeConfig.Owned _ -> throw new AssertionError("no mount option names a cluster's disks");
-            case NodeConfig.Served served -> VolumeSecret.read(served.secret()).fsidText();
-        };
     }
 
     /// A machine may have several nodes of one volume: each slot keeps a part of the journal, and every other node is its mount's.

@@ -53,7 +53,7 @@ final class QuorumCommand extends StateCommand.Printing {
         for (var argument : rest)
             if (argument.matches("\\d+,.*")) slots.add(slot(argument));
             else paths.add(parsed(() -> Path.of(argument)));
-        var all = StoppedVolume.move(devices(paths), slots).stream().map(QuorumSlot::toString).toList();
+        var all = StoppedVolume.move(volume(paths).pair(), slots).stream().map(QuorumSlot::toString).toList();
         if (json) json(SlotsChanged.newBuilder().addAllSlots(all));
         else print("quorum slots: %s", String.join("  ", all));
     }

@@ -16,7 +16,6 @@ import dev.cairn.proto.RecoveredVolume;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;
-import java.util.HashMap;
 import java.util.List;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Option;
@@ -54,7 +53,7 @@ final class RecoverCommand extends StateCommand.Printing {
             recoverCluster(disks);
             return;
         }
-        var devices = devices(where);
+        var devices = volume(where).pair();
         var label = StoppedVolume.label(devices);
         var recovered = forceLabel ? Recovery.label(devices) : Recovery.run(devices, journals(label.fsidText()), acceptLoss);
         if (json) {
@@ -135,12 +134,6 @@ final class RecoverCommand extends StateCommand.Printing {
     @Override
     public Advice advice() {
         var advice = super.advice();
-        if (where.size() != 2) {
-            return advice;
-        }
-        var values = new HashMap<>(advice.values());
-        values.put("META", Advice.quote(environment().absolute(where.get(0))));
-        values.put("DATA", Advice.quote(environment().absolute(where.get(1))));
-        return new Advice(advice.program(), values);
+        return where.size() != 2 ? advice : advice.withDevices(environment().absolute(where.get(0)), environment().absolute(where.get(1)));
     }
 }

@@ -1,6 +1,7 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.DeviceInUseException;
+import dev.cairn.block.Disk;
 import dev.cairn.block.LocalDevice;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeDevices;
@@ -35,16 +36,12 @@ final class Relocation {
     static NodeConfig forWriting(Path configFile) throws IOException {
         var config = NodeConfig.load(configFile);
         var written = NodeConfig.asWritten(configFile);
-        if (isCopy(configFile) && config.slot().isPresent() && config.volume() instanceof NodeConfig.Devices own
-                && written.volume() instanceof NodeConfig.Devices old && (same(own.meta(), old.meta()) || same(own.data(), old.data()))) {
+        if (isCopy(configFile) && config.slot().isPresent() && config.volume().paths().stream().filter(Files::exists)
+                .anyMatch(own -> written.volume().paths().stream().anyMatch(old -> Disk.areSame(own, old)))) {
             throw new CommandFailure("%s is a copy of %s and would write to the same devices; copy the devices too and mount "
                     .formatted(config.state(), written.state()) + "the copies, or remove the original if it has not run since");
         }
         return PairNames.locate(config);
-    }
-
-    private static boolean same(Path one, Path other) throws IOException {
-        return Files.exists(one) && Files.exists(other) && Files.isSameFile(one, other);
     }
 
     /// Before a node starts. The configuration is written last, so the next start repeats an interrupted attempt.
@@ -54,15 +51,16 @@ final class Relocation {
         var state = new StateDirectory(config.state());
         if (state.nodeAlive()) return config;
         if (config.state().equals(written.state())) {
-            if (config.volume() instanceof NodeConfig.Devices found && !found.equals(written.volume())) {
+            if (!config.volume().equals(written.volume())) {
                 if (configFile.equals(state.config())) state.configure(config);
-                progress.warn("the volume's devices are named %s and %s now".formatted(found.meta(), found.data()));
+                progress.warn("the volume's devices are named %s now"
+                        .formatted(String.join(" and ", config.volume().paths().stream().map(Path::toString).toList())));
             }
             return config;
         }
         boolean copy = isCopy(configFile);
-        if (config.volume() instanceof NodeConfig.Devices own && !NodeConfig.load(configFile).volume().equals(written.volume())) {
-            separatePorts(own, copy ? Optional.of((NodeConfig.Devices) written.volume()) : Optional.empty(), state);
+        if (!NodeConfig.load(configFile).volume().paths().equals(written.volume().paths())) {
+            separatePorts(config.volume().pair(), copy ? Optional.of(written.volume().pair()) : Optional.empty(), state);
         }
         state.withdraw();
         if (copy) {
@@ -105,7 +103,7 @@ final class Relocation {
             return;
         }
         if (!(config.volume() instanceof NodeConfig.Devices last)) return;
-        if (same(given.meta(), last.meta())) {
+        if (Disk.areSame(given.meta(), last.meta())) {
             // Several slots find out by themselves that a journal is out of date.
             if (!label.slots().isShared()) settle(state.config(), progress);
         } else if (config.state().equals(NodeConfig.asWritten(state.config()).state()) && Files.isRegularFile(given.meta())

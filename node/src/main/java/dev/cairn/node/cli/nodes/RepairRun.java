@@ -59,9 +59,9 @@ final class RepairRun {
 
     /// @param confirmed what the user has seen and confirmed, or null. The devices were only open for reading then, so this plans again
     private CheckReport run(NodeConfig.Volume volume, boolean applies, CheckReport confirmed) throws IOException {
-        List<Path> journals = command.journals(command.fsid(volume));
+        List<Path> journals = command.journals(volume.fsid(command.state()));
         var mode = applies ? LocalDevice.Mode.READ_WRITE : LocalDevice.Mode.READ_ONLY;
-        try (var devices = DiskSet.open(volume, journals, mode, VolumeDevices.NO_PROOF)) {
+        try (var devices = volume.openStopped(journals, mode, VolumeDevices.NO_PROOF)) {
             DeviceLabel label = devices.label();
             devices.requireStopped();
             if (devices.lacking().isPresent()) {

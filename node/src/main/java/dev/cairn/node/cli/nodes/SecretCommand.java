@@ -41,7 +41,7 @@ final class SecretCommand extends StateCommand.Printing {
         if (where.isEmpty() == (stateOption == null)) throw usage("want DIR, or META and DATA, or --state");
         if (!change && (dryRun || json || !without.isEmpty())) throw usage("--without, --dry-run and --json go with --new");
         var node = node();
-        if (!change) print("%s", node.isPresent() ? node.get().secret() : VolumeSecret.of(StoppedVolume.label(devices(where))));
+        if (!change) print("%s", node.isPresent() ? node.get().secret() : VolumeSecret.of(volume(where).label(state())));
         else if (node.isPresent()) report(changeAt(node.get()));
         else changeStopped();
     }
@@ -65,7 +65,7 @@ final class SecretCommand extends StateCommand.Printing {
 
     private void changeStopped() throws IOException {
         if (dryRun || !without.isEmpty()) throw usage("--without and --dry-run need a running node: a stopped volume gives its new secret to nobody");
-        StoppedVolume.changeSecret(devices(where));
+        StoppedVolume.changeSecret(volume(where).pair());
         if (json) json(SecretChanged.newBuilder().setChanged(true));
         else print("The volume has a new secret. Print it by the same command without --new, and give it to each node that has no devices.");
     }

@@ -4,11 +4,9 @@ import dev.cairn.node.Advice;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.PairNames;
 import dev.cairn.node.StateDirectory;
-import dev.cairn.node.StoppedVolume;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Environment;
-import dev.cairn.node.member.MemberFile;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -33,29 +31,13 @@ abstract class StateCommand extends Cairn.Subcommand {
         if (given.size() == 2) return new NodeConfig.Devices(environment().absolute(given.get(0)), environment().absolute(given.get(1)));
         if (!given.isEmpty()) throw usage("want both devices, META and DATA, or --state");
         if (!state().exists()) throw new CommandFailure("there is no volume in " + state().dir() + "; name its devices, or --state");
-        return here(Relocation.forWriting(state().config()).volume());
-    }
-
-    /// As [#volume], for a command that changes the labels of mkfs.
-    NodeConfig.Devices devices(List<Path> given) throws IOException {
-        if (volume(given) instanceof NodeConfig.Devices devices) return devices;
-        throw new CommandFailure("the volume's disks are on the machines of its cluster, so this needs running nodes: "
-                + "start them with 'cairn up --state STATE DIR', and name the mount");
+        return Relocation.forWriting(state().config()).volume();
     }
 
     /// The devices of the state directory, for a command that only reads them.
     NodeConfig.Volume devicesToRead() throws IOException {
         if (!state().exists()) throw new CommandFailure("there is no volume in " + state().dir() + "; name its mount or its devices, or --state");
-        return here(PairNames.locate(NodeConfig.load(state().config())).volume());
-    }
-
-    private static NodeConfig.Volume here(NodeConfig.Volume volume) {
-        if (volume instanceof NodeConfig.Devices || volume instanceof NodeConfig.Owned) return volume;
-        throw new CommandFailure("the devices are at " + volume.source() + ": run the command there");
-    }
-
-    String fsid(NodeConfig.Volume volume) throws IOException {
-        return volume instanceof NodeConfig.Devices pair ? StoppedVolume.label(pair).fsidText() : "%016x".formatted(new MemberFile(state()).read().getFsid());
+        return PairNames.locate(NodeConfig.load(state().config())).volume();
     }
 
     /// Where this machine may have journals of the volume.

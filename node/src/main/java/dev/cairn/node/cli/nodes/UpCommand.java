@@ -197,8 +197,9 @@ final class UpCommand extends StateCommand {
 
     private void rescue(StateDirectory state, Path dir) throws IOException {
         var devices = devicesToRead();
+        var fsid = devices.label(state).fsidText();
         prepare(dir);
-        var config = RescueMount.configure(this, wanted(NodeConfig.load(state.config()), dir), new NodeConfig.Rescue(devices, List.of(state.journal())), fsid(devices), dir);
+        var config = RescueMount.configure(this, wanted(NodeConfig.load(state.config()), dir), new NodeConfig.Rescue(devices, List.of(state.journal())), fsid, dir);
         RescueMount.start(this, config);
         print("mounted at %s, read-only", dir);
         print("stop       %s", advice().command("umount DIR"));

@@ -6,7 +6,6 @@ import dev.cairn.node.Format1Conversion;
 import dev.cairn.node.LogSetup;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
-import dev.cairn.node.StoppedVolume;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.proto.FormatRaised;
 import java.io.IOException;
@@ -76,11 +75,11 @@ final class UpgradeCommand extends StateCommand.Printing {
 
     private FormatRaised stopped() throws Exception {
         LogSetup.level(NodeConfig.LogLevel.ERROR);
-        var devices = devices(where);
+        var volume = volume(where);
         if (where.isEmpty()) Relocation.settle(state().config(), progress());
-        var state = stateOption != null || where.isEmpty() ? state() : stateOf(StoppedVolume.label(devices));
+        var state = stateOption != null || where.isEmpty() ? state() : stateOf(volume.label(state()));
         return progress().during(() -> Format1Conversion.progress().orElse("opening the volume"),
-                () -> StoppedVolume.upgrade(devices, state));
+                () -> volume.upgrade(state));
     }
 
     /// Where `cairn mount` keeps a slot of this volume.
