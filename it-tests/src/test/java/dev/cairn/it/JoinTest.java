@@ -83,11 +83,16 @@ class JoinTest {
         write(d, "new");
         d.awaitSurvivesOneMachine();
 
+        var dead = Files.readAllLines(b.state.dir().resolve("node_id")).getFirst();
         b.destroy();
         hasEverything(d);
         write(c, "without the second");
         hasEverything(d);
         d.cairn("check", d.mount).orFail();
+
+        assertThat(d.cairn("retire", "--node", dead, d.mount).orFail().out()).contains("no longer uses devices", "Slot 1 is removed");
+        refused(d.cairn("retire", "--node", "nobody", d.mount), "no node nobody");
+        hasEverything(c);
     }
 
     @Test

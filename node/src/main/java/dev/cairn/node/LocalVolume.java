@@ -64,7 +64,7 @@ final class LocalVolume {
         question = new ServerQuestion(server.system(), secrets.fsid);
         devices.start();
         secrets.start(server::isRefused);
-        summaries = new NodeSummaries(node.identity.nodeId(), node.identity.incarnation(), System::nanoTime);
+        summaries = node.summaries;
         var service = new NodeService(() -> new NodeService.Description(devices.label(), server), node.neighbours, devices::fence, summaries);
         services.put(NodeService.NUMBER, service);
         services.put(Sweeps.SERVICE, Sweeps.service(() -> mounted().map(mounted -> mounted.scrubber)));

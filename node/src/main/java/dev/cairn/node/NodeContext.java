@@ -7,6 +7,7 @@ import dev.cairn.block.Threads;
 import dev.cairn.link.Keyring;
 import dev.cairn.quorum.access.Neighbours;
 import dev.cairn.quorum.access.NodeIdentity;
+import dev.cairn.quorum.access.NodeSummaries;
 import dev.cairn.quorum.access.RemoteQuorum;
 import dev.cairn.quorum.journal.SlotLabels;
 import dev.cairn.quorum.server.ServerEntity;
@@ -26,6 +27,7 @@ final class NodeContext {
     final StateDirectory state;
     final MeterRegistry meters;
     final NodeIdentity identity;
+    final NodeSummaries summaries;
     final Neighbours neighbours = new Neighbours();
     /// The actor system starts while the devices are opened, because both take their time.
     private final CompletableFuture<ActorSystem<?>> system;
@@ -36,6 +38,7 @@ final class NodeContext {
         this.state = state;
         this.meters = meters;
         identity = opened(NodeIdentity.take(state.dir()));
+        summaries = new NodeSummaries(identity.nodeId(), identity.incarnation(), System::nanoTime);
         system = CompletableFuture.supplyAsync(() -> QuorumNode.startMounts(ConfigFactory.empty()),
                 Threads.each("cairn-actors"));
         opened.addLast(() -> system().terminate());

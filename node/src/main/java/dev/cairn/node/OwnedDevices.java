@@ -86,7 +86,8 @@ final class OwnedDevices extends NodeDevices implements DeviceSizes, SlotLabels 
         var settings = new ServerEntity.Settings(capacity(), this, journal, own.nr(), true, () -> {}, mount -> fence(mount.rid()));
         var server = node.takeSlot(settings, this, read());
         services.put(SecretKeeper.SERVICE, new SecretChange(secrets, labels, server, node.neighbours, own.nr(), node.identity.nodeId()));
-        inviter = Optional.of(new Inviter(node.state, label().fsid(), keyring(), own, new Admission(labels, keyring(), server, own)));
+        var admission = new Admission(labels, keyring(), server, own, node.summaries);
+        inviter = Optional.of(new Inviter(node.state, label().fsid(), keyring(), own, admission));
         server.removed().thenRun(() -> inviter = Optional.empty());
         return server;
     }

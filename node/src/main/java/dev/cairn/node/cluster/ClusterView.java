@@ -14,6 +14,7 @@ import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.SlotReport;
 import dev.cairn.proto.TierSummary;
 import dev.cairn.quorum.access.NodeSummaries;
+import dev.cairn.quorum.state.SlotId;
 import dev.cairn.text.Ages;
 import java.time.Duration;
 import java.util.ArrayList;
@@ -84,11 +85,14 @@ public record ClusterView(String self, NodeReport own, List<QuorumSlot> slotTabl
                 .setLeadsJournal(slot.getLeadsJournal()).setBehind(slot.getBehind());
     }
 
-    /// The address tells a slot from the one that it has replaced.
+    /// The address tells a slot from the one that it has replaced. Only the server knows a node that died before the others started.
     private String nodeOf(int nr, String address) {
         return summaries.stream().filter(summary -> summary.hasSlot() && summary.getSlot() == nr
                         && summary.getSlotsList().stream().anyMatch(slot -> slot.getNr() == nr && slot.getAddress().equals(address)))
-                .min(Comparator.comparingLong(NodeSummary::getAgeMillis)).map(NodeSummary::getNode).orElse("");
+                .min(Comparator.comparingLong(NodeSummary::getAgeMillis)).map(NodeSummary::getNode)
+                .or(() -> slotTable.stream().filter(slot -> slot.nr() == nr && slot.hostAndPort().equals(address)).findFirst()
+                        .flatMap(slot -> SlotId.of(slot).findIn(seen())).filter(MountsSeen.Slot::getDead)
+                        .map(row -> row.getNode().getNodeId())).orElse("");
     }
 
     /// Only a slot's own node knows its paths, so the command that starts it comes from its last summary.

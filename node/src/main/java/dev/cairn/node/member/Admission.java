@@ -4,23 +4,24 @@ import com.google.protobuf.ByteString;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeLabels;
 import dev.cairn.link.Keyring;
-import dev.cairn.link.LinkException;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.JoinGranted;
 import dev.cairn.proto.JoinRequest;
 import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.MountsSeen;
+import dev.cairn.proto.NodeSummary;
 import dev.cairn.proto.PortsProbed;
 import dev.cairn.proto.ProbePorts;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotChange;
-import dev.cairn.quorum.access.RemoteQuorum;
+import dev.cairn.quorum.access.NodeSummaries;
 import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.server.StoredReplica;
 import dev.cairn.quorum.slots.QuorumNode;
+import dev.cairn.quorum.state.SlotId;
 import java.io.IOException;
-import java.net.InetSocketAddress;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.HashSet;
@@ -33,12 +34,15 @@ import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
-/// A slot's part when a machine joins: it finds out who is dead, changes the slots as [SlotChoice] says, and hands over the label.
-public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, QuorumSlot self) {
+/// A slot's part when a machine joins: it changes the slots as [SlotChoice] says, and hands over the label.
+///
+/// The server's table of nodes says who is dead. A machine may have died a moment ago, so the join waits for that verdict unless the
+/// machine sends a heartbeat meanwhile.
+public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, QuorumSlot self, NodeSummaries summaries) {
     private static final Logger LOG = LoggerFactory.getLogger(Admission.class);
-    /// A machine may have died a moment ago, and the slots need some seconds to agree on that and on a server.
-    private static final Duration SETTLED_WITHIN = Duration.ofSeconds(20);
-    private static final Duration ANSWER_WITHIN = Duration.ofSeconds(2);
+    /// The slots may have to elect a server, which then gives each of them a lease to be heard.
+    private static final Duration SETTLED_WITHIN = Duration.ofSeconds(40);
+    private static final Duration ANSWER_WITHIN = Duration.ofSeconds(20);
     private static final Duration CHANGED_WITHIN = Duration.ofSeconds(20);
     private static final Duration LOOK_AGAIN = Duration.ofMillis(250);
 
@@ -61,12 +65,12 @@ public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, Q
             throw new IOException("the volume has format %d, which this machine's Cairn does not know; install a newer one"
                     .formatted(labels.label().format()));
         }
-        long deadline = System.nanoTime() + SETTLED_WITHIN.toNanos();
+        long askedNanos = System.nanoTime();
         while (true) {
             try {
-                return attempt(asked);
+                return attempt(asked, askedNanos);
             } catch (QuorumException e) {
-                if (System.nanoTime() - deadline > 0) {
+                if (System.nanoTime() - askedNanos > SETTLED_WITHIN.toNanos()) {
                     throw new IOException(node.waitsFor().map(why -> "nobody can join while most slots are away: " + why)
                             .orElse(e.getMessage()), e);
                 }
@@ -76,32 +80,38 @@ public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, Q
     }
 
     /// @throws QuorumException for what may pass
-    private JoinGranted attempt(JoinRequest asked) throws IOException {
+    private JoinGranted attempt(JoinRequest asked, long askedNanos) throws IOException {
         var table = labels.label().slots();
         var granted = JoinGranted.newBuilder();
         boolean keepsSlot = asked.hasSlot() && table.all().contains(
                 new QuorumSlot(asked.getSlot(), asked.getAddress(), asked.getPort(), asked.getSlotSince()));
         // The majority may depend on this very machine, so one that keeps its slot needs no server.
         if (!keepsSlot) {
-            changeSlots(asked, granted);
+            changeSlots(asked, askedNanos, granted);
         }
         var label = labels.label();
         label.slots().all().stream().filter(slot -> SlotChoice.isAt(slot, asked)).forEach(slot -> granted.setSlot(slot.nr()));
         return granted.setLabel(ByteString.copyFrom(label.withSecret(keyring.current().toHex(), List.of()).toBytes())).build();
     }
 
-    private void changeSlots(JoinRequest asked, JoinGranted.Builder granted) throws IOException {
+    private void changeSlots(JoinRequest asked, long askedNanos, JoinGranted.Builder granted) throws IOException {
         var table = labels.label().slots();
-        var dead = dead(table.all());
+        long waitedMillis = Duration.ofNanos(System.nanoTime() - askedNanos).toMillis();
+        var heard = summaries.all().stream().filter(NodeSummaries::isCurrent).filter(one -> one.getAgeMillis() < waitedMillis).toList();
         var devices = devices();
         StoredReplica.requireNoneAhead(devices, asked.getJournalsList());
         var brought = devices.stream().filter(device -> asked.getDisksList().contains(device.getUuid())).toList();
         for (var device : brought) {
-            if (!device.getOut() && answers(InetSocketAddress.createUnresolved(device.getLinkAddress(), device.getLinkPort()))) {
-                throw new IOException("one of the devices is a copy of %s:%s, which is in use; give another device"
-                        .formatted(device.getHost(), device.getPath()));
+            if (!device.getOut()) {
+                var why = "one of the devices is a copy of %s:%s, which is in use; give another device"
+                        .formatted(device.getHost(), device.getPath());
+                if (heard.stream().anyMatch(one -> one.getNode().equals(device.getNodeId()))) {
+                    throw new IOException(why);
+                }
+                throw new QuorumException(why);
             }
         }
+        var dead = dead(table.all(), heard);
         var former = table.all().stream().filter(slot -> brought.stream().anyMatch(device -> isAt(device, slot))).map(QuorumSlot::nr);
         var change = new SlotChoice(table, node.voters(), dead, former.collect(Collectors.toSet())).change(asked);
         if (change.isEmpty()) {
@@ -122,8 +132,12 @@ public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, Q
         }
     }
 
+    private ServerQuestion server() {
+        return new ServerQuestion(node.system(), labels.label().fsid());
+    }
+
     private List<VolumeDevice> devices() {
-        return new ServerQuestion(node.system(), labels.label().fsid()).manage(ManageCopies.getDefaultInstance(), SETTLED_WITHIN)
+        return server().manage(ManageCopies.getDefaultInstance(), ANSWER_WITHIN)
                 .getDevicesList().stream().map(CopiesReport.Device::getDevice).toList();
     }
 
@@ -131,14 +145,19 @@ public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, Q
         return device.getLinkAddress().equals(slot.address()) && device.getLinkPort() == slot.linkPort();
     }
 
-    /// A slot is dead when it does not answer now, and no other slot has heard it lately.
-    private Set<Integer> dead(List<QuorumSlot> slots) {
+    /// @param heard the nodes that have sent a heartbeat since the machine has asked
+    private Set<Integer> dead(List<QuorumSlot> slots, List<NodeSummary> heard) {
+        var table = server().awaitMounts(ANSWER_WITHIN);
+        var quorum = node.quorum();
         var dead = new HashSet<Integer>();
         for (var slot : slots) {
-            if (slot.equals(self) || answers(slot.link())) {
+            if (slot.equals(self) || (quorum.reach().answering().contains(slot.nr()) && isAmong(slot, heard))) {
                 continue;
             }
-            if (!node.quorum().silent().contains(slot)) {
+            // A server of Cairn 0.3 does not show its table, so the end of the slot's heartbeats has to do.
+            boolean listedAsDead = table.getSlotsCount() == 0 ? !isAmong(slot, summaries.all())
+                    : SlotId.of(slot).findIn(table).filter(MountsSeen.Slot::getDead).isPresent();
+            if (!listedAsDead || !quorum.silent().contains(slot)) {
                 throw new QuorumException("slot %d at %s neither answers nor counts as dead; repair the network to it, or stop it"
                         .formatted(slot.nr(), slot.hostAndPort()));
             }
@@ -147,12 +166,7 @@ public record Admission(VolumeLabels labels, Keyring keyring, QuorumNode node, Q
         return dead;
     }
 
-    private boolean answers(InetSocketAddress link) {
-        try {
-            RemoteQuorum.describe(labels.label().fsid(), keyring, List.of(link), ANSWER_WITHIN);
-            return true;
-        } catch (LinkException _) {
-            return false;
-        }
+    private static boolean isAmong(QuorumSlot slot, List<NodeSummary> nodes) {
+        return nodes.stream().anyMatch(one -> NodeSummaries.isCurrent(one) && one.hasSlot() && one.getSlot() == slot.nr());
     }
 }

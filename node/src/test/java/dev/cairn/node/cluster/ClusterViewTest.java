@@ -105,4 +105,11 @@ class ClusterViewTest {
         }
         assertThat(new LastScrub(dir.resolve("last"), Runnable::run).get()).map(ScrubSummary::getFinishedSec).hasValue(950L);
     }
+
+    @Test
+    void a_slot_that_died_before_this_node_started_has_its_name_from_the_server() {
+        seen.addSlotsBuilder().setDead(true).getNodeBuilder().setSince(7).setNodeId("of-another-table");
+        seen.addSlotsBuilder().setDead(true).getNodeBuilder().setNodeId("gone");
+        assertThat(view().getSlotsList()).extracting(ClusterSlot::getNode).containsExactly("gone");
+    }
 }

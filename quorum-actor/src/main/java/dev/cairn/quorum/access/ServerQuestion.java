@@ -114,6 +114,11 @@ public final class ServerQuestion {
                 .thenApply(ServerReply::getMountsSeen);
     }
 
+    /// As [#mounts], but it waits.
+    public MountsSeen awaitMounts(Duration within) {
+        return answer(ServerRequest.newBuilder().setGetMounts(GetMounts.getDefaultInstance()), within).getMountsSeen();
+    }
+
     /// One total as it is committed; empty when it counts nothing. Fails when no server answers in time.
     public CompletionStage<Optional<TotalCounts>> total(Total total, Duration within) {
         var asked = GetTotals.newBuilder().setFirst(total.message()).setLast(total.message()).setMost(1);

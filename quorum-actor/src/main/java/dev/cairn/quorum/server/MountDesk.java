@@ -151,7 +151,7 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
                     .setContentsWaits(waits.count()).setContentsWaitsMillis(waits.longest().toMillis());
         }
         seen.getMountsBuilderList().forEach(formats::describe);
-        return seen.setFormat(state.format()).addAllAgents(archive.agents()).addAllExpulsions(alive.expulsions())
+        return seen.setFormat(state.format()).addAllAgents(archive.agents()).addAllExpulsions(alive.expulsions()).addAllSlots(alive.slots())
                 .setSnapshots(state.snapshots().summary(state.report())).build();
     }
 

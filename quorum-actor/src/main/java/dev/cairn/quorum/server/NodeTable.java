@@ -2,6 +2,7 @@ package dev.cairn.quorum.server;
 
 import dev.cairn.block.Formats;
 import dev.cairn.proto.FindMount;
+import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.SlotNode;
 import dev.cairn.proto.SlotsHeard;
@@ -27,7 +28,7 @@ import java.util.stream.Collectors;
 /// | silent   | machine | it has sent no report for 4 s                       | no other machine gives way to it                 |
 /// | out      | disk    | no report has named it for 1.5 s                    | [DeviceDesk] takes it out of use                 |
 /// | expelled | machine | it is the lower of two that do not reach each other | its disks are out, and its mounts get no answers |
-/// | dead     | slot    | no slot has heard it for a lease                    | an operator may confirm that it is off           |
+/// | dead     | slot    | no slot has heard it for a lease                    | it may be confirmed as off, or be replaced       |
 ///
 /// Without an expulsion each of the two would wait for the other's disks, with locks that all mounts need. Time is counted in ticks, so
 /// that a pause of the server is nobody's silence. The leases of mounts protect data, and stay apart in [LeaseDesk].
@@ -125,6 +126,10 @@ final class NodeTable {
 
     boolean isDead(SlotNode slot) {
         return isOlder(slotTicks.getOrDefault(SlotId.of(slot), 0L), settings.lease().plus(settings.leaseGrace()));
+    }
+
+    List<MountsSeen.Slot> slots() {
+        return nodes.values().stream().map(node -> MountsSeen.Slot.newBuilder().setNode(node).setDead(isDead(node)).build()).toList();
     }
 
     boolean isExpelled(String nodeId) {

@@ -1,8 +1,6 @@
 package dev.cairn.quorum.server;
 
-import static dev.cairn.quorum.server.PlacedVolume.GIB;
-import static org.assertj.core.api.Assertions.assertThat;
-
+import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.SlotNode;
 import dev.cairn.proto.SlotsHeard;
 import dev.cairn.proto.VolumeDevice;
@@ -10,6 +8,9 @@ import java.util.List;
 import java.util.stream.Stream;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Test;
+
+import static dev.cairn.quorum.server.PlacedVolume.GIB;
+import static org.assertj.core.api.Assertions.assertThat;
 
 /// Machines a, b and c have a disk each, and w is a witness with the lowest slot.
 class NodeTableTest {
@@ -103,5 +104,15 @@ class NodeTableTest {
         live(ALL, "ab", "ac", "bc");
         assertThat(out()).hasSize(1);
         assertThat(volume.report().getUnreachableBytes()).isZero();
+    }
+
+    @Test
+    void aSlotIsShownAsDeadUntilItIsHeardAgain() {
+        live(ALL);
+        live("wab");
+        assertThat(volume.nodes.slots()).filteredOn(MountsSeen.Slot::getDead).extracting(row -> row.getNode().getNodeId())
+                .containsExactly("c");
+        live(ALL);
+        assertThat(volume.nodes.slots()).hasSize(4).noneMatch(MountsSeen.Slot::getDead);
     }
 }
