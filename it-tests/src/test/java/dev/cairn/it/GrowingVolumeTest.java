@@ -44,6 +44,7 @@ class GrowingVolumeTest {
             b.up("--compliance").orFail();
             assertThat(a.cairn("retire", a.mount).orFail().out()).contains("Slot 0 is removed", "is retired");
             assertThat(a.state.nodeAlive()).isFalse();
+            assertThat(a.state.log()).content().doesNotContain("slot 0 is out");
             a.destroy();
 
             assertThat(b.cairn("resize", b.mount).orFail().out()).contains("as before");

@@ -119,7 +119,8 @@ final class PeerKeeper {
         var why = RatisJournal.cause(cause) instanceof JournalException said ? said : new JournalException(
                 "the journal in %s cannot be written: %s".formatted(settings.directory(), RatisJournal.reason(cause)), cause);
         synchronized (this) {
-            if (failure == null) {
+            // Ratis closes the peer of a slot that has been removed.
+            if (failure == null && (peer == null || peer.knownSlots().all().contains(settings.slot()))) {
                 LOG.error("slot {} is out, and comes back by itself when it can: {}", settings.self(), why.getMessage());
             }
             failure = why;

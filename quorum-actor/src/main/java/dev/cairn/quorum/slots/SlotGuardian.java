@@ -257,13 +257,14 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
         if (!others.isEmpty()) cluster.manager().tell(new JoinSeedNodes(others));
     }
 
-    /// Members that are silent to the cluster and to the journal's leader, which is this slot, or have no slot any more.
+    /// Members that are silent to the cluster and to the journal's leader, which is this slot, or have no slot any more. A leader that is
+    /// removed leaves in order instead, so that it hands the server over.
     private Set<Address> lost() {
         var journal = leadership();
         if (!journal.leader().equals(OptionalInt.of(settings.self()))) return Set.of();
         var unreachable = cluster.state().getUnreachable();
         return members().filter(member -> at(member.address())
-                        .map(slot -> Joining.isLost(unreachable.contains(member), journal.silent().get(slot.nr()))).orElse(true))
+                        .map(slot -> Joining.isLost(unreachable.contains(member), journal.silent().get(slot.nr()))).orElse(!member.address().equals(cluster.selfMember().address())))
                 .map(Member::address).collect(Collectors.toSet());
     }
 
