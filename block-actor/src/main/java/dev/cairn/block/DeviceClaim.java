@@ -1,5 +1,6 @@
 package dev.cairn.block;
 
+import dev.cairn.linux.ProcFiles;
 import java.io.IOException;
 import java.nio.ByteBuffer;
 import java.nio.charset.StandardCharsets;
@@ -39,7 +40,7 @@ final class DeviceClaim implements AutoCloseable {
             try {
                 var way = Files.readString(Path.of("/proc/sys/kernel/random/boot_id")) + device.stat().deviceNumber();
                 return new Place(UUID.nameUUIDFromBytes(way.getBytes(StandardCharsets.UTF_8)).getLeastSignificantBits(),
-                        Files.readString(Path.of("/proc/sys/kernel/hostname")).strip());
+                        ProcFiles.hostName());
             } catch (IOException e) {
                 throw new DeviceException("%s: cannot be claimed without /proc: %s".formatted(device.name(), e.getMessage()), e);
             }

@@ -1,9 +1,13 @@
 package dev.cairn.block;
 
 import io.netty.util.NetUtil;
+import java.io.IOException;
 import java.net.InetAddress;
+import java.net.InetSocketAddress;
+import java.net.ServerSocket;
 import java.net.UnknownHostException;
 import java.util.List;
+import java.util.Optional;
 import java.util.regex.Pattern;
 
 /// `HOST[:PORT]` as people type it. An IPv6 address needs its brackets only before a port.
@@ -44,6 +48,20 @@ public record HostPort(String host, int port) {
             return List.of(InetAddress.getAllByName(host));
         } catch (UnknownHostException e) {
             throw new IllegalArgumentException("'%s' is neither a numeric IPv4 or IPv6 address nor a known host name".formatted(host), e);
+        }
+    }
+
+    /// Binds the port and gives it back. With port 0, that shows whether this machine has the address.
+    ///
+    /// @return why that has failed
+    public static Optional<String> bindFailure(String address, int port) {
+        try (var socket = new ServerSocket()) {
+            // As all listeners do: a port in TIME_WAIT is free.
+            socket.setReuseAddress(true);
+            socket.bind(new InetSocketAddress(address, port));
+            return Optional.empty();
+        } catch (IOException e) {
+            return Optional.of(String.valueOf(e.getMessage()));
         }
     }
 }

@@ -26,6 +26,10 @@ public final class ProcFiles {
         return text(file).strip();
     }
 
+    public static String hostName() {
+        return new String(value(Path.of("/proc/sys/kernel/hostname")).getBytes(StandardCharsets.ISO_8859_1), StandardCharsets.UTF_8);
+    }
+
     public static Optional<Path> link(Path file) {
         try {
             return Optional.of(Files.readSymbolicLink(file));

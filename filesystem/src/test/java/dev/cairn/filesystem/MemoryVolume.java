@@ -293,7 +293,7 @@ public final class MemoryVolume {
     }
 
     void release(long ino, long version, long offset, long length) {
-        inSteps(length, (tx, done) -> Archive.release(tx, ino, version, offset + done, length - done));
+        inSteps(length, (tx, done) -> Archive.release(tx, ino, version, offset + done, length - done, false));
     }
 
     /// As an agent does it: the bytes are written to a file without a name, and handed over.

@@ -1,11 +1,8 @@
 package dev.cairn.it;
 
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static org.junit.jupiter.api.Assumptions.assumeTrue;
-
 import dev.cairn.allocator.SpacePools;
 import dev.cairn.block.BlockDevice;
+import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.block.MetadataBlock;
@@ -19,7 +16,6 @@ import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.repair.AffectedFile;
 import dev.cairn.filesystem.repair.Verdict;
 import dev.cairn.node.CheckedSpace;
-import dev.cairn.node.CheckedVolume;
 import dev.cairn.node.repair.StoredRuns;
 import dev.cairn.node.repair.VolumeRepair;
 import dev.cairn.proto.Manifest;
@@ -54,6 +50,10 @@ import org.junit.jupiter.api.BeforeAll;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.Timeout;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 /// Damages the metadata blocks of a used volume, mounts it, repairs it, and compares every file with what it was.
 /// `-Dcairn.repair.rounds=1000` plays so many rounds on 20,000 files, and `-Dcairn.repair.first=N` begins with round N.
@@ -90,7 +90,8 @@ class RepairRoundsTest {
         files = walk(before);
         filesOfSnapshot = walk(view(sound, sound.snapshots().manifest(2), pair(used.metadata())));
         assertThat(files.values()).anyMatch(file -> file.blocks().contains("offline"));
-        assertThat(CheckedVolume.of(sound, used.metadata()).getProblemsList()).isEmpty();
+        assertThat(CheckedSpace.of(sound, ChunkIo.of(sound.chunks(), used.metadata(), used.metadata()).device(DeviceLabel.Role.METADATA))
+                .getProblemsList()).isEmpty();
     }
 
     @AfterAll

@@ -133,7 +133,7 @@ record UsedVolume(SimulatedDevice metadata, SimulatedDevice data, List<ServerEve
             setXattr(ino, "cairn.hide.copy.tape", "%d %d files/%d/1.1 0 sum".formatted(file.dataVersion, file.size, ino).getBytes(UTF_8));
             setXattr(ino, "cairn.hide.srch.totl.files/%d/1.1.1.0.0".formatted(ino), Long.toString(file.size).getBytes(UTF_8));
             volume.commit();
-            run(tx -> Archive.release(tx, ino, file.dataVersion, 0, file.size));
+            run(tx -> Archive.release(tx, ino, file.dataVersion, 0, file.size, false));
         }
 
         void change(int count) {

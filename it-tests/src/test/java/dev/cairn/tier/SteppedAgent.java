@@ -86,13 +86,13 @@ public final class SteppedAgent implements AutoCloseable {
     public void release() throws IOException {
         // A file that was used since it was listed only moves in the list at first.
         for (int i = 0; i < 3; i++) {
-            new Releaser(context).round(NEVER, Long.MAX_VALUE);
+            new Releaser(context).round(NEVER, Long.MAX_VALUE, false);
         }
     }
 
     /// One round of the releaser that wants so many bytes free.
     public void releaseUntilFree(long bytes) throws IOException {
-        new Releaser(context).round(NEVER, bytes);
+        new Releaser(context).round(NEVER, bytes, false);
     }
 
     public String trouble() {

@@ -47,14 +47,6 @@ public final class CheckedVolume {
         }
     }
 
-    /// A state that nothing can follow meanwhile.
-    ///
-    /// @param metadata the metadata device of a pair
-    public static CheckReport of(ServerState state, BlockDevice metadata) {
-        return of(new ServerAccount(state), ChunkIo.of(state.chunks(), metadata, metadata).device(Role.METADATA), () -> state)
-                .orElseThrow();
-    }
-
     /// @param metadata the metadata space, with its copies
     /// @param now gives the newest state. A block that has left it since may have been reused, and is not damaged
     /// @return empty when such a block, or a move of copies, has spoilt the walk

@@ -1,11 +1,10 @@
 package dev.cairn.node;
 
 import com.sun.net.httpserver.Headers;
+import dev.cairn.linux.ProcFiles;
 import java.io.IOException;
 import java.net.InetAddress;
 import java.nio.charset.StandardCharsets;
-import java.nio.file.Files;
-import java.nio.file.Path;
 import java.security.MessageDigest;
 import java.time.Duration;
 import java.util.Locale;
@@ -34,7 +33,7 @@ final class HttpGuard {
     HttpGuard(NodeConfig.Http config, InetAddress bound, String token) throws IOException {
         authorization = ("Bearer " + token).getBytes(StandardCharsets.UTF_8);
         onLoopback = bound.isLoopbackAddress();
-        var machine = Files.readString(Path.of("/proc/sys/kernel/hostname")).strip();
+        var machine = ProcFiles.hostName();
         ownNames = Stream.of(config.address(), machine).map(HttpGuard::hostName).collect(Collectors.toSet());
     }
 

@@ -11,7 +11,6 @@ import dev.cairn.block.SlotTable;
 import dev.cairn.block.Threads;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.chunks.ChunkMap;
-import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkService;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.proto.Resize;
@@ -96,7 +95,8 @@ final class LocalDevices extends PairDevices implements DeviceSizes, SlotLabels 
         var slot = new CompletableFuture<QuorumNode>();
         var fencing = new NodeFencing(shared, () -> slot.join().voters(), nr, node.identity, node.neighbours, this::fence, fence);
         var journal = forJournal(shared ? JournalDevices.DEADLINE : Duration.ZERO);
-        slot.complete(node.takeSlot(new ServerEntity.Settings(geometry(), this, journal, nr, journalBorn(), this::markJournalBorn, fencing), this, slots));
+        slot.complete(node.takeSlot(new ServerEntity.Settings(geometry(), this, journal, nr, journalBorn(), () -> unchecked(files::markJournalBorn), fencing),
+                this, slots));
         services.put(SecretKeeper.SERVICE, new SecretChange(secrets, files, slot.join(), node.neighbours, nr, node.identity.nodeId()));
         return slot.join();
     }
@@ -180,12 +180,8 @@ final class LocalDevices extends PairDevices implements DeviceSizes, SlotLabels 
 
     @Override
     public void follow(VolumeGeometry geometry) {
-        try {
-            files.grow(geometry.getMetadataBlocks(), geometry.getDataBlocks());
-            files.raiseFormat(geometry.getFormat());
-        } catch (DeviceException e) {
-            throw new UncheckedIOException(e.getMessage(), e);
-        }
+        unchecked(() -> files.grow(geometry.getMetadataBlocks(), geometry.getDataBlocks()));
+        unchecked(() -> files.raiseFormat(geometry.getFormat()));
     }
 
     /// Through the gates, so that a device that stalls or fails under the journal shows in the node's conditions.
@@ -199,11 +195,8 @@ final class LocalDevices extends PairDevices implements DeviceSizes, SlotLabels 
 
     @Override
     public SlotTable read() {
-        try {
-            return files.reread().slots();
-        } catch (DeviceException e) {
-            throw new UncheckedIOException(e.getMessage(), e);
-        }
+        unchecked(files::reread);
+        return label().slots();
     }
 
     @Override
@@ -215,16 +208,7 @@ final class LocalDevices extends PairDevices implements DeviceSizes, SlotLabels 
 
     @Override
     public void write(SlotTable slots) {
-        try {
-            files.follow(slots);
-        } catch (DeviceException e) {
-            throw new UncheckedIOException(e.getMessage(), e);
-        }
-    }
-
-    @Override
-    public Keyring keyring() {
-        return secrets.keyring;
+        unchecked(() -> files.follow(slots));
     }
 
     @Override
@@ -242,14 +226,6 @@ final class LocalDevices extends PairDevices implements DeviceSizes, SlotLabels 
     @Override
     public boolean journalBorn() {
         return label().journalBorn();
-    }
-
-    void markJournalBorn() {
-        try {
-            files.markJournalBorn();
-        } catch (DeviceException e) {
-            throw new UncheckedIOException("the labels cannot be updated", e);
-        }
     }
 
     @Override

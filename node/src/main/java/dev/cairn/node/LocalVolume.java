@@ -5,6 +5,7 @@ import dev.cairn.block.SlotTable;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkService;
 import dev.cairn.link.LinkSettings;
+import dev.cairn.linux.ProcFiles;
 import dev.cairn.node.scrub.Sweeps;
 import dev.cairn.proto.Introduce;
 import dev.cairn.proto.SavedMount;
@@ -18,7 +19,6 @@ import dev.cairn.quorum.access.SlotDoor;
 import dev.cairn.quorum.journal.JournalException;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.List;
@@ -87,9 +87,9 @@ final class LocalVolume {
         }
     }
 
-    private Presence presence(NodeService service) throws IOException {
+    private Presence presence(NodeService service) {
         var self = Introduce.newBuilder().setNodeId(node.identity.nodeId()).setNodeIncarnation(node.identity.incarnation())
-                .setServed(devices.usesNetwork()).setHost(Files.readString(Path.of("/proc/sys/kernel/hostname")).strip());
+                .setServed(devices.usesNetwork()).setHost(ProcFiles.hostName());
         slot.ifPresent(own -> self.setSlot(own.nr()).setSlotSince(own.since()));
         return new Presence(new LinkSettings(secrets.fsid, secrets.keyring, Map.of(NodeService.NUMBER, service, SecretKeeper.SERVICE, secrets)), self.build());
     }

@@ -1,11 +1,13 @@
 package dev.cairn.node;
 
+import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.LabelFile;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.chunks.DeviceDirectory;
+import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkService;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.node.member.RemoteDisks;
@@ -17,6 +19,7 @@ import dev.cairn.quorum.access.SlotDoor;
 import io.micrometer.core.instrument.FunctionCounter;
 import io.micrometer.core.instrument.TimeGauge;
 import java.io.IOException;
+import java.io.UncheckedIOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
@@ -120,6 +123,24 @@ abstract class NodeDevices implements AutoCloseable {
     }
 
     abstract DeviceLabel label();
+
+    /// Follows the volume's secret.
+    public final Keyring keyring() {
+        return secrets.keyring;
+    }
+
+    interface LabelAccess {
+        void run() throws DeviceException;
+    }
+
+    /// Slots and server take no checked exceptions.
+    static void unchecked(LabelAccess access) {
+        try {
+            access.run();
+        } catch (DeviceException e) {
+            throw new UncheckedIOException(e.getMessage(), e);
+        }
+    }
 
     @Override
     public abstract void close();

@@ -1,6 +1,5 @@
 package dev.cairn.node;
 
-import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.LabelFile;
@@ -9,7 +8,6 @@ import dev.cairn.block.SlotMark;
 import dev.cairn.block.SlotTable;
 import dev.cairn.chunks.DeviceDirectory;
 import dev.cairn.link.DeviceService;
-import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkService;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.node.member.Admission;
@@ -31,7 +29,6 @@ import dev.cairn.quorum.server.DeviceSizes;
 import dev.cairn.quorum.server.JournalDisks;
 import dev.cairn.quorum.server.ServerEntity;
 import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
@@ -196,11 +193,7 @@ final class OwnedDevices extends NodeDevices implements DeviceSizes, SlotLabels 
     /// {@inheritDoc} The sizes in the label stay as they were, because the chunk map says where blocks are.
     @Override
     public void follow(VolumeGeometry geometry) {
-        try {
-            labels.raiseFormat(geometry.getFormat());
-        } catch (DeviceException e) {
-            throw new UncheckedIOException(e.getMessage(), e);
-        }
+        unchecked(() -> labels.raiseFormat(geometry.getFormat()));
     }
 
     @Override
@@ -220,11 +213,7 @@ final class OwnedDevices extends NodeDevices implements DeviceSizes, SlotLabels 
 
     @Override
     public void write(SlotTable slots) {
-        try {
-            labels.follow(slots);
-        } catch (DeviceException e) {
-            throw new UncheckedIOException(e.getMessage(), e);
-        }
+        unchecked(() -> labels.follow(slots));
     }
 
     @Override
@@ -235,11 +224,6 @@ final class OwnedDevices extends NodeDevices implements DeviceSizes, SlotLabels 
     @Override
     public boolean journalBorn() {
         return true;
-    }
-
-    @Override
-    public Keyring keyring() {
-        return secrets.keyring;
     }
 
     /// Only this node's slot has marks here. The furthest one counts.

@@ -57,9 +57,7 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
     /// For a machine of a cluster, which has a label of its own.
     static SecretKeeper of(LabelFile labels, StateDirectory state) throws IOException {
         var files = new SecretFiles(state.dir());
-        var keeper = new FromOwnLabel(labels, files.latest(VolumeSecret.of(labels.label())), files);
-        files.next(keeper.fsid).ifPresent(next -> keeper.keyring.expect(next.key()));
-        return keeper;
+        return new FromOwnLabel(labels, files.latest(VolumeSecret.of(labels.label())), files);
     }
 
     /// For a node that talks to no other one.
@@ -70,9 +68,7 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
     /// @param given the operator's file
     static SecretKeeper of(Path given, StateDirectory state) throws IOException {
         var files = new SecretFiles(state.dir());
-        var keeper = new FromSlots(given, files.latest(VolumeSecret.read(given)), files);
-        files.next(keeper.fsid).ifPresent(next -> keeper.keyring.expect(next.key()));
-        return keeper;
+        return new FromSlots(given, files.latest(VolumeSecret.read(given)), files);
     }
 
     /// What the operator has to do when the slots refuse the secret. A node that reads the shared labels needs no help.
@@ -182,8 +178,9 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
 
     /// A slot tells it the next secret, which becomes the current one when a link proves it.
     private abstract static sealed class Told extends SecretKeeper {
-        Told(VolumeSecret secret, SecretFiles files) {
+        Told(VolumeSecret secret, SecretFiles files) throws IOException {
             super(secret.fsid(), new Keyring(secret.key()), files);
+            files.next(fsid).ifPresent(next -> keyring.expect(next.key()));
         }
 
         @Override
@@ -215,7 +212,7 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
     private static final class FromSlots extends Told {
         private final Path given;
 
-        FromSlots(Path given, VolumeSecret secret, SecretFiles files) {
+        FromSlots(Path given, VolumeSecret secret, SecretFiles files) throws IOException {
             super(secret, files);
             this.given = given;
         }
@@ -241,7 +238,7 @@ abstract sealed class SecretKeeper implements LinkService, AutoCloseable {
     private static final class FromOwnLabel extends Told {
         private final LabelFile labels;
 
-        FromOwnLabel(LabelFile labels, VolumeSecret secret, SecretFiles files) {
+        FromOwnLabel(LabelFile labels, VolumeSecret secret, SecretFiles files) throws IOException {
             super(secret, files);
             this.labels = labels;
         }

@@ -20,16 +20,8 @@ import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
 public final class CommittedItems implements Items {
     /// A block of the manifest cannot be had.
     public static final class Unreadable extends RuntimeException {
-        private final boolean stale;
-
         private Unreadable(LoadResult result) {
             super(String.join("; ", result.damaged().isEmpty() ? result.stale() : result.damaged()));
-            stale = result.damaged().isEmpty();
-        }
-
-        /// The block belongs to another run by now: the manifest is old, if there is a newer one.
-        public boolean stale() {
-            return stale;
         }
     }
 

@@ -60,12 +60,8 @@ public final class Archive {
     /// ESTALE when the file has changed since it had this `version`. Whole blocks, or up to the file's end. In the middle of
     /// extents ENOSPC when metadata is scarce.
     ///
-    /// @return how many bytes of the range are done; less than `length`: call again for the rest
-    public static long release(Tx tx, long ino, long version, long offset, long length) {
-        return release(tx, ino, version, offset, length, false);
-    }
-
     /// @param keepPreallocated what was allocated beforehand stays, so that its first write needs no space
+    /// @return how many bytes of the range are done; less than `length`: call again for the rest
     public static long release(Tx tx, long ino, long version, long offset, long length, boolean keepPreallocated) {
         checkRange(offset, length);
         tx.lockInode(ino, LockMode.WRITE);

@@ -11,10 +11,6 @@ public final class Offline extends RuntimeException {
     /// How many more blocks are offline directly behind these; 0 if nobody has looked.
     public final long following;
 
-    public Offline(long ino, long block, long count, long version) {
-        this(ino, block, count, version, 0);
-    }
-
     public Offline(long ino, long block, long count, long version, long following) {
         super("%d blocks at %d of inode %d are offline".formatted(count, block, ino), null, false, false);
         this.ino = ino;

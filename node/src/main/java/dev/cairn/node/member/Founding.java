@@ -9,6 +9,7 @@ import dev.cairn.block.LocalDevice;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.block.VolumeFormat;
+import dev.cairn.linux.ProcFiles;
 import dev.cairn.node.NodeConfig;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.StoppedVolume;
@@ -207,9 +208,9 @@ public record Founding(StateDirectory state) {
         }
     }
 
-    private static VolumeDevice device(DeviceLabel.Part disk, Path path, NodeIdentity identity) throws IOException {
+    private static VolumeDevice device(DeviceLabel.Part disk, Path path, NodeIdentity identity) {
         return VolumeDevice.newBuilder().setUuid(MemberFile.bytes(disk.uuid())).setFirstByte(Disk.FIRST_BYTE).setEndByte(disk.bytes())
-                .setNodeId(identity.nodeId()).setHost(OwnDisks.hostName()).setPath(path.toString())
+                .setNodeId(identity.nodeId()).setHost(ProcFiles.hostName()).setPath(path.toString())
                 .setOutSinceUnixSeconds(System.currentTimeMillis() / 1000).build();
     }
 }

@@ -1,6 +1,7 @@
 package dev.cairn.node.member;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.block.HostPort;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.node.StateDirectory;
@@ -8,7 +9,6 @@ import dev.cairn.proto.Member;
 import dev.cairn.text.Json;
 import java.io.IOException;
 import java.net.InetSocketAddress;
-import java.net.ServerSocket;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -39,12 +39,11 @@ public record MemberFile(StateDirectory state) {
     /// At a boot the address may come after the node.
     public void requireAddress() throws IOException {
         var address = read().getAddress();
-        try (var socket = new ServerSocket()) {
-            socket.bind(new InetSocketAddress(address, 0));
-        } catch (IOException e) {
+        var failure = HostPort.bindFailure(address, 0);
+        if (failure.isPresent()) {
             throw new IOException(("this machine does not have its address %s (%s); bring up its network, or give it another address "
                     + "with 'cairn up --state STATE --listen ADDR DIR', and add --join with a new token if the cluster has other machines")
-                    .formatted(address, e.getMessage()), e);
+                    .formatted(address, failure.get()));
         }
     }
 

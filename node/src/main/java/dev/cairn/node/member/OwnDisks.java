@@ -10,6 +10,7 @@ import dev.cairn.block.Poll;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotMark;
 import dev.cairn.block.Worker;
+import dev.cairn.linux.ProcFiles;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.GatesWanted;
@@ -23,7 +24,6 @@ import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.journal.JournalArea;
 import dev.cairn.quorum.server.StoredReplica;
 import java.io.IOException;
-import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -82,7 +82,8 @@ public final class OwnDisks implements AutoCloseable {
         this.onGate = onGate;
         member = file.read();
         server = new ServerQuestion(system, label.fsid());
-        self = VolumeDevice.newBuilder().setNodeId(identity.nodeId()).setNodeIncarnation(identity.incarnation()).setHost(hostName())
+        self = VolumeDevice.newBuilder().setNodeId(identity.nodeId()).setNodeIncarnation(identity.incarnation())
+                .setHost(ProcFiles.hostName())
                 .setLinkAddress(member.getAddress()).setLinkPort(QuorumSlot.linkPort(member.getPort())).build();
         surroundings = new DiskKeeper.Surroundings(label.fsid(), MemberFile.slot(member, label.slots()),
                 () -> member.getDisksList().stream().map(file::path).toList(), () -> mark, reporter::wake);
@@ -102,10 +103,6 @@ public final class OwnDisks implements AutoCloseable {
     private static void awaitTried(List<DiskKeeper> keepers) {
         CompletableFuture.allOf(keepers.stream().map(keeper -> keeper.tried).toArray(CompletableFuture<?>[]::new))
                 .completeOnTimeout(null, DISK_WITHIN.toMillis(), TimeUnit.MILLISECONDS).join();
-    }
-
-    static String hostName() throws IOException {
-        return Files.readString(Path.of("/proc/sys/kernel/hostname")).strip();
     }
 
     private DiskKeeper keep(Member.Disk disk) {

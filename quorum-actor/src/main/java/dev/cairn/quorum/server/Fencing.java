@@ -17,11 +17,7 @@ public interface Fencing {
     /// @param processEnded the process is known to have ended, so that it begins no I/O any more
     /// @param askOnly      the fence command is not run yet, and a failure is no trouble
     /// @param slotsOff     an operator has confirmed that the machines of these slots are off, so they write for nobody
-    record Mount(long rid, String nodeId, long nodeIncarnation, boolean served, boolean processEnded, boolean askOnly, Set<SlotId> slotsOff) {
-        public Mount(long rid, String nodeId, long nodeIncarnation, boolean served, boolean processEnded) {
-            this(rid, nodeId, nodeIncarnation, served, processEnded, false, Set.of());
-        }
-    }
+    record Mount(long rid, String nodeId, long nodeIncarnation, boolean served, boolean processEnded, boolean askOnly, Set<SlotId> slotsOff) {}
 
     /// A served mount cannot be fenced, because this slot may still be writing for it.
     final class SilentSlot extends RuntimeException {

@@ -6,7 +6,6 @@ import dev.cairn.chunks.Chunk;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Copy;
 import dev.cairn.proto.ChunkMapDelta;
-import dev.cairn.proto.CopyBlocks;
 import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.WriteReport;
@@ -141,19 +140,6 @@ final class MapDesk {
     /// The journal has the answer to a request with these reports, so this server or a former one has applied them.
     void applied(long rid, List<WriteReport> reports) {
         reports.forEach(report -> reportedThrough.merge(rid, report.getNr(), Math::max));
-    }
-
-    /// The copy has these blocks bad. They become missing there as far as another copy has them.
-    ///
-    /// @return the number of blocks that have become missing
-    long damaged(DecisionDraft draft, CopyBlocks damage) {
-        var copy = Copy.of(damage.getCopy());
-        var extents = damage.getBlocksList().stream().filter(extent -> !Runs.badExtent(extent)).toList();
-        var missed = heldElsewhere(copy, Extent.of(extents));
-        if (!missed.isEmpty()) {
-            change(draft, ChunkMapDelta.newBuilder().addMissed(ChunkMap.message(copy, missed)));
-        }
-        return Extent.blocks(missed);
     }
 
     /// Those of the blocks that both this copy and another one hold.

@@ -1,5 +1,6 @@
 package dev.cairn.quorum.slots;
 
+import dev.cairn.block.HostPort;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.Worker;
 import dev.cairn.link.LinkClient;
@@ -15,9 +16,6 @@ import dev.cairn.quorum.access.NodeIdentity;
 import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.journal.Journal;
 import dev.cairn.quorum.server.ServerStatus.Phase;
-import java.io.IOException;
-import java.net.InetSocketAddress;
-import java.nio.channels.ServerSocketChannel;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
@@ -129,15 +127,10 @@ final class GroupSlot extends QuorumNode {
 
     /// Artery and Ratis report a taken port late and in their own words; Ratis used to end the process.
     private static void checkPort(String address, int port, String whose) {
-        try (var socket = ServerSocketChannel.open()) {
-            var at = new InetSocketAddress(address, port);
-            // Both set it too: a port in TIME_WAIT is free.
-            socket.setOption(java.net.StandardSocketOptions.SO_REUSEADDR, true);
-            socket.bind(at);
-        } catch (IOException e) {
+        HostPort.bindFailure(address, port).ifPresent(why -> {
             throw new QuorumException(("port %d of %s, which the volume's label gives to %s of this slot, cannot be used: %s. "
-                    + "Stop what uses it, or choose another port").formatted(port, address, whose, e.getMessage()), e);
-        }
+                    + "Stop what uses it, or choose another port").formatted(port, address, whose, why));
+        });
     }
 
     ClusterMember cluster() {

@@ -2,6 +2,7 @@ package dev.cairn.quorum.slots;
 
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigFactory;
+import dev.cairn.block.HostPort;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.block.Threads;
@@ -20,10 +21,7 @@ import dev.cairn.quorum.server.AnswerLease;
 import dev.cairn.quorum.server.ServerEntity;
 import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.quorum.server.ServerStatus.Phase;
-import java.io.IOException;
 import java.io.UncheckedIOException;
-import java.net.InetSocketAddress;
-import java.nio.channels.ServerSocketChannel;
 import java.nio.file.Path;
 import java.time.Duration;
 import java.util.List;
@@ -191,12 +189,7 @@ public abstract sealed class QuorumNode implements ServerAccess permits OnlySlot
     }
 
     private static boolean isHere(QuorumSlot slot) {
-        try (var socket = ServerSocketChannel.open()) {
-            socket.bind(new InetSocketAddress(slot.address(), 0));
-            return true;
-        } catch (IOException _) {
-            return false;
-        }
+        return HostPort.bindFailure(slot.address(), 0).isEmpty();
     }
 
     @Override

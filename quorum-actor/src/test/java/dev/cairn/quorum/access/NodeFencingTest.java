@@ -36,19 +36,19 @@ class NodeFencingTest {
 
     @Test
     void devices_of_one_node_are_behind_its_gates() throws Exception {
-        refuse(1, new Fencing.Mount(1, "other", 5, true, false), null);
+        refuse(1, new Fencing.Mount(1, "other", 5, true, false, false, Set.of()), null);
     }
 
     @Test
     void on_shared_devices_a_process_that_has_ended_writes_no_more_and_another_may() throws Exception {
-        refuse(3, new Fencing.Mount(1, "other", 5, false, true), null);
-        assertThatThrownBy(() -> refuse(3, new Fencing.Mount(1, "other", 5, false, false), null)).hasMessageContaining("no fence command is configured");
+        refuse(3, new Fencing.Mount(1, "other", 5, false, true, false, Set.of()), null);
+        assertThatThrownBy(() -> refuse(3, new Fencing.Mount(1, "other", 5, false, false, false, Set.of()), null)).hasMessageContaining("no fence command is configured");
     }
 
     /// Its end says nothing of what it had asked the slots to write.
     @Test
     void slots_write_for_a_node_without_devices() {
-        assertThatThrownBy(() -> refuse(3, new Fencing.Mount(1, "other", 5, true, true), "true")).hasMessageContaining("may be writing for it");
+        assertThatThrownBy(() -> refuse(3, new Fencing.Mount(1, "other", 5, true, true, false, Set.of()), "true")).hasMessageContaining("may be writing for it");
     }
 
     @Test
@@ -62,9 +62,9 @@ class NodeFencingTest {
     void the_command_is_told_whom_and_its_exit_code_counts() throws Exception {
         var told = temporary.resolve("told");
         var command = Files.writeString(temporary.resolve("fence"), "echo \"$*\" > '%s'\n".formatted(told));
-        refuse(3, new Fencing.Mount(0xab, "other", 5, false, false), "sh '%s' first".formatted(command));
+        refuse(3, new Fencing.Mount(0xab, "other", 5, false, false, false, Set.of()), "sh '%s' first".formatted(command));
         assertThat(told).hasContent("first other  00000000000000ab");
-        assertThatThrownBy(() -> refuse(3, new Fencing.Mount(1, "other", 5, false, false), "exit 3;")).hasMessageContaining("ended with 3");
+        assertThatThrownBy(() -> refuse(3, new Fencing.Mount(1, "other", 5, false, false, false, Set.of()), "exit 3;")).hasMessageContaining("ended with 3");
         new FencingCommand("sh '%s' first".formatted(command)).letIn();
         assertThat(told).hasContent("first --join");
     }

@@ -107,7 +107,8 @@ class PetabyteTest {
                         _ -> LongStream.range(0, 10_000).mapToObj(i -> new Extent(chunk.blocks().start() + 2 * i, 1)).toList());
             }
         }
-        missed.forEach((copy, blocks) -> volume.maps.damaged(volume.draft, ChunkMap.message(copy, blocks)));
+        missed.forEach((copy, blocks) -> volume.maps.change(volume.draft,
+                ChunkMapDelta.newBuilder().addMissed(ChunkMap.message(copy, volume.maps.heldElsewhere(copy, blocks)))));
         LongSupplier extents = () -> volume.map.missing().values().stream().mapToLong(ExtentSet::extents).sum();
         assertThat(extents.getAsLong()).isGreaterThan(MapDesk.ALL_EXTENTS_MAX);
         volume.draft.take();

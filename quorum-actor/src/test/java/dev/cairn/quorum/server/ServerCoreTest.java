@@ -218,7 +218,7 @@ class ServerCoreTest {
         Decision decision;
         do decision = tick(SECOND / 2);
         while (decision.fences().isEmpty() && ++ticks < 10);
-        assertThat(decision.fences()).containsExactly(new Fencing.Mount(1, "a", 1, false, false));
+        assertThat(decision.fences()).containsExactly(new Fencing.Mount(1, "a", 1, false, false, false, Set.of()));
         refusedWithoutTrace(request(1, 2).setRefill(Refill.getDefaultInstance()), Refused.Kind.UNKNOWN_MOUNT, "given up");
         assertThat(state.report().getMetadata().getHeld()).isPositive();
         core.fenced(1);
@@ -231,7 +231,7 @@ class ServerCoreTest {
         register(2, "b", 1);
         var ended = ProcessEnded.newBuilder().addNodes(ProcessEnded.Node.newBuilder().setId("a").setIncarnation(1))
                 .addNodes(ProcessEnded.Node.newBuilder().setId("b").setIncarnation(9));
-        assertThat(core.decide(request(99, 1).setProcessEnded(ended).build(), now).fences()).containsExactly(new Fencing.Mount(1, "a", 1, false, true));
+        assertThat(core.decide(request(99, 1).setProcessEnded(ended).build(), now).fences()).containsExactly(new Fencing.Mount(1, "a", 1, false, true, false, Set.of()));
         assertThat(knows(1)).isFalse();
         assertThat(knows(2)).isTrue();
     }

@@ -170,13 +170,13 @@ class SilenceTest {
         assertThat(register(3, "a", COPY)).isNull();
         pass(7, 2);
         assertThat(register(3, "a", COPY).hasRegistered()).isTrue();
-        assertThat(fences).containsExactly(new Fencing.Mount(1, "a", HERE, false, false));
+        assertThat(fences).containsExactly(new Fencing.Mount(1, "a", HERE, false, false, false, Set.of()));
     }
 
     @Test
     void a_restart_at_the_same_place_does() {
         assertThat(register(3, "a", RESTARTED).hasRegistered()).isTrue();
-        assertThat(fences).containsExactly(new Fencing.Mount(1, "a", HERE, false, true));
+        assertThat(fences).containsExactly(new Fencing.Mount(1, "a", HERE, false, true, false, Set.of()));
     }
 
     @Test

@@ -49,10 +49,6 @@ public final class Releaser {
     /// Returns whether the time was too short for all of it.
     ///
     /// @param freeBytesMin what has to be free, even if the policy asks for less
-    public boolean round(Policy.Releasing policy, long freeBytesMin) throws IOException {
-        return round(policy, freeBytesMin, false);
-    }
-
     /// @param waits for the round of another agent, instead of leaving the work to that agent
     public boolean round(Policy.Releasing policy, long freeBytesMin, boolean waits) throws IOException {
         if (waits) {

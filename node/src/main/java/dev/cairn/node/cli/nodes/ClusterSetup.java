@@ -17,8 +17,6 @@ import dev.cairn.node.member.MemberFile;
 import dev.cairn.proto.Member;
 import java.io.IOException;
 import java.net.InetAddress;
-import java.net.InetSocketAddress;
-import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -196,12 +194,9 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
     }
 
     private static void bind(QuorumSlot address, int port, String otherwise) {
-        try (var socket = new ServerSocket()) {
-            socket.setReuseAddress(true);
-            socket.bind(new InetSocketAddress(address.address(), port));
-        } catch (IOException e) {
-            throw new CommandFailure("%s (%s); give another --listen".formatted(otherwise, e.getMessage()), e);
-        }
+        HostPort.bindFailure(address.address(), port).ifPresent(why -> {
+            throw new CommandFailure("%s (%s); give another --listen".formatted(otherwise, why));
+        });
     }
 
     private void say(String what) {

@@ -3,6 +3,7 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.FormatRequest;
 import dev.cairn.block.Formats;
+import dev.cairn.block.HostPort;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeFormat;
 import dev.cairn.node.NodeConfig;
@@ -13,8 +14,6 @@ import dev.cairn.node.cli.Environment;
 import dev.cairn.text.Bytes;
 import java.io.IOException;
 import java.io.RandomAccessFile;
-import java.net.InetAddress;
-import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.nio.file.StandardCopyOption;
@@ -109,12 +108,7 @@ record NewVolume(Environment environment, StateDirectory state) {
         var random = RandomGenerator.getDefault();
         for (int i = 0; i < PORT_TRIES; i++) {
             int port = random.nextInt(PORT_MIN, PORT_MAX);
-            try {
-                for (int each : new QuorumSlot(0, LOOPBACK, port).ports()) new ServerSocket(each, 1, InetAddress.ofLiteral(LOOPBACK)).close();
-                return port;
-            } catch (IOException taken) {
-                // The next one.
-            }
+            if (new QuorumSlot(0, LOOPBACK, port).ports().stream().allMatch(each -> HostPort.bindFailure(LOOPBACK, each).isEmpty())) return port;
         }
         throw new CommandFailure("found no free port between " + PORT_MIN + " and " + PORT_MAX + " on " + LOOPBACK);
     }
