@@ -1,11 +1,9 @@
 package dev.cairn.node;
 
-import static org.assertj.core.api.Assertions.assertThat;
-import static org.assertj.core.api.Assertions.assertThatThrownBy;
-import static org.awaitility.Awaitility.await;
-
 import com.typesafe.config.ConfigFactory;
+import dev.cairn.block.ImpatientWorkers;
 import dev.cairn.block.TestPorts;
+import dev.cairn.block.Worker;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.Environment;
@@ -18,6 +16,7 @@ import java.net.http.HttpRequest;
 import java.net.http.HttpResponse;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
@@ -28,6 +27,10 @@ import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
+
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.awaitility.Awaitility.await;
 
 /// A node with a small volume in this process, asked through its HTTP as monitoring would.
 @Tag("slow")
@@ -214,5 +217,23 @@ class NodeTest {
         Files.delete(state.metaImage());
         assertThatThrownBy(() -> start(false)).hasMessageContaining("meta.img");
         assertThat(state.running()).isEmpty();
+    }
+
+    @Test
+    void a_task_that_keeps_failing_is_a_condition_until_it_works_again() throws Exception {
+        start(false);
+        var needed = dir.resolve("needed");
+        try (var worker = ImpatientWorkers.of("reader", () -> Files.size(needed))) {
+            worker.start();
+            await().atMost(Duration.ofMinutes(1)).until(() -> worker.status().state() == Worker.State.FAILED);
+            var status = get("/status").body();
+            assertThat(status).contains("task-failed", "the task reader keeps failing");
+            assertThat(ConfigFactory.parseString(status).getConfigList("workers")).map(row -> row.getString("name") + " " + row.getString("state"))
+                    .contains("reader failed").containsAnyOf("heartbeat idle", "heartbeat busy");
+
+            Files.createFile(needed);
+            worker.wake();
+            await().atMost(Duration.ofMinutes(1)).untilAsserted(() -> assertThat(get("/status").body()).doesNotContain("task-failed"));
+        }
     }
 }
