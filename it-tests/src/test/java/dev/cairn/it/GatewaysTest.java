@@ -45,7 +45,8 @@ class GatewaysTest {
         Path program = Path.of(System.getProperty("user.home"), ".cache/cairn-tests", module.group(2), "versitygw");
         if (!Files.exists(program)) {
             DebianTool.assumeThere("go", "golang-go");
-            TestVolume.run(Duration.ofMinutes(14), Map.of("GOBIN", program.getParent().toString()), "go", "install", module.group(1)).orFail();
+            TestVolume.run(Duration.ofMinutes(14), Map.of("GOBIN", program.getParent().toString()),
+                    "go", "install", module.group(1)).orFail();
         }
         return program;
     }
