@@ -36,7 +36,10 @@
             <goals><goal>test-jar</goal></goals>
             <configuration>
               <skip>false</skip>
-              <includes><include>**/simulated/*</include><include>**/TestPorts*</include><include>**/SimulatedGate*</include></includes>
+              <includes>
+                <include>**/simulated/*</include><include>**/TestPorts*</include><include>**/SimulatedGate*</include>
+                <include>**/ImpatientWorkers*</include>
+              </includes>
               <excludes><exclude>**/simulated/*Test*</exclude></excludes>
             </configuration>
           </execution>
