@@ -4,7 +4,6 @@ import com.google.protobuf.ByteString;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceLabel;
-import dev.cairn.block.Disk;
 import dev.cairn.block.DiskSearch;
 import dev.cairn.block.Poll;
 import dev.cairn.block.QuorumSlot;
