@@ -32,6 +32,9 @@ public final class ChunkIo {
 
     /// A scrub or a copy job waits for a bad sector for so long before it blames the device. No program waits for their reads.
     private static final long BACKGROUND_PATIENCE_NANOS = Duration.ofSeconds(20).toNanos();
+    /// A device that has gone out within this time may belong to a node that only restarts.
+    private static final Duration RETURN_WITHIN = Duration.ofSeconds(60);
+
     /// Keeps a write from beginning when the mount may not write.
     @FunctionalInterface
     public interface Admission {
@@ -143,6 +146,18 @@ public final class ChunkIo {
 
     void pauseFor(List<VolumeDevice> away) throws DeviceException {
         pause(away.isEmpty() ? "the chunk map" : describe(away.getFirst()) + ", which is out and has the only copy", List.of());
+    }
+
+    /// Waits for a device that has just gone out. Returns whether the device is back, or has been removed.
+    boolean awaitReturn(VolumeDevice away) throws DeviceException {
+        while (waiting.isNear(away.getOutSinceUnixSeconds(), RETURN_WITHIN)) {
+            var now = chunks().look(map -> map.device(away.getNr()));
+            if (now == null || !now.getOut()) {
+                return true;
+            }
+            pause(describe(away) + ", which is out and may have a good copy of a bad block", List.of());
+        }
+        return false;
     }
 
     private void noteWait(String what, List<VolumeDevice> devices, long sinceNanos) throws DeviceException {

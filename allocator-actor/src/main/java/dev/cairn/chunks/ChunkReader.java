@@ -180,6 +180,11 @@ final class ChunkReader {
                 && (read.everyCopy() || !copies.isAllGood())) {
             return readChecked(read, start, start + piece.byteSize(), space.blockBytes());
         }
+        for (var away : route.away()) {
+            if (!copies.isAllGood() && io.awaitReturn(away.device())) {
+                return null;
+            }
+        }
         return conclude(route, copies);
     }
 

@@ -1,5 +1,7 @@
 package dev.cairn.chunks;
 
+import java.time.Duration;
+import java.time.Instant;
 import java.util.concurrent.locks.LockSupport;
 
 /// The clock and the waits of [ChunkIo]. A simulation has its own.
@@ -8,6 +10,11 @@ public interface Waiting {
         @Override
         public long nowNanos() {
             return System.nanoTime();
+        }
+
+        @Override
+        public boolean isNear(long unixSeconds, Duration distance) {
+            return Math.abs(Instant.now().getEpochSecond() - unixSeconds) < distance.toSeconds();
         }
 
         @Override
@@ -22,6 +29,11 @@ public interface Waiting {
     };
 
     long nowNanos();
+
+    /// Whether a time of the server's wall clock is within that distance of now. It never is without a wall clock.
+    default boolean isNear(long unixSeconds, Duration distance) {
+        return false;
+    }
 
     /// May return sooner or later than asked.
     void park(long nanos);

@@ -19,11 +19,13 @@ import dev.cairn.chunks.ChunkIo;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Copy;
 import dev.cairn.chunks.MountChunks;
+import dev.cairn.chunks.Waiting;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyBlocks;
 import dev.cairn.proto.VolumeDevice;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
+import java.time.Duration;
 import java.util.List;
 import java.util.SplittableRandom;
 import java.util.stream.IntStream;
@@ -132,6 +134,36 @@ class CheckedReadTest {
         flip(0, 103);
         failReads(1, 103);
         assertThatThrownBy(() -> read(true)).isInstanceOf(UnreachableException.class).hasMessageContaining("device 2");
+    }
+
+    @Test
+    void a_bad_block_waits_for_the_good_copy_of_a_node_that_restarts() throws DeviceException {
+        flip(0, 103);
+        flip(1, 103);
+        putOut(2);
+        var restarting = new Waiting() {
+            @Override
+            public long nowNanos() {
+                return 0;
+            }
+
+            @Override
+            public boolean isNear(long unixSeconds, Duration distance) {
+                return true;
+            }
+
+            @Override
+            public void park(long nanos) {
+                chunks.follow(ChunkMapDelta.newBuilder().setVersion(3).addDevices(device(2).setSinceVersion(3)).build());
+            }
+
+            @Override
+            public void unpark(Thread thread) {}
+        };
+        space = new ChunkIo(chunks, device -> DeviceAccess.direct(devices.get(device.getNr())), new DeviceUser(1, 1), () -> {}, restarting)
+                .device(Role.DATA);
+        assertThat(read(false).accepted()).isTrue();
+        assertThat(found.mismatch(written)).isNegative();
     }
 
     @Test
