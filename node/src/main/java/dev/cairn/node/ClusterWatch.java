@@ -103,6 +103,8 @@ final class ClusterWatch implements AutoCloseable {
 
     void start() {
         heartbeat.start();
+        // The programs of a restarting node pause until this node has answered.
+        summaries.onCommitRequest(heartbeat::wake);
         scheduler.start();
         refresher.startAfter(REFRESH_INTERVAL);
     }

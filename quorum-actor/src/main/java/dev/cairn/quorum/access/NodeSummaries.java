@@ -29,6 +29,7 @@ public final class NodeSummaries {
     private final Map<String, Entry> entries = new TreeMap<>();
     private long published;
     private String lastAnswered = "";
+    private Runnable commitRequested = () -> {};
 
     /// @param nanos as [System#nanoTime]
     public NodeSummaries(String nodeId, long incarnation, LongSupplier nanos) {
@@ -44,6 +45,11 @@ public final class NodeSummaries {
 
     public String nodeId() {
         return nodeId;
+    }
+
+    /// @param listener runs when a stopping node asks for a commit; it must not block
+    public synchronized void onCommitRequest(Runnable listener) {
+        commitRequested = listener;
     }
 
     /// Replaces this node's own summary.
@@ -103,6 +109,9 @@ public final class NodeSummaries {
         var known = entries.get(node);
         if (known == null ? entries.size() < NODES_MAX : replaces(entry, known)) {
             entries.put(node, entry);
+            if (summary.getCommitRequest() != 0 && (known == null || known.summary.getCommitRequest() != summary.getCommitRequest())) {
+                commitRequested.run();
+            }
         }
     }
 

@@ -6,6 +6,7 @@ import dev.cairn.proto.ExchangeSummaries;
 import dev.cairn.proto.NodeSummary;
 import java.time.Duration;
 import java.util.List;
+import java.util.concurrent.atomic.AtomicInteger;
 import org.junit.jupiter.api.Test;
 
 class NodeSummariesTest {
@@ -89,5 +90,16 @@ class NodeSummariesTest {
             slot0.answer(ExchangeSummaries.newBuilder().setOwn(NodeSummary.newBuilder().setNode("bad").setAgeMillis(age)).build());
         }
         assertThat(names(slot0)).containsExactly("slot0");
+    }
+
+    @Test
+    void each_commit_request_is_announced_once() {
+        var announced = new AtomicInteger();
+        slot0.onCommitRequest(announced::incrementAndGet);
+        for (long request : new long[] {0, 7, 7, 9, 0}) {
+            guest.publish(NodeSummary.newBuilder().setCommitRequest(request));
+            exchange(guest, slot0, false);
+        }
+        assertThat(announced).hasValue(2);
     }
 }
