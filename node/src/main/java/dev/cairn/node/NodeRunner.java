@@ -6,10 +6,10 @@ import dev.cairn.linux.TrustedPath;
 import dev.cairn.node.member.MemberFile;
 import dev.cairn.quorum.slots.QuorumNode;
 import java.io.IOException;
+import java.lang.management.ManagementFactory;
 import java.nio.channels.FileLock;
 import java.nio.file.NoSuchFileException;
 import java.time.Duration;
-import java.time.Instant;
 import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
@@ -128,8 +128,8 @@ public final class NodeRunner {
     // Both times, because a busy machine makes the first one long and only the second one is ours.
     private static void logStart() {
         var self = ProcessHandle.current().info();
-        var age = self.startInstant().map(start -> Duration.between(start, Instant.now())).orElse(Duration.ZERO);
-        LOG.info("usable {} ms after the start of the process, with {} ms of CPU", age.toMillis(),
+        // The process outlives a restart, and its JVM does not.
+        LOG.info("usable {} ms after the start of the JVM; the process has used {} ms of CPU", ManagementFactory.getRuntimeMXBean().getUptime(),
                 self.totalCpuDuration().orElse(Duration.ZERO).toMillis());
     }
 

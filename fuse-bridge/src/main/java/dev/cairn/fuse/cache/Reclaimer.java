@@ -129,8 +129,11 @@ public final class Reclaimer {
         start(large, () -> deleteNow(ino));
     }
 
-    private void deleteNow(long ino) {
-        if (unused(ino).length > 0) inSteps(OperationKind.DELETE_ORPHAN, ino, Orphans::deleteStep);
+    /// Returns false if another machine uses the file.
+    private boolean deleteNow(long ino) {
+        if (unused(ino).length == 0) return false;
+        inSteps(OperationKind.DELETE_ORPHAN, ino, Orphans::deleteStep);
+        return true;
     }
 
     /// Those that no other machine uses. None can begin to: they have no name.
@@ -177,7 +180,7 @@ public final class Reclaimer {
     private boolean reap(long ino) {
         // What has a name may get users, and lose it, at any time: it is cut, and never deleted from here.
         if (run(OperationKind.NEXT_ORPHAN, tx -> Orphans.isNamed(tx, ino))) truncateNow(ino);
-        else if (known.unlinked(ino)) deleteNow(ino);
+        else if (known.unlinked(ino)) return deleteNow(ino);
         else {
             // What this kernel uses is deleted when its last user goes, whichever machine has unlinked it.
             onUsed.accept(ino);

@@ -11,7 +11,6 @@ import dev.cairn.proto.ClusterDevice;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.text.Bytes;
 import java.io.IOException;
-import java.io.UncheckedIOException;
 import java.net.URLEncoder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Path;
@@ -231,7 +230,8 @@ final class DeviceCommand extends Cairn.Group {
                 // There is no server at the moment. The next one goes on with the removal.
                 return false;
             } catch (IOException e) {
-                throw new UncheckedIOException(e);
+                throw new CommandFailure("the node has stopped or restarts; the removal goes on by itself, so keep the disk attached "
+                        + "until 'cairn device list DIR' no longer shows it", e);
             }
             stuckLooks = (latest.getLacksRoom() || latest.getUnreadableBytes() > 0) && !latest.hasRepair() ? stuckLooks + 1 : 0;
             if (stuckLooks > STUCK_LOOKS_MAX && latest.getUnreadableBytes() > 0) {
