@@ -94,6 +94,14 @@ class RepairRoundsTest {
                 .getProblemsList()).isEmpty();
     }
 
+    @Test
+    void a_check_blames_the_device_only_if_no_merge_has_freed_its_runs() {
+        var unreadable = SimulatedDevice.create("meta", BLOCK, used.metadata().blocks());
+        unreadable.failReads(new Extent(0, unreadable.blocks()));
+        assertThat(CheckedSpace.of(sound, unreadable).getProblemsList()).singleElement().asString().contains("the metadata device fails");
+        assertThat(CheckedSpace.of(sound, unreadable, new ServerState())).isEmpty();
+    }
+
     @AfterAll
     static void freeVolume() {
         used = null;

@@ -4,6 +4,7 @@ import dev.cairn.block.BlockDevice;
 import dev.cairn.node.repair.ServerAccount;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.quorum.state.ServerState;
+import java.util.Optional;
 
 /// Lets tests of other packages check a stopped volume of any layout.
 public final class CheckedSpace {
@@ -12,5 +13,10 @@ public final class CheckedSpace {
     /// @param metadata the metadata space, with its copies
     public static CheckReport of(ServerState state, BlockDevice metadata) {
         return CheckedVolume.of(new ServerAccount(state), metadata, () -> state).orElseThrow();
+    }
+
+    /// As a running node checks. Empty when the check has to start again.
+    public static Optional<CheckReport> of(ServerState state, BlockDevice metadata, ServerState newest) {
+        return CheckedVolume.of(new ServerAccount(state), metadata, () -> newest);
     }
 }

@@ -14,6 +14,7 @@ import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
 import java.io.IOException;
+import java.util.HashSet;
 import java.util.Optional;
 import java.util.function.Supplier;
 
@@ -79,6 +80,8 @@ public final class CheckedVolume {
                     .putChecked("runs", state.manifest().getRunsCount()).putChecked("metadata_blocks", state.pools().policy().metadataBlocks())
                     .putAllChecked(found.checked());
         } catch (CommittedItems.Unreadable e) {
+            // Blocks that are reused while the walk tries them again end it in this way, too.
+            if (!new HashSet<>(now.get().manifest().getRunsList()).containsAll(state.manifest().getRunsList())) return Optional.empty();
             report.addProblems("the metadata device fails: " + e.getMessage()).setProblemCount(report.getProblemsCount());
         }
         return Optional.of(report.build());

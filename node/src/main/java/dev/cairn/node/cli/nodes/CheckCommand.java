@@ -104,7 +104,7 @@ final class CheckCommand extends StateCommand.Printing {
     void printCounts(CheckReport found) {
         var checked = new StringBuilder();
         found.getCheckedMap().forEach((what, count) -> checked.append(checked.isEmpty() ? "" : ", ").append(count).append(' ').append(what.replace('_', ' ')));
-        print("checked %s: %s", checked.isEmpty() ? "a volume that was never used" : checked,
+        print("checked %s: %s", !checked.isEmpty() ? checked : found.getProblemCount() == 0 ? "a volume that was never used" : "only a part",
                 found.getProblemCount() == 0 ? "no problems" : found.getProblemCount() == 1 ? "1 problem" : found.getProblemCount() + " problems");
     }
 
