@@ -17,9 +17,8 @@ public final class BackgroundLimit implements AutoCloseable {
     private static final int MINOR_BITS = 20;
 
     private final String mount;
-    /// Descriptors of the connection's files in fusectl, or minus errno. They are opened at once: a later mount may get the same number.
+    /// The descriptor of the connection's limit in fusectl, or minus errno. It is opened at once: a later mount may get the same number.
     private int limitFile;
-    private int congestionFile;
     private int waiting;
     private boolean warned;
 
@@ -37,15 +36,13 @@ public final class BackgroundLimit implements AutoCloseable {
 
     private void open(String directory) {
         limitFile = Libc.open(directory + "/max_background", Libc.O_RDWR | Libc.O_CLOEXEC);
-        congestionFile = limitFile < 0 ? limitFile : Libc.open(directory + "/congestion_threshold", Libc.O_RDWR | Libc.O_CLOEXEC);
     }
 
     /// A request begins (1) or ends (-1) its wait. Each change is written, because each write wakes one program that waits for a slot.
     public synchronized void addWaiting(int more) {
         waiting += more;
         long result = write(limitFile, InitNegotiation.BACKGROUND_MAX + waiting);
-        if (result >= 0) result = write(congestionFile, InitNegotiation.BACKGROUND_CONGESTED + waiting);
-        if (result >= 0 || warned || waiting < InitNegotiation.BACKGROUND_CONGESTED) return;
+        if (result >= 0 || warned || waiting < InitNegotiation.BACKGROUND_MAX / 2) return;
         warned = true;
         LOG.warn("{}: {} calls wait for an archive and may hold up other reads, because max_background cannot be raised ({}); "
                 + "mount fusectl at /sys/fs/fuse/connections, or raise the fuse module's max_user_bgreq", mount, waiting,
@@ -63,8 +60,6 @@ public final class BackgroundLimit implements AutoCloseable {
     @Override
     public synchronized void close() {
         if (limitFile >= 0) Libc.close(limitFile);
-        if (congestionFile >= 0) Libc.close(congestionFile);
         limitFile = -Libc.EBADF;
-        congestionFile = -Libc.EBADF;
     }
 }

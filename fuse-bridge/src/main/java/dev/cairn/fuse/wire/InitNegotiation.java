@@ -18,10 +18,10 @@ public record InitNegotiation(int minor, long flags, int maxReadahead) {
     static final int PAGES_MAX = IO_BYTES_MAX / Libc.pageBytes();
     /// Bytes of one READ: a mount option, not a part of INIT. Readahead has two of them under way where it would have one.
     public static final int READ_BYTES_MAX = 512 << 10;
-    /// Requests that the kernel sends without a waiting caller (readahead); more than a disk's queue gains nothing.
-    public static final int BACKGROUND_MAX = 64;
-    /// From this many on the kernel puts off the read-ahead and write-back that nobody waits for.
-    public static final int BACKGROUND_CONGESTED = BACKGROUND_MAX * 3 / 4;
+    /// Requests that the kernel sends without a waiting caller (readahead): two stripes for each of six disks.
+    public static final int BACKGROUND_MAX = 96;
+    /// Never reached. A congested kernel drops read-ahead, and then asks for those pages one by one.
+    private static final int BACKGROUND_CONGESTED = 0xffff;
 
     /// The capabilities every mount asks for. Not asked for, on purpose:
     ///
