@@ -27,9 +27,10 @@ import java.util.function.Supplier;
 /// device is out. The link sees to it that an unanswered attempt cannot land behind its repeat. A call at a device of the pair is made
 /// once, and its failure is the caller's.
 public final class ChunkIo {
-    /// A wait looks at the map again after this time.
-    private static final long LOOK_AGAIN_NANOS = 5_000_000;
-
+    /// Answers and new maps wake a thread. It also wakes after these times, to repeat a refused call and to name its wait.
+    private static final long BACKOFF_NANOS_MIN = 5_000_000;
+    private static final long BACKOFF_NANOS_MAX = 250_000_000;
+    private static final long ANSWER_NANOS = 50_000_000;
     /// A scrub or a copy job waits for a bad sector for so long before it blames the device. No program waits for their reads.
     private static final long BACKGROUND_PATIENCE_NANOS = Duration.ofSeconds(20).toNanos();
     /// A device that has gone out within this time may belong to a node that only restarts.
@@ -71,6 +72,7 @@ public final class ChunkIo {
     private final BooleanSupplier ended;
     private final Waiting waiting;
     private final Map<Thread, Wait> waits = new ConcurrentHashMap<>();
+    private final Runnable wakeAll = this::wakeAll;
 
     /// For one mount.
     public ChunkIo(MountChunks chunks, DeviceDirectory directory, DeviceUser user, Admission admission) {
@@ -141,7 +143,18 @@ public final class ChunkIo {
     /// Waits a moment, in which the map may change. The caller ends the wait with [#endWait].
     void pause(String what, List<VolumeDevice> devices) throws DeviceException {
         noteWait(what, devices, waiting.nowNanos());
-        waiting.park(LOOK_AGAIN_NANOS);
+        backOff();
+    }
+
+    /// Follows [#noteWait].
+    private void backOff() {
+        chunks().onNextChange(wakeAll);
+        long waitedNanos = waiting.nowNanos() - waits.get(Thread.currentThread()).sinceNanos;
+        waiting.park(Math.clamp(waitedNanos / 2, BACKOFF_NANOS_MIN, BACKOFF_NANOS_MAX));
+    }
+
+    private void wakeAll() {
+        waiting.unparkAll(waits.keySet());
     }
 
     void pauseFor(List<VolumeDevice> away) throws DeviceException {
@@ -192,7 +205,7 @@ public final class ChunkIo {
             var outcome = memory == null ? callHere(version, transfer) : await(transfer, replies.get(i), beganNanos);
             while (outcome == null) {
                 noteWait(describe(transfer.device), List.of(transfer.device), beganNanos);
-                waiting.park(LOOK_AGAIN_NANOS);
+                backOff();
                 outcome = chunks().hasGoneOut(transfer.device) ? Outcome.Plain.ABANDONED
                         : memory == null ? callHere(version, transfer) : await(transfer, ask(version, transfer, memory), beganNanos);
             }
@@ -242,14 +255,16 @@ public final class ChunkIo {
     /// Null when the call has to be repeated.
     Outcome await(Transfer transfer, CompletableFuture<Void> reply, long beganNanos) throws DeviceException {
         while (!reply.isDone()) {
-            waiting.park(LOOK_AGAIN_NANOS);
-            if (!reply.isDone() && waiting.nowNanos() - beganNanos > LOOK_AGAIN_NANOS) {
-                if (chunks().hasGoneOut(transfer.device)) {
-                    return new Outcome.Late(reply);
-                }
+            long waitedNanos = waiting.nowNanos() - beganNanos;
+            if (waitedNanos < ANSWER_NANOS) {
+                waiting.park(ANSWER_NANOS);
+            } else if (chunks().hasGoneOut(transfer.device)) {
+                return new Outcome.Late(reply);
+            } else {
                 boolean patient = transfer.operation instanceof DeviceOperation.Read read && read.uncached()
-                        && waiting.nowNanos() - beganNanos < BACKGROUND_PATIENCE_NANOS;
+                        && waitedNanos < BACKGROUND_PATIENCE_NANOS;
                 noteWait(describe(transfer.device), patient ? List.of() : List.of(transfer.device), beganNanos);
+                backOff();
             }
         }
         if (!reply.isCompletedExceptionally()) {

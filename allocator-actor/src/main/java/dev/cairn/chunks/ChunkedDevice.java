@@ -132,10 +132,20 @@ public final class ChunkedDevice implements BlockDevice {
 
     @Override
     public void write(long byteOffset, MemorySegment from) throws DeviceException {
+        write(byteOffset, from, false);
+    }
+
+    @Override
+    public void writeBeforeFlush(long byteOffset, MemorySegment from) throws DeviceException {
+        // Other writes need a flush of their own, which covers this one.
+        write(byteOffset, from, !io.chunks().hasUnflushed(space));
+    }
+
+    private void write(long byteOffset, MemorySegment from, boolean beforeFlush) throws DeviceException {
         io.chunks().used(space);
         try {
             for (long done = 0; done < from.byteSize(); ) {
-                done += writePiece(byteOffset + done, from.asSlice(done));
+                done += writePiece(byteOffset + done, from.asSlice(done), beforeFlush && done == 0);
             }
         } finally {
             io.endWait();
@@ -143,7 +153,7 @@ public final class ChunkedDevice implements BlockDevice {
     }
 
     /// Returns the number of bytes written; 0 when it has to be tried again.
-    private long writePiece(long byteOffset, MemorySegment rest) throws DeviceException {
+    private long writePiece(long byteOffset, MemorySegment rest, boolean beforeFlush) throws DeviceException {
         var chunks = io.chunks();
         var route = chunks.beginChange(space, blocks(space, byteOffset, Math.min(rest.byteSize(), PIECE_BYTES_MAX)));
         if (route == null) {
@@ -151,12 +161,14 @@ public final class ChunkedDevice implements BlockDevice {
             return 0;
         }
         var piece = piece(route, byteOffset, rest);
+        // The failed flush of an only copy has to be told from a failed write.
+        boolean durable = beforeFlush && piece.byteSize() == rest.byteSize() && !route.targets().isEmpty() && hasAlternatives(route);
         var holders = new ArrayList<Target>(route.targets().size());
         List<Outcome> outcomes = List.of();
         boolean written;
         try {
             if (!route.targets().isEmpty()) {
-                outcomes = transfer(route, byteOffset, piece);
+                outcomes = transfer(route, byteOffset, piece, durable);
             }
             // A copy that has refused the map gets the write under the next one. It would have to be repaired otherwise.
             for (int i = 0; i < outcomes.size() && !outcomes.contains(Outcome.Plain.STALE); i++) {
@@ -165,7 +177,7 @@ public final class ChunkedDevice implements BlockDevice {
                 }
             }
         } finally {
-            written = chunks.endChange(route, holders);
+            written = chunks.endWrite(route, holders, durable);
         }
         if (written) {
             return piece.byteSize();
@@ -177,12 +189,13 @@ public final class ChunkedDevice implements BlockDevice {
         return 0;
     }
 
-    private List<Outcome> transfer(Route route, long byteOffset, MemorySegment piece) throws DeviceException {
+    private List<Outcome> transfer(Route route, long byteOffset, MemorySegment piece, boolean durable) throws DeviceException {
         try (var memory = hasAlternatives(route) ? new TransferMemory(piece.byteSize()) : null) {
             var bytes = memory == null ? piece : memory.segment().copyFrom(piece);
             var transfers = new ArrayList<Transfer>(route.targets().size());
             for (var target : route.targets()) {
-                transfers.add(new Transfer(target.device(), new DeviceOperation.Write(byteOffset + target.copy().shiftBytes(), bytes)));
+                transfers.add(new Transfer(target.device(),
+                        new DeviceOperation.Write(byteOffset + target.copy().shiftBytes(), bytes, durable)));
             }
             return io.run(route.version(), transfers, memory);
         }
@@ -247,7 +260,7 @@ public final class ChunkedDevice implements BlockDevice {
                     }
                 }
             } finally {
-                chunks.endChange(route, List.of());
+                chunks.endChange(route);
                 io.endWait();
             }
             at = route.blocks().end();

@@ -112,7 +112,7 @@ public final class CopyWorker {
             }
             return true;
         } finally {
-            io.chunks().endChange(route, List.of());
+            io.chunks().endChange(route);
         }
     }
 

@@ -12,6 +12,7 @@ import dev.cairn.proto.WriteReport;
 import java.util.ArrayList;
 import java.util.HashSet;
 import java.util.IdentityHashMap;
+import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
 import java.util.NavigableMap;
@@ -48,6 +49,7 @@ public final class MountChunks {
     /// The devices with more damage than `damaged` could take.
     private final Set<Integer> overflowed = new HashSet<>();
     private final NavigableMap<Integer, Verification> verified = new TreeMap<>();
+    private final Set<Runnable> listeners = new LinkedHashSet<>();
     /// Nothing is routed before the server has named a version.
     private long requiredVersion = -1;
     private long term;
@@ -70,6 +72,7 @@ public final class MountChunks {
         if (delta.getWhole() ? delta.getVersion() > map.version() : delta.getVersion() == map.version() + 1) {
             map.apply(delta);
             writes.follow(map);
+            changed();
         }
     }
 
@@ -105,6 +108,7 @@ public final class MountChunks {
     /// The server has answered a request with the reports up to this one, and [#require] has been told of that answer.
     public synchronized void reported(long throughNr) {
         writes.reported(throughNr);
+        changed();
     }
 
     /// A reader has found these blocks bad in this copy, and good in another one.
@@ -158,10 +162,21 @@ public final class MountChunks {
     /// The mount has stopped, failed or been given up, so no newer map will come.
     public synchronized void end() {
         ended = true;
+        changed();
     }
 
     public synchronized boolean hasEnded() {
         return ended;
+    }
+
+    /// Runs `listener` once, at the next change that may end a call's wait. It must not block.
+    synchronized void onNextChange(Runnable listener) {
+        listeners.add(listener);
+    }
+
+    private void changed() {
+        listeners.forEach(Runnable::run);
+        listeners.clear();
     }
 
     // ---- calls
@@ -226,10 +241,16 @@ public final class MountChunks {
     }
 
     /// To be called when each target has answered or [has gone out][#hasGoneOut].
+    public synchronized void endChange(Route route) {
+        calls.remove(route);
+    }
+
+    /// As [#endChange], for a write.
     ///
-    /// @param holders the targets that have acknowledged a write; none for a discard, for a job, and for a write that is tried again
+    /// @param holders the targets that have acknowledged it; none if it is tried again
+    /// @param durable they have flushed it, too
     /// @return whether a write counts. It does not when a holder has been dropped or has fallen behind meanwhile
-    public synchronized boolean endChange(Route route, List<Target> holders) {
+    synchronized boolean endWrite(Route route, List<Target> holders, boolean durable) {
         long version = calls.remove(route);
         for (var holder : holders) {
             if (!stillHolds(route, holder)) {
@@ -237,7 +258,7 @@ public final class MountChunks {
             }
         }
         if (!holders.isEmpty()) {
-            writes.add(route, version, holders, map);
+            writes.add(route, version, holders, durable, map);
             noteWritten(route.space(), route.blocks());
         }
         return !holders.isEmpty();
@@ -270,6 +291,10 @@ public final class MountChunks {
     public synchronized boolean hasGoneOut(VolumeDevice before) {
         var now = map.device(before.getNr());
         return now == null || now.getOut() || now.getSinceVersion() != before.getSinceVersion();
+    }
+
+    synchronized boolean hasUnflushed(Role space) {
+        return writes.hasUnflushed(space);
     }
 
     public synchronized Flush beginFlush(Role space) {

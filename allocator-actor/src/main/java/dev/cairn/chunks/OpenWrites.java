@@ -41,6 +41,9 @@ final class OpenWrites {
             version = key.version;
             holders = new ArrayList<>(key.holders);
             partial = key.partial;
+            if (key.durable) {
+                holders.forEach(holder -> flushedDevices.add(holder.device().getNr()));
+            }
         }
 
         boolean isHeldBy(Copy copy) {
@@ -52,7 +55,7 @@ final class OpenWrites {
         }
     }
 
-    private record Key(long version, List<Target> holders, boolean partial) {}
+    private record Key(long version, List<Target> holders, boolean partial, boolean durable) {}
 
     private final List<Batch> batches = new ArrayList<>();
     private final Map<Key, Batch> unsealed = new HashMap<>();
@@ -63,8 +66,8 @@ final class OpenWrites {
     private boolean lost;
 
     /// @param version that is not settled before the write is
-    void add(Route route, long version, List<Target> holders, ChunkMap map) {
-        var key = new Key(version, holders, !route.complete() || holders.size() < route.targets().size());
+    void add(Route route, long version, List<Target> holders, boolean durable, ChunkMap map) {
+        var key = new Key(version, holders, !route.complete() || holders.size() < route.targets().size(), durable);
         var batch = latest != null && latest.key.equals(key) ? latest : unsealed.get(key);
         if (batch == null) {
             batch = new Batch(key);
@@ -142,6 +145,10 @@ final class OpenWrites {
             batch.partial = true;
             partial.add(batch);
         }
+    }
+
+    boolean hasUnflushed(Role space) {
+        return !batches.isEmpty() && batches.stream().anyMatch(batch -> batch.space == space && !batch.resolved);
     }
 
     /// Returns the batches that a flush of the space has to cover.

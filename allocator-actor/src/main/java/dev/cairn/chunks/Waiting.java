@@ -2,6 +2,7 @@ package dev.cairn.chunks;
 
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Set;
 import java.util.concurrent.locks.LockSupport;
 
 /// The clock and the waits of [ChunkIo]. A simulation has its own.
@@ -39,4 +40,8 @@ public interface Waiting {
     void park(long nanos);
 
     void unpark(Thread thread);
+
+    default void unparkAll(Set<Thread> threads) {
+        threads.forEach(this::unpark);
+    }
 }

@@ -1,6 +1,7 @@
 package dev.cairn.block;
 
 import java.lang.foreign.MemorySegment;
+import java.util.concurrent.CompletableFuture;
 
 /// One device as the rest of Cairn sees it: bytes at offsets, with a volatile cache in front. A write is acknowledged
 /// early; [#flush] makes all earlier writes durable (the hardware's cache included). Safe for many threads at once;
@@ -56,6 +57,11 @@ public interface BlockDevice extends AutoCloseable {
         write(byteOffset, from);
     }
 
+    /// As [#write], for the last write before a [#flush]. A device may send both together, which leaves that flush nothing to do.
+    default void writeBeforeFlush(long byteOffset, MemorySegment from) throws DeviceException {
+        write(byteOffset, from);
+    }
+
     void flush() throws DeviceException;
 
     /// Sends earlier writes from a cache of this machine to the device and waits for them, so that a later flush finds less to do.
@@ -73,6 +79,12 @@ public interface BlockDevice extends AutoCloseable {
     /// Carries out a call that the device's actor has admitted.
     default void serve(DeviceCall call) throws DeviceException {
         call.operation().applyTo(this);
+    }
+
+    /// As [#serve], without a thread that waits. Null if the device cannot do that now. The result is false if the call has to be
+    /// repeated with [#serve].
+    default CompletableFuture<Boolean> serveAsync(DeviceCall call) {
+        return null;
     }
 
     @Override

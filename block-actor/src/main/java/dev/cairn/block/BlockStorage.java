@@ -3,6 +3,7 @@ package dev.cairn.block;
 import java.time.Duration;
 import java.util.Optional;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
 import java.util.concurrent.Executor;
 import java.util.function.Consumer;
 import java.util.function.Function;
@@ -72,26 +73,25 @@ final class BlockStorage {
     private final Discards discards;
     private final Function<DeviceUser, BlockDevice> media;
     private final Status status;
-    private final Executor writeBackThreads;
+    private final Executor deviceThreads;
     private boolean closing;
 
     private BlockStorage(ActorRef<Command> self, TimerScheduler<Command> timers, DeviceQueue queue, Discards discards,
-            Function<DeviceUser, BlockDevice> media, Status status, Executor writeBackThreads) {
+            Function<DeviceUser, BlockDevice> media, Status status, Executor deviceThreads) {
         this.self = self;
         this.timers = timers;
         this.queue = queue;
         this.discards = discards;
         this.media = media;
         this.status = status;
-        this.writeBackThreads = writeBackThreads;
+        this.deviceThreads = deviceThreads;
     }
 
-    /// @param media            the device itself, for each user; only transfers call it
-    /// @param writeBackThreads unused for a device of another node, whose own actor does its write-back
+    /// @param media the device itself, for each user; only transfers call it
     static Behavior<Command> create(DeviceQueue queue, Discards discards, Function<DeviceUser, BlockDevice> media, Status status,
-            Executor writeBackThreads) {
+            Executor deviceThreads) {
         return Behaviors.setup(context -> Behaviors.withTimers(timers -> {
-            var storage = new BlockStorage(context.getSelf(), timers, queue, discards, media, status, writeBackThreads);
+            var storage = new BlockStorage(context.getSelf(), timers, queue, discards, media, status, deviceThreads);
             return Behaviors.receive((_, command) -> {
                 storage.on(command);
                 return storage.closing && queue.isEmpty() ? Behaviors.stopped() : Behaviors.same();
@@ -117,7 +117,7 @@ final class BlockStorage {
                 noteLatency(transfer);
                 if (queue.wantsWriteBack()) {
                     // Nobody needs the reply, because the next flush meets a failure again.
-                    queue.submit(new Transfer(new Ask(WRITE_BACK, writeBackThreads, new CompletableFuture<>())));
+                    queue.submit(new Transfer(new Ask(WRITE_BACK, deviceThreads, new CompletableFuture<>())));
                 }
             }
             case Fence(long rid, long epoch, var then) -> {
@@ -142,7 +142,7 @@ final class BlockStorage {
 
     /// A write ends in the page cache, so it says nothing about the disk.
     private void noteLatency(Transfer ended) {
-        if (ended.call().operation() instanceof DeviceOperation.Read || ended.call().operation() instanceof DeviceOperation.Flush) {
+        if (ended.call().operation() instanceof DeviceOperation.Read || ended.call().operation().flushes()) {
             long mean = status.latencyNanos;
             status.latencyNanos = mean + (System.nanoTime() - ended.sinceNanos - mean) / (mean == 0 ? 1 : LATENCY_CALLS);
         }
@@ -185,6 +185,27 @@ final class BlockStorage {
 
         @Override
         public void start() {
+            CompletableFuture<Boolean> served;
+            try {
+                boolean needsThread = ask.executor.equals(deviceThreads) && ask.call.guard().equals(DeviceCall.Guard.NONE);
+                served = needsThread ? media.apply(ask.call.user()).serveAsync(ask.call) : null;
+            } catch (RuntimeException | OutOfMemoryError e) {
+                served = CompletableFuture.failedFuture(e);
+            }
+            if (served == null) {
+                startOnThread();
+                return;
+            }
+            var _ = served.whenComplete((done, failure) -> {
+                if (failure != null || done) {
+                    end(failure instanceof CompletionException ? failure.getCause() : failure);
+                } else {
+                    startOnThread();
+                }
+            });
+        }
+
+        private void startOnThread() {
             try {
                 ask.executor.execute(this);
             } catch (RuntimeException | OutOfMemoryError noThread) {

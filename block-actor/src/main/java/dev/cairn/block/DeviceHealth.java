@@ -23,10 +23,10 @@ public record DeviceHealth(Failures failures, Optional<Ongoing> oldest, Progress
         Progress after(DeviceOperation done, long sinceNanos, long nowNanos) {
             if (nowNanos - sinceNanos > DELAYED_AFTER.toNanos()) {
                 // A write that has waited for its turn ends in the page cache, too.
-                return new Progress(done instanceof DeviceOperation.Write ? workedNanos : OptionalLong.of(nowNanos),
+                return new Progress(done instanceof DeviceOperation.Write && !done.flushes() ? workedNanos : OptionalLong.of(nowNanos),
                         OptionalLong.of(nowNanos));
             }
-            return done instanceof DeviceOperation.Flush || done instanceof DeviceOperation.StartWriteBack ? workedAt(nowNanos) : this;
+            return done.flushes() || done instanceof DeviceOperation.StartWriteBack ? workedAt(nowNanos) : this;
         }
 
         Progress workedAt(long nanos) {

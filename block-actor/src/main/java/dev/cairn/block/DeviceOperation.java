@@ -10,7 +10,12 @@ import java.util.List;
 public sealed interface DeviceOperation {
     record Read(long byteOffset, MemorySegment into, boolean uncached) implements DeviceOperation {}
 
-    record Write(long byteOffset, MemorySegment from) implements DeviceOperation {}
+    /// @param durable a flush of the device follows within the same call
+    record Write(long byteOffset, MemorySegment from, boolean durable) implements DeviceOperation {
+        public Write(long byteOffset, MemorySegment from) {
+            this(byteOffset, from, false);
+        }
+    }
 
     record Flush() implements DeviceOperation {}
 
@@ -56,7 +61,12 @@ public sealed interface DeviceOperation {
         switch (this) {
             case Read read when read.uncached -> device.readUncached(read.byteOffset, read.into);
             case Read read -> device.read(read.byteOffset, read.into);
-            case Write write -> device.write(write.byteOffset, write.from);
+            case Write write -> {
+                device.write(write.byteOffset, write.from);
+                if (write.durable) {
+                    device.flush();
+                }
+            }
             case Flush _ -> device.flush();
             case StartWriteBack _ -> device.startWriteBack();
             case Discard discard -> device.discard(discard.blocks);
@@ -67,6 +77,10 @@ public sealed interface DeviceOperation {
     /// Whether the operation changes the contents of the device.
     default boolean changes() {
         return this instanceof Write || this instanceof Discard;
+    }
+
+    default boolean flushes() {
+        return this instanceof Flush || (this instanceof Write write && write.durable);
     }
 
     /// The size of the caller's memory.

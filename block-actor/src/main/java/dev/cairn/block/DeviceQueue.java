@@ -110,6 +110,7 @@ final class DeviceQueue {
             var operation = entry.call().operation();
             runningBytes += operation.bytes();
             switch (operation) {
+                case DeviceOperation.Write write when write.durable() -> dirty.flushBegan();
                 case DeviceOperation.Write write when writesBack -> dirty.add(write);
                 case DeviceOperation.Flush _ -> dirty.flushBegan();
                 case DeviceOperation.StartWriteBack _ -> dirty.writeBackBegan();

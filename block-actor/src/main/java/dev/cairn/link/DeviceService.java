@@ -189,7 +189,8 @@ public final class DeviceService implements LinkService {
         }
         ByteBuf success;
         try {
-            success = request.frame(reply(session).setIntact(asked.hasVerify()).build(), readBytes);
+            success = request.frame(reply(session).setIntact(asked.hasVerify()).setFlushed(asked.getWrite().getDurable()).build(),
+                    readBytes);
         } catch (RuntimeException | OutOfMemoryError e) {
             budget.give(bytes);
             throw e;
@@ -197,7 +198,8 @@ public final class DeviceService implements LinkService {
         var operation = switch (asked.getBodyCase()) {
             case READ -> new DeviceOperation.Read(asked.getRead().getByteOffset(),
                     MemorySegment.ofBuffer(success.nioBuffer(success.writerIndex(), readBytes)), asked.getRead().getUncached());
-            case WRITE -> new DeviceOperation.Write(asked.getWrite().getByteOffset(), MemorySegment.ofBuffer(request.frame().bulk()));
+            case WRITE -> new DeviceOperation.Write(asked.getWrite().getByteOffset(), MemorySegment.ofBuffer(request.frame().bulk()),
+                    asked.getWrite().getDurable());
             case DISCARD -> new DeviceOperation.Discard(Extent.of(asked.getDiscard()));
             case VERIFY -> new DeviceOperation.Verify(asked.getVerify().getRangesList());
             case FLUSH -> new DeviceOperation.Flush();

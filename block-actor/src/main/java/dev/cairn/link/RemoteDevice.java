@@ -22,6 +22,8 @@ import dev.cairn.proto.WriteBytes;
 import java.lang.foreign.MemorySegment;
 import java.security.SecureRandom;
 import java.time.Duration;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionException;
 import java.util.concurrent.ExecutionException;
 import java.util.concurrent.ThreadLocalRandom;
@@ -258,24 +260,47 @@ public final class RemoteDevice implements BlockDevice {
         return next;
     }
 
+    /// One attempt at [#call] that waits for nothing. Null unless the device is open. The result is empty if the call has to be repeated.
+    CompletableFuture<Optional<DeviceReply>> attempt(DeviceRequest.Builder request, MemorySegment from, MemorySegment into) {
+        var open = session;
+        if (open == null || open.closed || open.link.hasEnded()) return null;
+        return ask(open.link, request.setOpener(opener).build(), from).handle((frame, linkFailure) -> {
+            try {
+                var reply = linkFailure == null ? parse(frame, into) : null;
+                return reply == null || reply.getFailure().getKind() == DeviceFailure.Kind.NOT_OPEN ? Optional.empty() : Optional.of(checked(reply));
+            } catch (LinkException e) {
+                throw new CompletionException(new UnreachableException(name() + ": " + e.getMessage(), e));
+            } catch (DeviceException e) {
+                throw new CompletionException(e);
+            }
+        });
+    }
+
+    private static CompletableFuture<Frame> ask(Link link, DeviceRequest asked, MemorySegment from) {
+        return link.ask(DeviceService.NUMBER, asked, (int) from.byteSize(), out -> out.writeBytes(from.asByteBuffer()));
+    }
+
     /// Not to be interrupted: the caller would use its memory and its blocks for something else while the request is on its way.
     private DeviceReply exchange(Link link, DeviceRequest asked, MemorySegment from, MemorySegment into) throws LinkException {
         try {
-            var frame = link.ask(DeviceService.NUMBER, asked, (int) from.byteSize(), out -> out.writeBytes(from.asByteBuffer())).join();
-            try {
-                var reply = frame.message(DeviceReply.parser());
-                if (!reply.hasFailure() && frame.bulkBytes() != into.byteSize()) throw new LinkException("%d bytes came instead of %d"
-                        .formatted(frame.bulkBytes(), into.byteSize()));
-                if (frame.bulkBytes() > 0) into.copyFrom(MemorySegment.ofBuffer(frame.bulk()));
-                return reply;
-            } catch (InvalidProtocolBufferException e) {
-                throw new LinkException("the reply cannot be read: " + e.getMessage());
-            } finally {
-                frame.body().release();
-            }
+            return parse(ask(link, asked, from).join(), into);
         } catch (CompletionException e) {
             if (e.getCause() instanceof LinkException lost) throw lost;
             throw e;
+        }
+    }
+
+    private static DeviceReply parse(Frame frame, MemorySegment into) throws LinkException {
+        try {
+            var reply = frame.message(DeviceReply.parser());
+            if (!reply.hasFailure() && frame.bulkBytes() != into.byteSize()) throw new LinkException("%d bytes came instead of %d"
+                    .formatted(frame.bulkBytes(), into.byteSize()));
+            if (frame.bulkBytes() > 0) into.copyFrom(MemorySegment.ofBuffer(frame.bulk()));
+            return reply;
+        } catch (InvalidProtocolBufferException e) {
+            throw new LinkException("the reply cannot be read: " + e.getMessage());
+        } finally {
+            frame.body().release();
         }
     }
 

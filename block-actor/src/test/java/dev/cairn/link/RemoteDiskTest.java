@@ -5,6 +5,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.block.DeviceCall;
+import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceGate;
 import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.DeviceUser;
@@ -12,16 +13,21 @@ import dev.cairn.block.Disk;
 import dev.cairn.block.FencedException;
 import dev.cairn.block.UnreachableException;
 import dev.cairn.block.simulated.SimulatedDevice;
+import dev.cairn.proto.DeviceReply;
+import dev.cairn.proto.DeviceRequest;
 import java.lang.foreign.Arena;
 import java.lang.foreign.ValueLayout;
 import java.net.InetSocketAddress;
 import java.time.Duration;
 import java.util.List;
 import java.util.Map;
+import java.util.concurrent.atomic.AtomicInteger;
 import java.util.concurrent.atomic.AtomicReference;
 import org.apache.pekko.actor.testkit.typed.javadsl.ActorTestKit;
 import org.junit.jupiter.api.Tag;
 import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
 
 @Tag("slow")
 class RemoteDiskTest {
@@ -66,6 +72,43 @@ class RemoteDiskTest {
             present.set(DeviceGate.start(kit.system(), SimulatedDevice.create("disk", 4096, 1024)));
             disk.serve(under(9, new DeviceOperation.Read(Disk.FIRST_BYTE, bytes, false)));
             assertThat(bytes.get(ValueLayout.JAVA_BYTE, 0)).isZero();
+        } finally {
+            kit.shutdownTestKit();
+        }
+    }
+
+    @ParameterizedTest(name = "the owner has version 0.3: {0}")
+    @ValueSource(booleans = {false, true})
+    void aDurableWriteEndsWithAFlush(boolean isOld) throws Exception {
+        var kit = ActorTestKit.create();
+        var keyring = new Keyring(new Secret(new byte[32]));
+        var device = SimulatedDevice.create("disk", 4096, 1024);
+        var owner = DeviceGate.start(kit.system(), device);
+        var service = DeviceService.ofOwned(_ -> owner);
+        var requests = new AtomicInteger();
+        LinkService counted = request -> {
+            requests.incrementAndGet();
+            if (isOld && request.message(DeviceRequest.parser()).hasWrite()) {
+                request.reply(DeviceReply.getDefaultInstance());
+            } else {
+                service.serve(request);
+            }
+        };
+        var served = new LinkSettings(7, keyring, Duration.ofMinutes(1), Map.of(DeviceService.NUMBER, counted));
+        try (var server = LinkServer.start(served, new InetSocketAddress("127.0.0.1", 0));
+                var client = LinkClient.start(served, List.of(new InetSocketAddress("127.0.0.1", server.port())))) {
+            client.link().toCompletableFuture().join();
+            var gate = DeviceGate.start(kit.system(), "disk", 4096, user -> new RemoteDisk(client, UUID, "disk", user));
+            var write = under(5, new DeviceOperation.Write(Disk.FIRST_BYTE, Arena.ofAuto().allocate(4096), true));
+            // The first call opens the device, and the second one needs no thread.
+            gate.ask(write).join();
+            requests.set(0);
+            gate.ask(write).join();
+            assertThat(device.flushes()).isEqualTo(2);
+            assertThat(requests).hasValue(isOld ? 3 : 1);
+
+            device.failFlushes();
+            assertThatThrownBy(() -> gate.ask(write).join()).hasCauseExactlyInstanceOf(DeviceException.class);
         } finally {
             kit.shutdownTestKit();
         }

@@ -314,7 +314,7 @@ final class Disk {
         if (hitsCommitted) {
             history.oracle.checkCopies();
         }
-        return null;
+        return call.operation().flushes() ? flush() : null;
     }
 
     private void lose(int first, int cells) {

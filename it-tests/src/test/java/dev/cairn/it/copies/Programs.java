@@ -240,7 +240,13 @@ final class Programs {
             ints[i * INTS_PER_CELL] = stamps[i];
         }
         history.writtenBytes += Math.ceilDiv(cells * CELL_BYTES, device.blockBytes()) * (long) device.blockBytes();
-        return mount.attempt(() -> device.write(byteOffset, MemorySegment.ofArray(ints))) ? stamps : null;
+        return mount.attempt(() -> {
+            if (stamps[0] % 4 == 0) {
+                device.writeBeforeFlush(byteOffset, MemorySegment.ofArray(ints));
+            } else {
+                device.write(byteOffset, MemorySegment.ofArray(ints));
+            }
+        }) ? stamps : null;
     }
 
     private void append(File file) {

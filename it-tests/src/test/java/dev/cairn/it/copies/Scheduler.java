@@ -4,6 +4,7 @@ import dev.cairn.chunks.Waiting;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.PriorityQueue;
+import java.util.Set;
 import java.util.concurrent.locks.LockSupport;
 import java.util.function.BooleanSupplier;
 
@@ -134,6 +135,12 @@ final class Scheduler implements Waiting {
                 wake(fiber, now);
             }
         }
+    }
+
+    /// A seed has to repeat its history, so the order of the set must not count.
+    @Override
+    public void unparkAll(Set<Thread> threads) {
+        fibers.stream().filter(fiber -> fiber.parked && threads.contains(fiber.thread)).forEach(fiber -> wake(fiber, now));
     }
 
     void unparkAll(Life life) {

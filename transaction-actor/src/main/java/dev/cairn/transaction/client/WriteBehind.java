@@ -189,10 +189,15 @@ final class WriteBehind extends ForwardingDevice {
     private void carryOut(Batch batch) {
         batch.state = State.RUNNING;
         var bytes = buffer.asSlice(batch.bufferOffset, batch.bytes);
+        boolean endsFlush = batch.nr == flushNr && batches.getFirst().equals(batch);
         DeviceException failure = null;
         lock.unlock();
         try {
-            device.write(batch.byteOffset, bytes);
+            if (endsFlush) {
+                device.writeBeforeFlush(batch.byteOffset, bytes);
+            } else {
+                device.write(batch.byteOffset, bytes);
+            }
         } catch (DeviceException | RuntimeException | Error e) {
             // Nothing is lost, so a commit that meets this failure is tried again.
             failure = new UnreachableException("an earlier write has failed, and is kept for another try: " + e.getMessage(), e);

@@ -229,4 +229,20 @@ class WriteBehindTest {
         }
         return null;
     }
+
+    @Test
+    void the_only_write_of_a_flush_takes_the_flush_along() throws Exception {
+        var announced = new ArrayList<Long>();
+        var buffer = new WriteBehind(new Remote(disk) {
+            @Override
+            public void writeBeforeFlush(long byteOffset, MemorySegment from) {
+                announced.add(byteOffset);
+            }
+        }, writers::add);
+        buffer.writeBehind(0, blocks(LARGE, 7));
+        runWriters();
+        buffer.writeBehind(100L * BLOCK, blocks(1, 7));
+        buffer.flush();
+        assertThat(announced).containsExactly(100L * BLOCK);
+    }
 }
