@@ -214,6 +214,9 @@ public abstract sealed class Journal implements AutoCloseable permits FileJourna
         return confirmed(persistenceId);
     }
 
+    /// Asks the leader to hand over to this slot, and waits for the outcome. A failure changes nothing.
+    public void requestLeadership() {}
+
     /// Names this slot's disk if its flushes are slow.
     public abstract Optional<String> slowDisk();
 

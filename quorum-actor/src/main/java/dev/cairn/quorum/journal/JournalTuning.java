@@ -5,6 +5,7 @@ import dev.cairn.link.SlotTls;
 import java.util.List;
 import java.util.Optional;
 import java.util.concurrent.TimeUnit;
+import org.apache.ratis.RaftConfigKeys;
 import org.apache.ratis.client.RaftClientConfigKeys;
 import org.apache.ratis.conf.Parameters;
 import org.apache.ratis.conf.RaftProperties;
@@ -24,6 +25,7 @@ final class JournalTuning {
         var properties = new RaftProperties();
         RaftServerConfigKeys.setStorageDir(properties, List.of(RaftFiles.directory(settings.directory(), settings.slot()).toFile()));
 
+        RaftConfigKeys.Rpc.setType(properties, new JournalTransport());
         var self = settings.slot();
         // Not on every address of the machine: it may have several slots.
         GrpcConfigKeys.Server.setHost(properties, self.address());

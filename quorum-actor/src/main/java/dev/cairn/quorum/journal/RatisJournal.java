@@ -42,6 +42,7 @@ import org.apache.ratis.proto.RaftProtos.RaftRpcRequestProto;
 import org.apache.ratis.proto.RaftProtos.StartLeaderElectionRequestProto;
 import org.apache.ratis.protocol.ClientId;
 import org.apache.ratis.protocol.Message;
+import org.apache.ratis.protocol.RaftClientAsynchronousProtocol;
 import org.apache.ratis.protocol.RaftClientReply;
 import org.apache.ratis.protocol.RaftClientRequest;
 import org.apache.ratis.protocol.RaftGroup;
@@ -49,6 +50,7 @@ import org.apache.ratis.protocol.RaftGroupId;
 import org.apache.ratis.protocol.RaftPeer;
 import org.apache.ratis.protocol.RaftPeerId;
 import org.apache.ratis.protocol.SetConfigurationRequest;
+import org.apache.ratis.protocol.TransferLeadershipRequest;
 import org.apache.ratis.retry.RetryPolicies;
 import org.apache.ratis.server.RaftServer;
 import org.apache.ratis.util.ExitUtils;
@@ -80,6 +82,12 @@ final class RatisJournal extends Journal {
     private static final Duration RENEWAL_LATE = Duration.ofMillis(750);
     /// While polls keep the lease, a renewal's entry only finds out whether the disks have recovered, and delays the next commit.
     private static final Duration RENEWAL_REST = Duration.ofSeconds(2);
+    /// An entry of this age has renewed the lease until well after the next renewal.
+    private static final Duration RENEWAL_NEEDLESS = Duration.ofMillis(100);
+    /// After so long without events, polls keep the lease, and the slots write nothing.
+    static final Duration IDLE_AFTER = Duration.ofSeconds(30);
+    /// The leader takes no entries during a transfer.
+    private static final Duration TRANSFER_WITHIN = Duration.ofSeconds(1);
 
     private final Settings settings;
     /// As a peer without files of its own knows it. What a peer's log says goes before.
@@ -97,7 +105,7 @@ final class RatisJournal extends Journal {
     private final CompletableFuture<Void> carriedOver = new CompletableFuture<>();
     private final Map<String, Long> confirmed = new ConcurrentHashMap<>();
     private final Map<String, Long> polled = new ConcurrentHashMap<>();
-    private volatile long answeredNanos = System.nanoTime();
+    private volatile long answeredNanos = System.nanoTime(), appendedNanos = answeredNanos;
     final PeerKeeper keeper;
     /// The peer whose state is read. A new peer starts from its image, and a server that replays must not see the state go back.
     private SlotPeer readable;
@@ -279,6 +287,22 @@ final class RatisJournal extends Journal {
         }
     }
 
+    @Override
+    public void requestLeadership() {
+        var leader = knownLeader();
+        if (leader == null || leader.equals(self)) return;
+        try {
+            var connections = connections();
+            connections.addRaftPeers(votingPeers());
+            var reply = connections.sendRequest(new TransferLeadershipRequest(clientId, leader, group.getGroupId(), callIds.incrementAndGet(),
+                    self, TRANSFER_WITHIN.toMillis()));
+            if (!reply.isSuccess()) throw reply.getException();
+            LOG.info("slot {} has the server, and leads the journal now", settings.self());
+        } catch (IOException e) {
+            LOG.info("slot {} cannot take the lead of the journal yet: {}", settings.self(), reason(e));
+        }
+    }
+
     private OptionalInt slotOf(RaftPeerId id) {
         return slots().all().stream().filter(slot -> peerId(slot).equals(id)).mapToInt(QuorumSlot::nr).findFirst();
     }
@@ -374,6 +398,7 @@ final class RatisJournal extends Journal {
     CompletableFuture<JournalReply> submit(JournalEntry entry) {
         // The question's time and not the answer's: somebody may have claimed in between.
         long asked = System.nanoTime();
+        if (entry.hasAppend()) appendedNanos = asked;
         return send(entry).thenApply(got -> {
             var reply = parse(got);
             if ((entry.hasAppend() || entry.hasRenew()) && reply.getOutcome() == Outcome.DONE)
@@ -390,11 +415,13 @@ final class RatisJournal extends Journal {
     @Override
     public void renewLease(String persistenceId, Runnable refused) {
         long asked = System.nanoTime();
-        boolean late = confirmed(persistenceId).compareTo(RENEWAL_LATE) > 0;
-        boolean pollsWork = late && polled(persistenceId).compareTo(RENEWAL_LATE) <= 0;
-        if (!pollsWork || (underWay.isEmpty() && asked - answeredNanos > RENEWAL_REST.toNanos())) super.renewLease(persistenceId, refused);
+        if (confirmed(persistenceId).compareTo(RENEWAL_NEEDLESS) < 0) return;
+        boolean idle = asked - appendedNanos > IDLE_AFTER.toNanos();
+        boolean polls = idle || confirmed(persistenceId).compareTo(RENEWAL_LATE) > 0;
+        boolean pollsWork = polls && polled(persistenceId).compareTo(RENEWAL_LATE) <= 0;
+        if (!pollsWork || (!idle && underWay.isEmpty() && asked - answeredNanos > RENEWAL_REST.toNanos())) super.renewLease(persistenceId, refused);
         var peer = keeper.peer();
-        if (late && peer.isOpen())
+        if (polls && peer.isOpen())
             peer.poll.ask(voters(), persistenceId, claimed(persistenceId), () -> polled.merge(persistenceId, asked, RatisJournal::latest));
     }
 
@@ -507,7 +534,8 @@ final class RatisJournal extends Journal {
         var request = RaftClientRequest.newBuilder().setClientId(clientId).setServerId(leader)
                 .setGroupId(group.getGroupId()).setCallId(callIds.incrementAndGet()).setMessage(message)
                 .setType(RaftClientRequest.writeRequestType()).build();
-        if (leader.equals(self)) return server().submitClientRequestAsync(request);
+        // The server's own method would hand the request to another thread, and wait for that.
+        if (leader.equals(self)) return ((RaftClientAsynchronousProtocol) server().getDivision(group.getGroupId())).submitClientRequestAsync(request);
         // Past the client's own queue, which one failure closes for good; entries may overtake each other.
         var connections = connections();
         connections.addRaftPeers(votingPeers());

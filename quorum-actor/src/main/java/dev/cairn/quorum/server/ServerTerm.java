@@ -261,13 +261,21 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
         long now = System.nanoTime();
         var renewer = core.renewer(now);
         var decision = Decision.NOTHING;
+        boolean waits = false;
         batches++;
         for (var from : work.requests) {
             var request = from.request();
             requests++;
             if (request.getManageCopies().getSyncJournal()) journal.requestSync();
+            waits |= request.getManageCopies().getSyncJournal();
             mounts.put(request.getRid(), from.replyTo());
             decision = decision.then(core.decide(request, now));
+            waits |= !decision.events().isEmpty() || !decision.fences().isEmpty();
+            // Up to the first event the state is durable, so a lock need not wait for a commit that has come after it.
+            if (!waits) {
+                send(decision.sends());
+                decision = Decision.NOTHING;
+            }
         }
         if (work.tick) decision = decision.then(core.tick(now));
         decision.fences().forEach(this::fence);

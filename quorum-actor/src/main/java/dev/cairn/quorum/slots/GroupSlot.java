@@ -2,6 +2,7 @@ package dev.cairn.quorum.slots;
 
 import dev.cairn.block.HostPort;
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.Threads;
 import dev.cairn.block.Worker;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkSettings;
@@ -37,6 +38,8 @@ final class GroupSlot extends QuorumNode {
     private static final Logger LOG = LoggerFactory.getLogger(GroupSlot.class);
     private static final Duration FOLLOW_AGAIN = Duration.ofMillis(500);
     private static final Duration LOOK_AGAIN = Duration.ofMillis(50);
+    /// Ten seconds: a change of leaders must not disturb a failover or a restart.
+    private static final int SETTLED_ROUNDS = 20;
 
     private final ServerRoute route;
     private final ClusterMember cluster;
@@ -47,9 +50,12 @@ final class GroupSlot extends QuorumNode {
     private final Worker following = new Worker("membership", FOLLOW_AGAIN, () -> {
         if (!membership.follow()) {
             leave();
+        } else {
+            attractLeader();
         }
     });
     private final CompletableFuture<Void> removed = new CompletableFuture<>();
+    private int roundsApart;
 
     private GroupSlot(Settings settings, ActorSystem<?> mounts) {
         super(settings, mounts, Journal::open, OptionalInt.empty());
@@ -103,6 +109,18 @@ final class GroupSlot extends QuorumNode {
         }
         cluster.stop(orderly);
         route.close();
+    }
+
+    /// A server beside the journal's leader saves a round trip for each commit. A leader has to reach all slots, and to flush quickly.
+    private void attractLeader() {
+        var seen = quorum;
+        boolean apart = latest.phase() == Phase.SERVING && seen.leader().orElse(settings.self()) != settings.self()
+                && seen.troubles().isEmpty() && seen.reach().suspected().isEmpty() && journal.join().slowDisk().isEmpty();
+        roundsApart = apart ? roundsApart + 1 : 0;
+        // Each attempt that fails doubles the time until the next one.
+        if (roundsApart % SETTLED_ROUNDS == 0 && Integer.bitCount(roundsApart / SETTLED_ROUNDS) == 1) {
+            Threads.start("journal-transfer", journal.join()::requestLeadership);
+        }
     }
 
     private void leave() {

@@ -279,4 +279,17 @@ class JournalFaultTest {
         }
         SOON.until(() -> Arrays.stream(slots).map(slot -> slot.state().image()).distinct().count() == 1);
     }
+
+    @Test
+    void eachSlotCanTakeTheLeadAndNoEntryIsLost() {
+        found(3);
+        for (int slot : List.of(2, 1, 0)) {
+            SOON.until(() -> {
+                slots[slot].requestLeadership();
+                return slots[slot].leadership().leader().orElse(-1) == slot;
+            });
+            write(0, 100);
+        }
+        IntStream.range(0, 3).forEach(this::awaitSound);
+    }
 }
