@@ -44,7 +44,7 @@ import org.slf4j.LoggerFactory;
 /// forgets those that have left it.
 public final class OwnDisks implements AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(OwnDisks.class);
-    private static final Duration REPORT_EVERY = Duration.ofMillis(250);
+    private static final Duration REPORT_EVERY = Duration.ofMillis(500);
     private static final Duration COMPARE_EVERY = Duration.ofSeconds(1);
     private static final Duration REOPENED_WITHIN = Duration.ofSeconds(15);
     /// An answer may wait for two batches of a slow journal.
@@ -333,7 +333,7 @@ public final class OwnDisks implements AutoCloseable {
             if (System.nanoTime() - deadline > 0) {
                 throw new IOException(why + "; the node keeps trying, and 'cairn status --state STATE' shows how far it is");
             }
-            LockSupport.parkNanos(REPORT_EVERY.toNanos() / 2);
+            LockSupport.parkNanos(REPORT_EVERY.toNanos() / 4);
         }
     }
 

@@ -48,6 +48,7 @@ import org.apache.pekko.actor.typed.receptionist.Receptionist;
 /// Those that wait for the answer throw a [QuorumException] with the server's words when it refuses, or when no server answers.
 public final class ServerQuestion {
     private static final Duration STATE_WITHIN = Duration.ofSeconds(30), LISTED_WITHIN = Duration.ofSeconds(1);
+    private static final SecureRandom RANDOM = new SecureRandom();
     /// For so long a machine that has just been switched off may still count as heard: a lease, and the slots' delay in noticing.
     private static final Duration SILENT_WITHIN = Duration.ofSeconds(12), FENCE_AGAIN = Duration.ofMillis(500);
 
@@ -69,7 +70,7 @@ public final class ServerQuestion {
     }
 
     private ServerRequest request(ServerRequest.Builder body) {
-        return body.setProtocol(ServerCore.PROTOCOL).setFsid(fsid).setRid(new SecureRandom().nextLong()).setRequestNr(1).build();
+        return body.setProtocol(ServerCore.PROTOCOL).setFsid(fsid).setRid(RANDOM.nextLong()).setRequestNr(1).build();
     }
 
     private CompletionStage<ActorRef<ServerProtocol.FromMount>> server(Duration within) {

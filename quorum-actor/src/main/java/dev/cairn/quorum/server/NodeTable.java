@@ -26,7 +26,7 @@ import java.util.stream.Collectors;
 /// | verdict  | of a    | when                                                | what follows                                     |
 /// | -------- | ------- | --------------------------------------------------- | ------------------------------------------------ |
 /// | silent   | machine | it has sent no report for 4 s                       | no other machine gives way to it                 |
-/// | out      | disk    | no report has named it for 1.5 s                    | [DeviceDesk] takes it out of use                 |
+/// | out      | disk    | no report has named it for 2 s                      | [DeviceDesk] takes it out of use                 |
 /// | expelled | machine | it is the lower of two that do not reach each other | its disks are out, and its mounts get no answers |
 /// | dead     | slot    | no slot has heard it for a lease                    | it may be confirmed as off, or be replaced       |
 ///
@@ -35,8 +35,8 @@ import java.util.stream.Collectors;
 ///
 /// From format 4 on the journal has the node of each slot, and whether it is off. All else lasts for one term.
 final class NodeTable {
-    /// Six reports of its node.
-    private static final Duration OUT_AFTER = Duration.ofMillis(1500);
+    /// Four reports of its node.
+    private static final Duration OUT_AFTER = Duration.ofSeconds(2);
     /// Machines report each second. A cut, too, ends when no report has named it for so long.
     private static final Duration SILENT_AFTER = Duration.ofSeconds(4);
     /// A machine that has died is silent sooner, and one that has returned has its links again sooner.

@@ -39,6 +39,7 @@ import org.apache.pekko.actor.typed.javadsl.Adapter;
 import org.apache.pekko.actor.typed.javadsl.Behaviors;
 import org.apache.pekko.actor.typed.javadsl.Receive;
 import org.apache.pekko.actor.typed.receptionist.Receptionist;
+import org.apache.pekko.cluster.InternalClusterAction;
 import org.apache.pekko.cluster.Member;
 import org.apache.pekko.cluster.MemberStatus;
 import org.apache.pekko.cluster.UniqueAddress;
@@ -68,6 +69,7 @@ import scala.Option;
 final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     private static final Logger LOG = LoggerFactory.getLogger(SlotGuardian.class);
     private static final Duration TICK = Duration.ofMillis(200);
+    private static final int GOSSIP_TICKS = 10;
 
     sealed interface Command extends NoSerializationVerificationNeeded {}
 
@@ -98,6 +100,8 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
     /// Where this slot looks for a cluster.
     private List<Address> others = List.of();
     private boolean asking;
+    private Object lastMembers;
+    private int gossipTicks;
     /// Members of the cluster whose processes have ended. Their slots may soon have others.
     private final Set<UniqueAddress> ended = new HashSet<>();
 
@@ -179,6 +183,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
         boolean leads = leadership().leader().equals(OptionalInt.of(settings.self()));
         if (reachable.isEmpty() && voters.contains(settings.slot())) look(voters);
         if (!reachable.isEmpty()) lookForServer();
+        if (!reachable.isEmpty()) gossipWhileUnsettled();
         switch (joining.tick(withAnswering(reachable), voters.size() / 2 + 1, leads, System.nanoTime())) {
             case WAIT -> {}
             case FOUND -> cluster.manager().tell(Join.create(cluster.selfMember().address()));
@@ -206,6 +211,21 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
                     (_, failure) -> new Asked(failure == null));
         }
         return publish();
+    }
+
+    /// Pekko has one interval for gossip, which would be either slow in a failover or most of what an idle node costs.
+    private void gossipWhileUnsettled() {
+        var state = cluster.state();
+        boolean settled = server.isPresent() && state.members().equals(lastMembers) && state.unreachable().isEmpty()
+                && members().allMatch(member -> member.status().equals(MemberStatus.up()) && state.seenBy().contains(member.address()));
+        lastMembers = state.members();
+        // The others have yet to hear that all have seen the last change.
+        gossipTicks = settled ? Math.max(0, gossipTicks - 1) : GOSSIP_TICKS;
+        if (gossipTicks > 0) {
+            var core = org.apache.pekko.cluster.Cluster.get(getContext().getSystem()).clusterCore();
+            core.tell(InternalClusterAction.LeaderActionsTick$.MODULE$, null);
+            core.tell(InternalClusterAction.GossipTick$.MODULE$, null);
+        }
     }
 
     /// A server registers only when it serves. Until then sharding is asked, also about this slot alone, which needs no other's answer.
