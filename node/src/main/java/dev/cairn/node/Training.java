@@ -1,5 +1,6 @@
 package dev.cairn.node;
 
+import dev.cairn.block.QuorumSlot;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.filesystem.names.Namespace;
@@ -7,11 +8,15 @@ import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.member.Founding;
+import dev.cairn.node.member.JoinToken;
+import dev.cairn.node.member.Joining;
 import dev.cairn.quorum.journal.FileTree;
 import dev.cairn.text.Bytes;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.mount.Operation;
 import io.micrometer.core.instrument.simple.SimpleMeterRegistry;
+import java.io.Closeable;
 import java.io.File;
 import java.io.IOException;
 import java.io.RandomAccessFile;
@@ -24,6 +29,7 @@ import java.nio.file.StandardOpenOption;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
+import java.util.OptionalLong;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.LockSupport;
@@ -34,17 +40,16 @@ import java.util.function.Consumer;
 /// in this one, once in a process of its own.
 final class Training {
     private static final String SIZE = "256M";
-    private static final Duration WORK = Duration.ofSeconds(5);
+    private static final Duration WORK = Duration.ofSeconds(5), CLUSTER_WORK = Duration.ofSeconds(20);
     private static final int FILES = 200, FILE_BYTES = 10_000;
 
-    private final StateDirectory state, otherState;
+    private final StateDirectory state;
     private final Path mount, otherMount;
     private CompletableFuture<LocalVolume> opened = new CompletableFuture<>();
-    private CompletableFuture<LocalVolume> other;    // the volume on its second slot
+    private int addresses;
 
     private Training(Path dir) throws IOException {
         state = new StateDirectory(Files.createDirectory(dir.resolve("state")));
-        otherState = new StateDirectory(Files.createDirectory(dir.resolve("other-state")));
         mount = Files.createDirectory(dir.resolve("mount"));
         otherMount = Files.createDirectory(dir.resolve("other-mount"));
     }
@@ -83,17 +88,13 @@ final class Training {
         return down();
     }
 
-    /// The volume has a second slot and another mount there, so that what machines say to each other is recorded too.
     private boolean withNodeHere() throws IOException {
         makeVolume();
-        other = background(() -> LocalVolume.open(config(otherState, 1, List.of()), otherState, new SimpleMeterRegistry(), _ -> {}));
         var node = start(List.of(new NodeConfig.Mount(mount, false, false)));
-        if (!node.isDone()) {
+        boolean mounts = !node.isDone();
+        if (mounts) {
             for (long end = System.nanoTime() + WORK.toNanos(); System.nanoTime() < end; ) useFiles();
-            other.join().mount(new NodeConfig.Mount(otherMount, false, false), Optional.empty());
-            for (long end = System.nanoTime() + WORK.toNanos(); System.nanoTime() < end; ) takeTurns();
             commands();
-            other.join().unmount(otherMount, true);
         } else {
             System.err.println("nothing can be mounted here: using the volume without the kernel");
             opened = new CompletableFuture<>();
@@ -101,37 +102,79 @@ final class Training {
             useClient(opened.join());
         }
         boolean done = down() && node.join() == Cairn.OK;
-        other.join().close();
+        if (done) useCluster(mounts);
         return done;
     }
 
-    private void makeVolume() throws IOException {
-        for (var device : List.of(state.metaImage(), state.dataImage()))
-            try (var file = new RandomAccessFile(device.toFile(), "rw")) {
-                file.setLength(Bytes.parse(SIZE));
+    /// Two machines with their own disks, so that both sides of what machines say to each other are recorded.
+    private void useCluster(boolean mounts) throws IOException {
+        var founder = member("founder");
+        var joiner = member("joiner");
+        new Founding(founder).create(freeAddress(), List.of(founder.diskImage()), OptionalLong.empty(), false);
+        var first = open(founder);
+        try (Closeable _ = first::close) {
+            first.register("training").mount().stop().toCompletableFuture().join();
+            var token = ((OwnedDevices) first.devices()).inviter().invite(Duration.ofMinutes(5)).getToken();
+            new Joining(joiner, JoinToken.parse(token), freeAddress(), false).run(List.of(joiner.diskImage()), false);
+            var second = open(joiner);
+            try (Closeable _ = second::close) {
+                if (!mounts) {
+                    useClient(second);
+                    return;
+                }
+                first.mount(new NodeConfig.Mount(otherMount, false, false), Optional.empty());
+                second.mount(new NodeConfig.Mount(mount, false, false), Optional.empty());
+                for (long end = System.nanoTime() + CLUSTER_WORK.toNanos(); System.nanoTime() < end; ) takeTurns();
+                first.unmount(otherMount, true);
+                second.unmount(mount, true);
             }
-        int port;
-        try (var free = new ServerSocket(0, 1, InetAddress.getLoopbackAddress())) {
-            port = free.getLocalPort();
         }
-        cairn("mkfs", "-Q", "0,127.0.0.1," + port, "-Q", "1,127.0.0.2," + port, state.metaImage().toString(), state.dataImage().toString());
+    }
+
+    private StateDirectory member(String name) throws IOException {
+        var member = new StateDirectory(Files.createDirectory(state.dir().resolveSibling(name)));
+        makeImage(member.diskImage(), "2G");
+        return member;
+    }
+
+    private LocalVolume open(StateDirectory member) throws IOException {
+        return LocalVolume.open(config(member, List.of()).asMember(), member, new SimpleMeterRegistry(), _ -> {});
+    }
+
+    private void makeVolume() throws IOException {
+        for (var device : List.of(state.metaImage(), state.dataImage())) makeImage(device, SIZE);
+        var slot = freeAddress();
+        cairn("mkfs", "-Q", "0,%s,%d".formatted(slot.address(), slot.port()), state.metaImage().toString(), state.dataImage().toString());
+    }
+
+    private static void makeImage(Path image, String size) throws IOException {
+        try (var file = new RandomAccessFile(image.toFile(), "rw")) {
+            file.setLength(Bytes.parse(size));
+        }
+    }
+
+    /// Other connections of this machine take their ports from 127.0.0.1.
+    private QuorumSlot freeAddress() throws IOException {
+        var address = "127.0.1." + ++addresses;
+        try (var free = new ServerSocket(0, 1, InetAddress.ofLiteral(address))) {
+            return new QuorumSlot(0, address, free.getLocalPort());
+        }
     }
 
     /// Returns when the node has mounted, if it has to, and takes orders, or has ended.
     private CompletableFuture<Integer> start(List<NodeConfig.Mount> mounts) throws IOException {
-        var config = config(state, 0, mounts);
+        var config = config(state, mounts);
         state.configure(config);
         var node = background(() -> NodeRunner.run(config, System.getenv(), running -> opened.complete(running.volume())));
         node.whenComplete((_, failure) -> opened.completeExceptionally(failure != null ? failure : new IOException("the node has ended")));
         while (!node.isDone() && (state.running().isEmpty() || !mounts.isEmpty() && !MountTable.read().cairnAt(mount))) {
-            if (other.isCompletedExceptionally()) other.join();    // nobody serves a volume with one of two slots
             LockSupport.parkNanos(10_000_000);
         }
         return node;
     }
 
-    private NodeConfig config(StateDirectory of, int slot, List<NodeConfig.Mount> mounts) {
-        return new NodeConfig(of.dir(), slot, new NodeConfig.Devices(state.metaImage(), state.dataImage()), mounts, NodeConfig.LogLevel.WARN);
+    private NodeConfig config(StateDirectory of, List<NodeConfig.Mount> mounts) {
+        return new NodeConfig(of.dir(), 0, new NodeConfig.Devices(state.metaImage(), state.dataImage()), mounts, NodeConfig.LogLevel.WARN);
     }
 
     private static <T> CompletableFuture<T> background(Callable<T> work) {
@@ -182,6 +225,8 @@ final class Training {
         Files.readAttributes(here, "unix:*");
         Files.move(here, mount.resolve("moved"));
         Files.delete(otherMount.resolve("moved"));
+        for (int i = 0; i < 10; i++)
+            Files.write(mount.resolve("synced" + i), new byte[FILE_BYTES / 2], StandardOpenOption.CREATE, StandardOpenOption.DSYNC);
     }
 
     private static void useClient(LocalVolume volume) throws IOException {
