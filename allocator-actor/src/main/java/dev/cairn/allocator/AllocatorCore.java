@@ -31,6 +31,8 @@ public final class AllocatorCore {
     private final List<AllocatorEffect> effects = new ArrayList<>();
     /// Nobody may write these blocks before their discard has ended, because a late discard would wipe the new contents.
     private final ExtentSet discarding = new ExtentSet();
+    /// Those among them whose discard may not begin yet.
+    private final ExtentSet quarantine = new ExtentSet();
     /// The last grant has the flags that count.
     private SpaceGrant flags = SpaceGrant.getDefaultInstance();
     private SpaceReport report = SpaceReport.getDefaultInstance();
@@ -157,8 +159,9 @@ public final class AllocatorCore {
         if (committed.awaited()) {
             effects.add(new AllocatorEffect.DeferDiscards());
         }
-        for (var left = new ExtentSet(committed.freed()); !left.isEmpty(); ) {
-            effects.add(new AllocatorEffect.Discard(left.takeLowest(DISCARD_BLOCKS)));
+        committed.freed().forEach(quarantine::add);
+        while (!committed.quarantined() && !quarantine.isEmpty()) {
+            effects.add(new AllocatorEffect.Discard(quarantine.takeLowest(DISCARD_BLOCKS)));
         }
     }
 

@@ -19,7 +19,8 @@ public sealed interface AllocatorEvent {
     ///
     /// @param freed   the data blocks that the commit has freed and no snapshot keeps
     /// @param awaited a caller has waited for the commit
-    record Committed(SpaceGrant grant, List<Extent> freed, boolean awaited, Level level) implements AllocatorEvent {}
+    /// @param quarantined these and earlier freed blocks stay untouched until a commit without this flag
+    record Committed(SpaceGrant grant, List<Extent> freed, boolean awaited, boolean quarantined, Level level) implements AllocatorEvent {}
 
     record Reported(SpaceReport report) implements AllocatorEvent {}
 

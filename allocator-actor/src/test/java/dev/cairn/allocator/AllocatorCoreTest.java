@@ -59,7 +59,7 @@ class AllocatorCoreTest {
     }
 
     private void commit(SpaceGrant.Builder grant, Extent... freed) {
-        tell(new AllocatorEvent.Committed(grant.build(), List.of(freed), false, share.level()));
+        tell(new AllocatorEvent.Committed(grant.build(), List.of(freed), false, false, share.level()));
     }
 
     private void endDiscards() {
@@ -245,5 +245,17 @@ class AllocatorCoreTest {
         assertThat(share.avoidFragments(256, 0)).isNull();
         tell(new AllocatorEvent.Reported(ROOMY));
         assertThat(share.avoidFragments(256, 0)).isEqualTo(Shortage.AWAIT_COMMIT);
+    }
+
+    @Test
+    void blocks_in_quarantine_are_neither_discarded_nor_supplied_before_its_end() {
+        register(10);
+        tell(new AllocatorEvent.Committed(grant(ROOMY).build(), List.of(new Extent(50, 2)), false, true, share.level()));
+        tick(true);
+        assertThat(discards).isEmpty();
+        assertThat(share.level().dataBlocks()).isEqualTo(10);
+        commit(grant(ROOMY));
+        endDiscards();
+        assertThat(share.level().dataBlocks()).isEqualTo(12);
     }
 }

@@ -51,7 +51,8 @@ class AllocatorTest {
         var coordinator = actor(QUICK);
         var allocator = kit.spawn(Allocator.create(null, new DeviceUser(1, 1), _ -> coordinator.tell(() -> note.accept("supply")),
                 broken -> note.accept(broken.toString())), QUICK);
-        var committed = new AllocatorEvent.Committed(SpaceGrant.getDefaultInstance(), List.of(), false, new AllocatorEvent.Level(0, 0));
+        var committed = new AllocatorEvent.Committed(SpaceGrant.getDefaultInstance(), List.of(), false, false,
+                new AllocatorEvent.Level(0, 0));
         // An actor that is still starting runs on a thread of its dispatcher.
         kit.createTestProbe().awaitAssert(Duration.ofSeconds(10), () -> {
             steps.clear();

@@ -2,6 +2,7 @@ package dev.cairn.transaction;
 
 import dev.cairn.proto.FileLock;
 import java.util.ArrayList;
+import java.util.Collections;
 import java.util.List;
 import java.util.TreeMap;
 
@@ -43,6 +44,10 @@ public final class FileLocks {
     public void drop(long rid) {
         files.values().forEach(held -> held.removeIf(lock -> lock.getRid() == rid));
         files.values().removeIf(List::isEmpty);
+    }
+
+    public List<FileLock> of(long ino) {
+        return Collections.unmodifiableList(files.getOrDefault(ino, List.of()));
     }
 
     public List<FileLock> all() {

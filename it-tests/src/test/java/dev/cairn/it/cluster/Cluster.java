@@ -40,6 +40,8 @@ final class Cluster {
     /// Whether programs write so much metadata that transactions fill up.
     final boolean heavy;
     final boolean hasFaults;
+    final boolean locksFiles;
+    final List<Locker> lockHolders = new ArrayList<>();
     /// That the server has room for: often so few that mounts give back what they would use again.
     final int locks;
     final Model model = new Model(() -> this.now);
@@ -73,6 +75,7 @@ final class Cluster {
         random = new SplittableRandom(seed);
         heavy = seed % 10 == 0;
         hasFaults = seed % 3 != 0;
+        locksFiles = seed % 4 == 3;
         locks = seed % 4 == 1 ? 4 : 1000;
         mirrored = seed % 5 == 2;
         metadata = SimulatedDevice.create("metadata", 65536, (mirrored ? 2 : 1) * GEOMETRY.getMetadataBlocks());

@@ -121,6 +121,10 @@ final class Machine extends Cluster.Process implements MountListener {
         }, _ -> {
             kernel.given(Inode.ROOT_INO, true);
             programs.start();
+            for (int owner = 1; cluster.locksFiles && owner <= 2; owner++) {
+                background++;
+                new Locker(cluster, this, owner, () -> background--).rest();
+            }
         }, _ -> cluster.soon(process, SECOND, this::format));
     }
 

@@ -24,7 +24,7 @@ record CommitDesk(ServerState state, RequestValidator validator, ManifestNews ma
         var log = ServerEvent.LogRecorded.newBuilder().setRid(rid).addAllReplacedInlineRuns(commit.getReplacedInlineRunsList())
                 .addAllDataAllocated(commit.getDataAllocatedList()).addAllDataFreed(commit.getDataFreedList())
                 .addAllDataReturned(commit.getDataReturnedList()).addAllMetadataReturned(commit.getMetadataReturnedList())
-                .addAllTotals(commit.getTotalsList());
+                .addAllTotals(commit.getTotalsList()).setQuarantines(commit.getQuarantines()).setEndsQuarantine(commit.getEndsQuarantine());
         if (commit.hasRun()) log.setRun(commit.getRun());
         // What others have committed comes first; its own run the mount adds by itself.
         manifest.tell(draft, rid);

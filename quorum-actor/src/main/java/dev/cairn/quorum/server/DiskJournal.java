@@ -49,6 +49,8 @@ final class DiskJournal implements TermJournal {
     private final Map<Integer, Failure> failures = new TreeMap<>();
     /// Nothing is answered before the replicas have this event.
     private long barrierEventNr;
+    /// The last event that has put freed blocks into a quarantine.
+    private long quarantineEventNr;
     private long roundEventNr;
     private long roundNanos;
     private long soundNanos;
@@ -82,7 +84,7 @@ final class DiskJournal implements TermJournal {
     /// how far its predecessor has come.
     private static boolean allowsReuse(ServerEvent event) {
         return switch (event.getBodyCase()) {
-            case LOG_RECORDED -> event.getLogRecorded().getDataFreedCount() > 0;
+            case LOG_RECORDED -> event.getLogRecorded().getDataFreedCount() > 0 && !event.getLogRecorded().getQuarantines();
             case CHUNK_MAP_CHANGED -> event.getChunkMapChanged().getChunksCount() > 0;
             case MERGE_APPLIED, SNAPSHOT_DELETED, JOURNAL_RESIZED, TERM_STARTED, BODY_NOT_SET -> true;
             case VOLUME_INITIALIZED, SEQS_RESERVED, MOUNT_JOINED, MOUNT_GONE, SPACE_GRANTED, METADATA_POOLS_SWAPPED, INODES_GRANTED,
@@ -104,6 +106,13 @@ final class DiskJournal implements TermJournal {
         replicas.values().forEach(replica -> replica.add(batch));
         if (syncRequested || node.slotCount.getAsInt() == 1 || batch.stream().anyMatch(DiskJournal::allowsReuse)) {
             barrierEventNr = state.eventNr();
+        }
+        for (var event : batch) {
+            if (event.getLogRecorded().getQuarantines()) {
+                quarantineEventNr = state.eventNr();
+            } else if (event.getLogRecorded().getEndsQuarantine() || event.hasMountGone()) {
+                barrierEventNr = Math.max(barrierEventNr, quarantineEventNr);
+            }
         }
         // The replicas flush while the slots do. A new map has to count first, because it says which disks may be written.
         if (mapVersion == state.chunks().version()) {

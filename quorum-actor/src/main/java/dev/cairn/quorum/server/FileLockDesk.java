@@ -3,6 +3,7 @@ package dev.cairn.quorum.server;
 import dev.cairn.proto.FileLock;
 import dev.cairn.proto.FileLockAnswer;
 import dev.cairn.proto.FileLockAnswer.Outcome;
+import dev.cairn.proto.LockDelegation;
 import dev.cairn.proto.LockFile;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.transaction.FileLocks;
@@ -21,12 +22,13 @@ final class FileLockDesk {
     private record Waiter(long rid, long requestNr, long number, FileLock wanted) {}
 
     private final FileLocks held = new FileLocks();
+    private final LockDelegations delegations = new LockDelegations();
     /// In the order in which they came.
     private final List<Waiter> waiters = new ArrayList<>();
 
     /// Mounts whose locks have made another mount's attempt fail since they were last heard.
     private final Set<Long> contested = new HashSet<>();
-    /// Requests of any kind that wait for the end of a parking, in the order in which they came.
+    /// Requests of any kind that wait for the end of a parking or of a delegation, in the order in which they came.
     private final Map<Waiter, LockFile> deferred = new LinkedHashMap<>();
     private final Predicate<FileLock> reserved;
 
@@ -42,6 +44,7 @@ final class FileLockDesk {
     /// Mounts whose programs hold a lock that a program on another mount wants.
     Set<Long> awaited() {
         var rids = new HashSet<>(contested);
+        rids.addAll(delegations.awaited());
         for (var waiter : waiters) rids.addAll(others(held.inTheWay(waiter.wanted), waiter.rid));
         return rids;
     }
@@ -57,6 +60,19 @@ final class FileLockDesk {
 
     void ask(DecisionDraft draft, long rid, long requestNr, LockFile request) {
         var wanted = request.getLock().toBuilder().setRid(rid).build();
+        long ino = wanted.getIno();
+        boolean mayDelegate = delegations.isLatest(rid, requestNr) && request.getWantsDelegation();
+        if (request.hasReturned()) takeBack(draft, rid, request.getReturned());
+        if (delegations.wasGrantedBy(ino, rid, requestNr)) {
+            answerDelegated(draft, rid, requestNr);
+            return;
+        }
+        // Only the holder of a delegation has anything to unlock.
+        if (request.getKind() == LockFile.Kind.UNLOCK ? delegations.isHeldBy(ino, rid) : delegations.isDelegated(ino)) {
+            deferred.put(new Waiter(rid, requestNr, request.getWaiter(), wanted), request);
+            delegations.recall(draft, ino);
+            return;
+        }
         if (request.getKind() == LockFile.Kind.UNLOCK) {
             held.unlock(wanted);
             answer(draft, rid, requestNr, Outcome.DONE);
@@ -66,6 +82,10 @@ final class FileLockDesk {
         if (waiters.stream().anyMatch(waiter -> waiter.rid == rid && waiter.requestNr == requestNr)) return;
         if (reserved.test(wanted)) {
             deferred.put(new Waiter(rid, requestNr, request.getWaiter(), wanted), request);
+            return;
+        }
+        if (mayDelegate && request.getKind() != LockFile.Kind.TEST && isUnused(ino) && delegations.grant(ino, rid, requestNr)) {
+            answerDelegated(draft, rid, requestNr);
             return;
         }
         var inTheWay = held.inTheWay(wanted);
@@ -87,7 +107,26 @@ final class FileLockDesk {
         }
     }
 
-    /// A parking has ended.
+    private boolean isUnused(long ino) {
+        return held.of(ino).isEmpty() && Stream.concat(waiters.stream(), deferred.keySet().stream()).noneMatch(waiter -> waiter.wanted.getIno() == ino);
+    }
+
+    private static void answerDelegated(DecisionDraft draft, long rid, long requestNr) {
+        draft.reply(rid, requestNr, ServerReply.newBuilder().setFileLock(FileLockAnswer.newBuilder().setDelegated(true)));
+    }
+
+    private void takeBack(DecisionDraft draft, long rid, LockDelegation returned) {
+        if (!delegations.wasGrantedBy(returned.getIno(), rid, returned.getRequestNr())) return;
+        delegations.end(returned.getIno());
+        returned.getLocksList().forEach(lock -> held.lock(lock.toBuilder().setRid(rid).setIno(returned.getIno()).build()));
+        askAgain(draft);
+    }
+
+    void push(DecisionDraft draft) {
+        delegations.push(draft);
+    }
+
+    /// A parking or a delegation has ended.
     void askAgain(DecisionDraft draft) {
         serve(draft);
         var again = new LinkedHashMap<>(deferred);
@@ -98,6 +137,7 @@ final class FileLockDesk {
     void stopWaiting(DecisionDraft draft, long rid, long requestNr, long number) {
         for (var waiter : Stream.concat(waiters.stream(), deferred.keySet().stream()).toList()) {
             if (waiter.rid != rid || waiter.number != number) continue;
+            if (deferred.containsKey(waiter) && deferred.get(waiter).getKind() == LockFile.Kind.UNLOCK) continue;
             deferred.remove(waiter);
             waiters.remove(waiter);
             answer(draft, rid, waiter.requestNr, Outcome.STOPPED);
@@ -111,7 +151,8 @@ final class FileLockDesk {
         contested.remove(rid);
         waiters.removeIf(waiter -> waiter.rid == rid);
         deferred.keySet().removeIf(waiter -> waiter.rid == rid);
-        serve(draft);
+        delegations.drop(rid);
+        askAgain(draft);
     }
 
     private void serve(DecisionDraft draft) {

@@ -282,6 +282,7 @@ public final class ServerCore {
             horizon.push(draft);
             cuts.push(draft);
             openFiles.push(draft);
+            fileLocks.push(draft);
             leases.fenceAll(draft, nowNanos);
             handovers.fenceAll(draft, nowNanos);
         }

@@ -30,7 +30,7 @@ final class DirectAllocator {
     }
 
     void committed(SpaceGrant grant, List<Extent> freed) {
-        tell(new AllocatorEvent.Committed(grant, freed, false, share.level()));
+        tell(new AllocatorEvent.Committed(grant, freed, false, false, share.level()));
     }
 
     Refill wanted() {

@@ -257,4 +257,19 @@ class DiskJournalTest {
         assertThat(volume.report().getUnderprotectedBytes()).isZero();
         assertThat(volume.totalBytes(Role.DATA)).isGreaterThan(dataBytes * 94 / 100);
     }
+
+    @Test
+    void blocksInQuarantineWaitForTheDisksOnlyWhenItOrTheirMountEnds() {
+        begin(1, 3, "ab");
+        for (var end : List.<Runnable>of(history::endQuarantine, history::endMount)) {
+            history.useData(1);
+            history.quarantineData();
+            history.endBatch(false);
+            long freed = history.state.eventNr();
+            assertThat(eventNrOn(0)).isLessThan(freed);
+            end.run();
+            history.endBatch(false);
+            assertThat(Stream.of(0, 1).map(this::eventNrOn)).allMatch(eventNr -> eventNr >= freed);
+        }
+    }
 }

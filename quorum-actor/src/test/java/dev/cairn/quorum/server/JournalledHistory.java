@@ -205,6 +205,19 @@ final class JournalledHistory {
         record(LogRecorded.newBuilder().addAllDataReturned(Extent.messages(returned)));
     }
 
+    void quarantineData() {
+        record(LogRecorded.newBuilder().addAllDataFreed(Extent.messages(usedData)).setQuarantines(true));
+        usedData.clear();
+    }
+
+    void endQuarantine() {
+        record(LogRecorded.newBuilder().setEndsQuarantine(true));
+    }
+
+    void endMount() {
+        emit(ServerEvent.newBuilder().setMountGone(ServerEvent.MountGone.newBuilder().setRid(RID)));
+    }
+
     private void record(LogRecorded.Builder log) {
         emit(ServerEvent.newBuilder().setLogRecorded(log.setRid(RID)));
     }

@@ -32,6 +32,8 @@ final class Commits {
     /// While metadata are low, and for some time after, in ticks: only deletions that are committed can be merged, so those that
     /// bring the space back do not wait for the ordinary interval.
     private static final int HURRIED_COMMIT_TICKS = 4, HURRY_TICKS = 120;
+    /// With so many free blocks, nobody misses those in a quarantine.
+    private static final long PLENTY_BLOCKS = 64 * Quarantine.BLOCKS_MAX;
 
     private final MountSettings settings;
     private final Effects effects;
@@ -42,6 +44,7 @@ final class Commits {
     /// Another commit is to start when the one that is going on has passed.
     private boolean another;
     private final GroupCommit groupCommit = new GroupCommit();
+    private final Quarantine quarantine = new Quarantine();
     /// The open transaction's commit waits for others to ask for it.
     private boolean waitingForOthers;
     private List<Extent> runSpace;
@@ -73,6 +76,7 @@ final class Commits {
         due |= hurries() || freesScarceData();
         effects.tell(new AllocatorEvent.Tick(transactions.share.level(), due && !transactions.open.dirty() && transactions.frozen == null));
         if (due && (transactions.open.dirty() || transactions.share.hasSurplus())) soon();
+        else if (transactions.frozen == null && quarantine.isDue(effects.nowNanos)) soon();
     }
 
     /// No server answers. A commit that only gives space back makes nothing durable, so it holds up neither an fsync nor the unmount.
@@ -224,6 +228,9 @@ final class Commits {
         commit.addAllMetadataReturned(Extent.messages(transactions.takeMetadataSurplus()));
         var released = transactions.locks.goingWithCommit(transactions.open.seq);
         for (var lock : released) commit.addReleased(LockClient.release(lock));
+        boolean awaited = !transaction.waiters.isEmpty() || !released.isEmpty();
+        boolean plenty = transactions.share.terms().report().getData().getFree() > PLENTY_BLOCKS;
+        quarantine.decide(commit, transaction.dataFreed.blocks(), awaited && plenty && settings.data().isRemote(), effects.nowNanos);
         long requestNr = session.send(ServerRequest.newBuilder().setCommitLog(commit).addAllWrites(settings.chunkIo().chunks().reports()));
         for (var lock : released) lock.releasedBy = requestNr;
     }
@@ -249,7 +256,7 @@ final class Commits {
         written = null;
         if (!followed) manifests.ask();
         effects.tell(new AllocatorEvent.Committed(answer.getSpace(), passed.dataFreed.toList(), !passed.waiters.isEmpty(),
-                transactions.share.level()));
+                quarantine.holdsBlocks(), transactions.share.level()));
     }
 
     /// Tells those who wait, and begins the next commit if one is wanted. If they were told before the supply, a program that deletes

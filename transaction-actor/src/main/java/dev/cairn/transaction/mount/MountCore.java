@@ -65,6 +65,7 @@ public final class MountCore {
     private final LimitQuestions limits;
     private final LockRequests lockRequests;
     private final OpenFiles openFiles;
+    private final FileLockClient programLocks;
     private final Commits commits;
     private final Operations operations;
     private final Revocations revocations;
@@ -86,6 +87,7 @@ public final class MountCore {
         limits = new LimitQuestions(session, transactions.limits);
         lockRequests = new LockRequests(session, settings.locksAtOnce());
         openFiles = new OpenFiles(settings, effects, session, transactions);
+        programLocks = new FileLockClient(settings.rid(), effects, session);
         commits = new Commits(settings, effects, session, transactions, manifests);
         operations = new Operations(settings.meters(), effects, session, transactions, registration, manifests, limits,
                 lockRequests, openFiles, commits);
@@ -110,15 +112,15 @@ public final class MountCore {
             case Operation operation -> operations.run(operation);
             case MountEvent.Commit(var done) -> commit(done);
             case MountEvent.FindUsers(var inos, var then) -> openFiles.findUsers(inos, then);
-            case MountEvent.FileLocking(var request, var then) -> openFiles.lockFile(request, then);
-            case MountEvent.ListFileLocks(var then) -> then.accept(openFiles.locks.all());
+            case MountEvent.FileLocking(var request, var then) -> programLocks.ask(request, active() && registration.leaseHolds(), then);
+            case MountEvent.ListFileLocks(var then) -> then.accept(programLocks.held());
             case MountEvent.Ask(var body, var then) -> session.await(body.toBuilder(),
                     body.getFindUsers().hasGrew() ? revocations.busyUntil(body.getFindUsers().getGrew().getIno(), then) : then);
             case MountEvent.StopWaiting(long waiter) -> {
-                if (failure == null) openFiles.stopWaiting(waiter);
+                if (failure == null) programLocks.stopWaiting(waiter);
             }
             case MountEvent.Cancel(long waiter) -> {
-                if (failure == null) openFiles.cancelLock(waiter);
+                if (failure == null) programLocks.cancel(waiter);
                 operations.endCancelled();
             }
             case MountEvent.HoldChanges(boolean held) -> operations.holdChanges(held);
@@ -158,6 +160,7 @@ public final class MountCore {
         registration.tick();
         manifests.reportDamage();
         mapFollower.tick();
+        programLocks.tick();
         commits.tick();
         if (!registration.serving()) commits.leaseIsOver();
         if (settings.chunkIo().chunks().hasLostWrites()) mountAgain("every device that had some of its unflushed writes has failed or restarted");
@@ -198,7 +201,8 @@ public final class MountCore {
         transactions.format = Math.max(transactions.format, message.getFormat());
         mapFollower.heard(message);
         if (active() && registration.serverIsNew()) {
-            registration.registerAgain(openFiles.locks.all());
+            programLocks.termEnded();
+            registration.registerAgain(programLocks.held());
             cuts.end();
         }
         switch (message.getBodyCase()) {
@@ -221,6 +225,7 @@ public final class MountCore {
                 if (active()) cuts.take(message.getCutStep());
             }
             case ASK_IN_USE -> openFiles.answer(message.getAskInUse());
+            case RECALL_DELEGATION -> programLocks.giveBack(message.getRecallDelegation().getIno(), message.getRecallDelegation().getRequestNr());
             case REAP_ORPHANS -> settings.listener().reapOrphans();
             case MAP_DELTA -> {}        // followed above
             case SERVER_BEGAN -> {}     // the mount has registered again, above
@@ -350,7 +355,7 @@ public final class MountCore {
         var lost = new ArrayList<Key>();
         for (var transaction : Arrays.asList(transactions.frozen, transactions.open))
             if (transaction != null) for (var item : transaction.items.inOrder()) lost.add(item.key());
-        var fileLocks = openFiles.locks.all();
+        var fileLocks = programLocks.held();
         log.warn("mount {} has been given up: {}; {} changed items that were not committed and {} file locks are lost. "
                 + "It mounts again by itself", "%016x".formatted(settings.rid()), why, lost.size(), fileLocks.size());
         settings.meters().recoveries.increment();

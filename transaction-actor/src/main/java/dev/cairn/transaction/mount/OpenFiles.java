@@ -2,29 +2,22 @@ package dev.cairn.transaction.mount;
 
 import dev.cairn.proto.AskInUse;
 import dev.cairn.proto.ContentsCame;
-import dev.cairn.proto.FileLockAnswer;
 import dev.cairn.proto.FindUsers;
 import dev.cairn.proto.InUse;
-import dev.cairn.proto.LockFile;
-import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
-import dev.cairn.proto.StopWaiting;
-import dev.cairn.transaction.FileLocks;
 import dev.cairn.transaction.state.Transactions;
 import java.util.Arrays;
 import java.util.List;
 import java.util.function.Consumer;
 
-/// What programs on different machines must know of each other, told through the server: who has a file open, who has locked its
-/// bytes, and whose wait for offline contents is over.
+/// What programs on different machines must know of each other, told through the server: who has a file open,
+/// and whose wait for offline contents is over.
 final class OpenFiles {
     private final MountSettings settings;
     private final Effects effects;
     private final ServerSession session;
     private final Transactions transactions;
 
-    /// Of this mount's programs.
-    final FileLocks locks = new FileLocks();
     private boolean sayingContentsCame;
 
     OpenFiles(MountSettings settings, Effects effects, ServerSession session, Transactions transactions) {
@@ -61,34 +54,6 @@ final class OpenFiles {
     void contentsCameTaken() {
         sayingContentsCame = false;
         tellContentsCame();
-    }
-
-    void lockFile(LockFile request, Consumer<FileLockAnswer> then) {
-        var lock = request.getLock().toBuilder().setRid(settings.rid()).build();
-        session.await(ServerRequest.newBuilder().setLockFile(request), reply -> {
-            if (reply == null) {
-                then.accept(null);
-                return;
-            }
-            boolean done = reply.getFileLock().getOutcome() == FileLockAnswer.Outcome.DONE;
-            if (request.getKind() == LockFile.Kind.UNLOCK) locks.unlock(lock);
-            else if (request.getKind() != LockFile.Kind.TEST && done) locks.lock(lock);
-            then.accept(reply.getFileLock());
-        });
-    }
-
-    /// The request is not repeated: a repeat could overtake the unlock with which the program's file is closed.
-    void cancelLock(long waiter) {
-        session.find(request -> request.hasLockFile() && request.getLockFile().getWaiter() == waiter
-                && request.getLockFile().getKind() != LockFile.Kind.UNLOCK).ifPresent(request -> {
-            stopWaiting(waiter);
-            session.take(request.getRequestNr()).asker.accept(
-                    ServerReply.newBuilder().setFileLock(FileLockAnswer.newBuilder().setOutcome(FileLockAnswer.Outcome.STOPPED)).build());
-        });
-    }
-
-    void stopWaiting(long waiter) {
-        session.send(ServerRequest.newBuilder().setStopWaiting(StopWaiting.newBuilder().setWaiter(waiter)));
     }
 
     private static List<Long> list(long[] inos) {

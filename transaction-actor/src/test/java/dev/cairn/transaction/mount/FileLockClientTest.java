@@ -1,0 +1,58 @@
+package dev.cairn.transaction.mount;
+
+import dev.cairn.proto.FileLock;
+import dev.cairn.proto.FileLockAnswer;
+import dev.cairn.proto.LockFile;
+import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
+import java.util.List;
+import org.junit.jupiter.api.BeforeEach;
+import org.junit.jupiter.api.Test;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+class FileLockClientTest {
+    private static final long INO = 5;
+
+    private final Effects effects = new Effects(_ -> {}, 0);
+    private final ServerSession session = new ServerSession(1, 2, effects);
+    private final FileLockClient client = new FileLockClient(2, effects, session);
+
+    private List<ServerRequest> sent() {
+        return effects.take().stream().map(effect -> ((MountEffect.Send) effect).request()).toList();
+    }
+
+    /// Returns how many messages the request has cost.
+    private int ask(LockFile.Kind kind, long owner, boolean leaseHolds) {
+        client.ask(LockFile.newBuilder().setKind(kind).setLock(FileLock.newBuilder().setIno(INO).setOwner(owner).setWrite(true)).build(),
+                leaseHolds, _ -> {});
+        var sent = sent();
+        sent.forEach(request -> session.take(request.getRequestNr()).asker.accept(ServerReply.newBuilder()
+                .setRequestNr(request.getRequestNr()).setFileLock(FileLockAnswer.newBuilder()
+                        .setDelegated(kind == LockFile.Kind.TRY && request.getLockFile().getWantsDelegation())).build()));
+        return sent.size();
+    }
+
+    @BeforeEach
+    void lockTwice() {
+        session.registered();
+        assertThat(ask(LockFile.Kind.TRY, 1, true) + ask(LockFile.Kind.UNLOCK, 1, true) + ask(LockFile.Kind.TRY, 1, true)).isEqualTo(3);
+    }
+
+    @Test
+    void furtherLocksCostNoMessageUnlessTheyConflictOrTheLeaseOrTheTermIsOver() {
+        assertThat(ask(LockFile.Kind.UNLOCK, 1, true) + ask(LockFile.Kind.WAIT, 2, true)).isZero();
+        assertThat(ask(LockFile.Kind.TEST, 1, true)).isOne();
+        assertThat(ask(LockFile.Kind.TEST, 2, false)).isOne();
+        client.termEnded();
+        assertThat(ask(LockFile.Kind.TEST, 2, true)).isOne();
+    }
+
+    @Test
+    void aLockThatIsHeldForLongGoesBackToTheServer() {
+        effects.nowNanos += 1_000_000_000;
+        client.tick();
+        assertThat(sent().getFirst().getLockFile().getReturned().getLocksList()).hasSize(1).isEqualTo(client.held());
+        assertThat(ask(LockFile.Kind.UNLOCK, 1, true)).isOne();
+    }
+}
