@@ -56,7 +56,9 @@ public final class ChunkIo {
             /// The device has gone out. The transfer may have happened, and may still happen.
             ABANDONED,
             /// The device has refused the call, because the map is too old.
-            STALE
+            STALE,
+            /// The call may not have reached the device. [#run] repeats such a call.
+            UNANSWERED
         }
 
         record Failed(DeviceException why) implements Outcome {}
@@ -203,7 +205,7 @@ public final class ChunkIo {
         for (int i = 0; i < transfers.size(); i++) {
             var transfer = transfers.get(i);
             var outcome = memory == null ? callHere(version, transfer) : await(transfer, replies.get(i), beganNanos);
-            while (outcome == null) {
+            while (outcome == Outcome.Plain.UNANSWERED) {
                 noteWait(describe(transfer.device), List.of(transfer.device), beganNanos);
                 backOff();
                 outcome = chunks().hasGoneOut(transfer.device) ? Outcome.Plain.ABANDONED
@@ -252,7 +254,6 @@ public final class ChunkIo {
         return reply;
     }
 
-    /// Null when the call has to be repeated.
     Outcome await(Transfer transfer, CompletableFuture<Void> reply, long beganNanos) throws DeviceException {
         while (!reply.isDone()) {
             long waitedNanos = waiting.nowNanos() - beganNanos;
@@ -276,7 +277,6 @@ public final class ChunkIo {
         throw new IllegalStateException(describe(transfer.device) + ": a call has failed", reply.exceptionNow());
     }
 
-    /// Null when the call has to be repeated.
     private static Outcome outcome(Transfer transfer, DeviceException failure) throws DeviceException {
         boolean aboutTheMount = failure instanceof FencedException || failure instanceof UnreachableException
                 || failure instanceof ShutOutException || failure instanceof WritesLostException;
@@ -286,6 +286,6 @@ public final class ChunkIo {
         if (!ChunkMap.isOwned(transfer.device)) {
             throw failure;
         }
-        return failure instanceof FencedException ? Outcome.Plain.STALE : null;
+        return failure instanceof FencedException ? Outcome.Plain.STALE : Outcome.Plain.UNANSWERED;
     }
 }

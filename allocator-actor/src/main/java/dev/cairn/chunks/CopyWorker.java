@@ -141,9 +141,9 @@ public final class CopyWorker {
         var begun = ahead.remove(route.blocks());
         try (var memory = begun == null ? null : begun.memory) {
             var outcome = begun != null && begun.source.copy().equals(source.copy())
-                    ? io.await(begun.transfer, begun.reply, io.nowNanos()) : null;
+                    ? io.await(begun.transfer, begun.reply, io.nowNanos()) : Outcome.Plain.UNANSWERED;
             io.endWait();
-            if (outcome == null || !io.chunks().stillHolds(begun.route, source)) {
+            if (outcome == Outcome.Plain.UNANSWERED || !io.chunks().stillHolds(begun.route, source)) {
                 return reader.readCopy(route, source, route.blocks().start() * copy.space().blockBytes(), into, true);
             }
             into.copyFrom(memory.segment());
