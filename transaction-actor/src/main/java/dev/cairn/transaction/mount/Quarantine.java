@@ -4,7 +4,7 @@ import dev.cairn.proto.CommitLog;
 import java.time.Duration;
 
 /// Decides which commits leave their freed blocks untouched for a moment. A block may be reused only when the disks' journal has the
-/// commit that has freed it. A database frees some blocks with each fsync, and so waits for that journal once a second instead of each time.
+/// commit that has freed it. A database frees some blocks with each fsync, and so waits for that journal only once a second.
 final class Quarantine {
     static final long BLOCKS_MAX = 1024;
     static final Duration AGE_MAX = Duration.ofSeconds(1);
