@@ -35,7 +35,7 @@ public final class ManyFiles {
             }
             Deadline.await(registered.mount().stop().toCompletableFuture(), WITHIN, () -> "the client does not stop");
         } finally {
-            volume.close();
+            volume.close(false);
         }
     }
 }

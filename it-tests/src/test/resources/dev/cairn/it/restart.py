@@ -101,6 +101,7 @@ def restart(mount, other, other_runs_in_gap):
         until(in_gap.exists)
         try:
             if other_runs_in_gap:
+                until(lambda: 'grace-period' in run(commands, 'status', other, check=False).stdout)
                 change_there()
         finally:
             gate.unlink()
@@ -180,7 +181,7 @@ try:
     for mount, volume in ((a, f'slot = 0, volume {{ meta = "{work}/meta", data = "{work}/data" }}'),
                           (b, f'volume {{ hosts = ["127.0.0.1:{port}"], secret = "{a}.state/secret" }}')):
         config = mount.with_suffix('.conf')
-        config.write_text(f'cairn {{ state = "{mount}.state", {volume}, mounts = [{{ dir = "{mount}", transport = dev-fuse }}] }}')
+        config.write_text(f'cairn {{ state = "{mount}.state", {volume}, mounts = [{{ dir = "{mount}" }}] }}')
         nodes.append(subprocess.Popen([installed, 'node', config]))
         until(lambda: os.path.ismount(mount))
         until(lambda: run(commands, 'status', '--state', f'{mount}.state', check=False).returncode == 0)

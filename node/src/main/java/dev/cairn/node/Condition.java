@@ -55,6 +55,8 @@ public record Condition(Name name, String what, String action) {
         WAITING(Severity.CRITICAL, "the call continues as soon as the named resource is available; if no other condition explains the wait, look at the log"),
         /// The node is opening its disks, or mounting.
         STARTING(Severity.WARNING, "wait; if the start takes long, the node's log says why"),
+        /// Requests for file locks wait for a node that restarts.
+        GRACE_PERIOD(Severity.WARNING, "wait; they are answered when that node is back, or after two minutes"),
         /// Uncommitted changes were lost within the last hour.
         CHANGES_LOST(Severity.WARNING,
                 "the mount works again, and what was fsynced is safe: write the other changes again; the log lists the inodes"),

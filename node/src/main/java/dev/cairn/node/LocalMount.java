@@ -75,13 +75,11 @@ final class LocalMount {
         var registered = volume.register(mount.dir().toString());
         try {
             var made = new CompletableFuture<LocalMount>();
-            // Over a ring, a program cannot be killed while its write waits for the network.
-            var transport = mount.transport() == Transport.AUTO && volume.devices().usesNetwork() ? Transport.DEV_FUSE : mount.transport();
-            var settings = new FuseSession.Settings(mount.dir(), mountOptions(mount, source), transport, mount.cpuLatency(),
+            var settings = new FuseSession.Settings(mount.dir(), mountOptions(mount, source), mount.transport(), mount.cpuLatency(),
                     volume.devices().label().fsid(), () -> registered.mount().status().rid(),
                     new FuseSession.Locks(registered.listener(), registered.mount()::leaseEndNanos, volume.devices().label().exclusive()));
             Consumer<FuseSession.End> onSessionEnd = _ -> made.thenAccept(LocalMount::sessionEnded);
-            var session = saved.isPresent() ? FuseSession.resume(saved.get(), settings, registered.mount(), meters, onSessionEnd)
+            var session = saved.isPresent() ? FuseSession.resume(saved.get(), settings, registered.mount(), meters, onSessionEnd, volume.mountingCancelled)
                     : FuseSession.start(settings, registered.mount(), meters, onSessionEnd);
             var scrubber = Scrubber.open(registered.mount(), session::isReadOnly, volume.scrubState(), meters,
                     volume.summaries.nodeId(), device -> volume.devices().remoteDisks().orElseThrow().link(device));

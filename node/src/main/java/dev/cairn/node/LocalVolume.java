@@ -24,6 +24,7 @@ import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.CompletionStage;
 import java.util.concurrent.atomic.AtomicReference;
 import java.util.function.Consumer;
@@ -47,7 +48,8 @@ final class LocalVolume {
     private volatile SlotTable slotTable;
     private final SecretKeeper secrets;
     private final Consumer<Path> unmounted;
-    private volatile boolean mountingCancelled;
+    /// Cancelled by [#cancelMounting], and never completed otherwise.
+    final CompletableFuture<Void> mountingCancelled = new CompletableFuture<>();
     private final AtomicReference<LocalMount> mount = new AtomicReference<>();    // null: not mounted
 
     /// This is how every node starts. Only [NodeDevices#open] knows the volume's layout.
@@ -173,12 +175,12 @@ final class LocalVolume {
     /// @param who for the log and for errors
     RegisteredMount register(String who) throws IOException {
         long cacheBytes = config.cacheBytes() > 0 ? config.cacheBytes() : Runtime.getRuntime().maxMemory() / DEFAULT_PART_OF_HEAP;
-        return RegisteredMount.start(who, devices, node.identity, server, cacheBytes, node.meters, () -> mountingCancelled);
+        return RegisteredMount.start(who, devices, node.identity, server, cacheBytes, node.meters, mountingCancelled::isDone);
     }
 
     /// The node is about to end: a [#mount] that waits for the server, now or later, throws a CancellationException.
     void cancelMounting() {
-        mountingCancelled = true;
+        mountingCancelled.cancel(false);
     }
 
     Path scrubState() {
@@ -205,12 +207,13 @@ final class LocalVolume {
     }
 
     /// Ends the quorum slot and closes the devices; the mount has gone before.
-    void close() throws IOException {
+    void close(boolean restarts) throws IOException {
         try {
             if (server.waitsFor().isEmpty()) devices.syncJournal(question);
             secrets.close();
             door.ifPresent(SlotDoor::close);
-            server.stop();
+            if (restarts) server.stopForRestart();
+            else server.stop();
         } finally {
             // Last of all: it says that this process has ended.
             presence.close();

@@ -3,6 +3,7 @@ package dev.cairn.node;
 import dev.cairn.block.Formats;
 import dev.cairn.block.Threads;
 import dev.cairn.block.Worker;
+import dev.cairn.node.cluster.CopiesView;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.text.Reason;
 import dev.cairn.text.Redaction;
@@ -249,7 +250,8 @@ final class Node implements AutoCloseable {
         var health = new VolumeHealth(open, meters);
         health.addFacts(report);
         var conditions = new ArrayList<>(health.conditions());
-        Optional.ofNullable(cluster).flatMap(ClusterWatch::copies).ifPresent(copies -> conditions.addAll(copies.conditions()));
+        Optional.ofNullable(cluster).flatMap(ClusterWatch::copies).filter(copies -> !awaitsOwnDisks(open, copies))
+                .ifPresent(copies -> conditions.addAll(copies.conditions()));
         Optional.ofNullable(cluster).flatMap(ClusterWatch::scrubOverdue).ifPresent(conditions::add);
         Worker.all().stream().filter(worker -> worker.state() == Worker.State.FAILED).forEach(worker -> conditions.add(new Condition(
                 Condition.Name.TASK_FAILED, Redaction.withDetails("the task " + worker.name() + " keeps failing", worker.failure().orElseThrow()))));
@@ -260,6 +262,11 @@ final class Node implements AutoCloseable {
         else if (dir == null && !config.mounts().isEmpty())
             conditions.add(new Condition(Condition.Name.NOT_MOUNTED, "the volume is not mounted" + (cluster == null ? "" : cluster.departure.waitText())));
         return new NodeStatus(advice().complete(NodeStatus.of(report, conditions).report().toBuilder()).build());
+    }
+
+    /// A node's sound disks are out until it has reported them, and that is part of its start.
+    private boolean awaitsOwnDisks(LocalVolume open, CopiesView copies) {
+        return !started.isDone() && copies.lacksOnlyDisksOf(open.summaries.nodeId()) && open.devices().conditions().isEmpty();
     }
 
     private static Condition starting(String what) {
@@ -309,7 +316,7 @@ final class Node implements AutoCloseable {
                     open.unmount(dir, true);
                     gone(dir);
                 }
-                open.close();
+                open.close(handover.isOrdered());
             }
         } finally {
             state.withdraw();

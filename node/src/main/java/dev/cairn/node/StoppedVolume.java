@@ -92,7 +92,7 @@ public final class StoppedVolume {
                 var stopped = volume.register("the conversion").mount().stop().toCompletableFuture();
                 Deadline.await(stopped, STOPPED_WITHIN, () -> "the volume is converted, but its client does not stop");
             } finally {
-                volume.close();
+                volume.close(false);
             }
         } catch (QuorumException e) {
             throw new IOException(e.getMessage(), e);

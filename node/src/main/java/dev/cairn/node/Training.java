@@ -112,12 +112,12 @@ final class Training {
         var joiner = member("joiner");
         new Founding(founder).create(freeAddress(), List.of(founder.diskImage()), OptionalLong.empty(), false);
         var first = open(founder);
-        try (Closeable _ = first::close) {
+        try (Closeable _ = () -> first.close(false)) {
             first.register("training").mount().stop().toCompletableFuture().join();
             var token = ((OwnedDevices) first.devices()).inviter().invite(Duration.ofMinutes(5)).getToken();
             new Joining(joiner, JoinToken.parse(token), freeAddress(), false).run(List.of(joiner.diskImage()), false);
             var second = open(joiner);
-            try (Closeable _ = second::close) {
+            try (Closeable _ = () -> second.close(false)) {
                 if (!mounts) {
                     useClient(second);
                     return;

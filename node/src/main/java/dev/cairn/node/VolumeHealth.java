@@ -71,6 +71,10 @@ record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
         for (var condition : ofArchive(seen.getAgentsList(), Duration.ofMillis(longestWait))) addOnce(report, condition);
         seen.getExpulsionsList().forEach(what -> new Condition(Name.SLOTS_CUT, what,
                 "repair the network or the firewall between the two; the expelled node then continues by itself").addTo(report));
+        if (!seen.getAwaitedRestart().isEmpty()) {
+            new Condition(Name.GRACE_PERIOD, "requests for file locks wait for node %s, which restarts".formatted(seen.getAwaitedRestart()))
+                    .addTo(report);
+        }
         for (var mount : seen.getMountsList()) {
             if (!mount.getInTheWay().isEmpty()) addOnce(report, new Condition(Name.SERVER_TROUBLE, mount.getInTheWay()));
         }

@@ -1,5 +1,6 @@
 package dev.cairn.fuse.calls;
 
+import dev.cairn.block.Threads;
 import dev.cairn.filesystem.client.Deadline;
 import dev.cairn.filesystem.client.VolumeClient;
 import dev.cairn.proto.FileLock;
@@ -15,6 +16,7 @@ import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.Optional;
+import java.util.concurrent.CancellationException;
 import java.util.concurrent.CompletableFuture;
 
 /// What a mount and its successor say to the server about a restart.
@@ -66,7 +68,20 @@ public record MountParking(VolumeClient client) {
     }
 
     /// Ends the parking. False: it had ended by itself, so others may have had the locks, and this mount does not hold them.
-    boolean reclaim(List<FileLock> locks) {
+    ///
+    /// It waits for a server as long as the programs would. A request that was given up could still be granted, behind its unlock.
+    ///
+    /// @param cancelled ends the wait with a CancellationException
+    boolean reclaim(List<FileLock> locks, CompletableFuture<?> cancelled) {
+        var reclaimed = CompletableFuture.supplyAsync(() -> takeOrRelease(locks), Threads.each("cairn-reclaim"));
+        CompletableFuture.anyOf(reclaimed, cancelled).exceptionally(_ -> null).join();
+        if (!reclaimed.isDone()) {
+            throw new CancellationException("the node was stopped before its programs had their locks back");
+        }
+        return reclaimed.join();
+    }
+
+    private boolean takeOrRelease(List<FileLock> locks) {
         boolean taken = send(locks, LockFile.Kind.TRY);
         if (end().join() && taken) {
             return true;

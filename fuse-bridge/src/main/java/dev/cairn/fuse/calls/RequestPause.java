@@ -251,8 +251,8 @@ public final class RequestPause {
     }
 
     /// In the successor, before its readers start.
-    public void resume(SavedMount saved) {
-        if (!new MountParking(calls.client).reclaim(saved.getFileLocksList())) {
+    public void resume(SavedMount saved, CompletableFuture<?> cancelled) {
+        if (!new MountParking(calls.client).reclaim(saved.getFileLocksList(), cancelled)) {
             calls.losses.record(new Loss("the restart took too long", List.of(), saved.getFileLocksList()));
             calls.coherence.lost();
         }

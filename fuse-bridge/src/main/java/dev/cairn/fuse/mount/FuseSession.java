@@ -211,13 +211,13 @@ public final class FuseSession {
     // ---- a restart
 
     /// As [#start], for the mount that an earlier program of this process has saved. Nothing may touch the mount point before.
-    public static FuseSession resume(SavedMount saved, Settings settings, Submitter submitter, MeterRegistry registry, Consumer<End> onEnd)
-            throws IOException {
+    public static FuseSession resume(SavedMount saved, Settings settings, Submitter submitter, MeterRegistry registry, Consumer<End> onEnd,
+            CompletableFuture<?> cancelled) throws IOException {
         var session = new FuseSession(FuseMount.inherit(saved.getConnection()), null, settings, negotiated(saved.getConnection()), submitter, registry);
         var pause = session.newPause();
         pause.restore(saved);
         session.listen(settings);
-        pause.resume(saved);
+        pause.resume(saved, cancelled);
         session.serve();
         session.ended.thenAccept(onEnd);
         return session;

@@ -7,7 +7,7 @@ import java.nio.file.Path;
 
 /// How requests travel between the kernel and the bridge.
 public enum Transport {
-    /// Over rings where the kernel has them switched on when a volume is mounted, else over /dev/fuse.
+    /// Over /dev/fuse, because a restart cannot keep a mount over rings.
     AUTO("auto"),
     /// One system call to read a request and one to answer it.
     DEV_FUSE("dev-fuse"),
@@ -47,8 +47,8 @@ public enum Transport {
     ///
     /// @throws IOException with a message for the user, when rings are asked for and are not to be had
     public Transport chosen() throws IOException {
-        if (this == DEV_FUSE || this == IO_URING && ringsSwitchedOn()) return this;
-        if (this == AUTO) return ringsSwitchedOn() ? IO_URING : DEV_FUSE;
+        if (this != IO_URING) return DEV_FUSE;
+        if (ringsSwitchedOn()) return this;
         throw new IOException(Files.exists(SWITCH)
                 ? "transport io-uring is switched off on this machine: as root, `echo Y > " + SWITCH
                         + "` switches it on for new mounts"

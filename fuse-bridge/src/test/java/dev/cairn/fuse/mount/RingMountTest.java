@@ -81,6 +81,11 @@ final class RingMountTest extends FuseMountTest {
     }
 
     @Test
+    void the_default_transport_can_be_restarted_although_rings_are_switched_on() throws IOException {
+        assertThat(RingSwitch.on(Transport.DEFAULT::chosen)).isEqualTo(Transport.DEV_FUSE);
+    }
+
+    @Test
     void rings_that_are_switched_off_are_refused_with_the_way_to_switch_them_on() {
         assumeFalse(Transport.ringsSwitchedOn(), "the machine has rings switched on");
         assertThatThrownBy(Transport.IO_URING::chosen).isInstanceOf(IOException.class)

@@ -211,6 +211,12 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
                 .collect(Collectors.joining(", ")) + (devices.size() > DEVICES_NAMED_MAX ? " and more" : "");
     }
 
+    /// Whether devices are out, and all of them are this node's.
+    public boolean lacksOnlyDisksOf(String node) {
+        return report.getDevicesList().stream().map(CopiesReport.Device::getDevice).filter(VolumeDevice::getOut)
+                .map(VolumeDevice::getNodeId).distinct().toList().equals(List.of(node));
+    }
+
     /// Each name stands at most once.
     public List<Condition> conditions() {
         var found = new ArrayList<Condition>();

@@ -61,4 +61,9 @@ public interface ServerAccess {
 
     /// Unmount first.
     void stop();
+
+    /// As [#stop], but may leave threads and sockets to the `execve` that follows. No server runs here afterwards.
+    default void stopForRestart() {
+        stop();
+    }
 }

@@ -126,6 +126,10 @@ final class FileLockDesk {
         delegations.push(draft);
     }
 
+    boolean waitsForParking() {
+        return Stream.concat(waiters.stream(), deferred.keySet().stream()).map(Waiter::wanted).anyMatch(reserved);
+    }
+
     /// A parking or a delegation has ended.
     void askAgain(DecisionDraft draft) {
         serve(draft);

@@ -141,7 +141,7 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
     MountsSeen seen(long nowNanos) {
         var held = locks.table().held();
         var waited = locks.table().waited();
-        var seen = MountsSeen.newBuilder();
+        var seen = MountsSeen.newBuilder().setAwaitedRestart(fileLocks.waitsForParking() ? state.parking().getNodeId() : "");
         for (var mount : state.mounts().values()) {
             var waits = archive.waits(rid -> rid == mount.rid, nowNanos);
             seen.addMountsBuilder().setRid(mount.rid).setNode(mount.nodeId).setServed(mount.served)

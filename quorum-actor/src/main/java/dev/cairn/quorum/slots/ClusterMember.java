@@ -158,6 +158,17 @@ final class ClusterMember {
         Termination.finish(system);
     }
 
+    /// Returns whether the slot has left in time. Its actor system is ending then.
+    boolean leave() {
+        synchronized (this) {
+            worker.close();
+        }
+        // A system that was ending already has not handed its server over.
+        if (ending.isDone()) return false;
+        leaveCluster();
+        return ending.isDone();
+    }
+
     private Config config(boolean tls) {
         var slot = settings.slot();
         var ours = new HashMap<String, Object>();

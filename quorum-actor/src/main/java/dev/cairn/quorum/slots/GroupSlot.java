@@ -12,6 +12,7 @@ import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.QuorumStatus;
 import dev.cairn.quorum.SlotChange;
 import dev.cairn.quorum.SlotReach;
+import dev.cairn.quorum.Termination;
 import dev.cairn.quorum.access.Neighbours;
 import dev.cairn.quorum.access.NodeIdentity;
 import dev.cairn.quorum.access.ServerQuestion;
@@ -123,6 +124,19 @@ final class GroupSlot extends QuorumNode {
         }
     }
 
+    /// {@inheritDoc} Remoting and Ratis each take a second or more to end, and programs are waiting.
+    @Override
+    public void stopForRestart() {
+        following.close();
+        if (!cluster.leave() || latest.phase() == Phase.SERVING) {
+            stop();
+            return;
+        }
+        LOG.info("slot {} has left its cluster", settings.self());
+        Threads.start("journal-stop", journal.join()::close);
+        Termination.finish(mounts);
+    }
+
     private void leave() {
         LOG.warn("slot {} has been removed from the volume, or replaced: this node continues without a slot", settings.self());
         // First of all another way to the server, for those who have a lease.
@@ -170,7 +184,9 @@ final class GroupSlot extends QuorumNode {
 
     @Override
     public Optional<String> waitsFor() {
-        return quorum.waitsFor();
+        var seen = quorum;
+        boolean searches = seen.term() == 0 && !seen.silent().isEmpty() && seen.troubles().isEmpty() && (watch == null || watch.isNew());
+        return seen.waitsFor().map(why -> searches ? "this node has just started, and is connecting to the other slots" : why);
     }
 
     @Override

@@ -31,6 +31,8 @@ final class SlotWatch implements AutoCloseable {
     private static final Duration ROUND = Duration.ofSeconds(1);
     /// A slot that has left so many rounds without an answer is not reached.
     private static final int UNANSWERED_ROUNDS_MAX = 2;
+    /// A new process needs seconds for its first TLS handshakes.
+    private static final Duration CONNECTED_WITHIN = Duration.ofSeconds(8);
 
     private final SlotNode self;
     private final Supplier<List<QuorumSlot>> slots;
@@ -40,6 +42,7 @@ final class SlotWatch implements AutoCloseable {
     private final Consumer<SlotTable> labelled;
     private final Worker worker = new Worker("slot-watch", ROUND, this::round);
     private final Map<QuorumSlot, Peer> peers = new ConcurrentHashMap<>();
+    private final long startedNanos = System.nanoTime();
     private volatile SlotReach reach = SlotReach.UNKNOWN;
 
     private static final class Peer {
@@ -87,6 +90,11 @@ final class SlotWatch implements AutoCloseable {
 
     SlotReach reach() {
         return reach;
+    }
+
+    /// Whether a slot that runs may not have answered yet.
+    boolean isNew() {
+        return System.nanoTime() - startedNanos < CONNECTED_WITHIN.toNanos();
     }
 
     private void round() {

@@ -6,6 +6,7 @@ import dev.cairn.proto.Farewell;
 import dev.cairn.proto.FileLock;
 import dev.cairn.proto.FileLockAnswer;
 import dev.cairn.proto.FindUsers;
+import dev.cairn.proto.GetMounts;
 import dev.cairn.proto.InUse;
 import dev.cairn.proto.LockFile;
 import dev.cairn.proto.Park;
@@ -96,6 +97,22 @@ class ParkingDeskTest {
         lock(NEW, LOCKED, LockFile.Kind.TRY);
         assertThat(step(NEW, Park.Step.END).getDone()).isTrue();
         assertThat(outcome(attempt)).isEqualTo(FileLockAnswer.Outcome.HELD);
+    }
+
+    private String awaitedRestart() {
+        return replies.get(send(OTHER, ServerRequest.newBuilder().setGetMounts(GetMounts.getDefaultInstance()))).getMountsSeen()
+                .getAwaitedRestart();
+    }
+
+    @Test
+    void the_server_names_the_node_that_locks_wait_for() {
+        leave();
+        assertThat(awaitedRestart()).isEmpty();
+        lock(OTHER, LOCKED, LockFile.Kind.TRY);
+        assertThat(awaitedRestart()).isEqualTo("a");
+        comeBack();
+        step(NEW, Park.Step.END);
+        assertThat(awaitedRestart()).isEmpty();
     }
 
     @Test

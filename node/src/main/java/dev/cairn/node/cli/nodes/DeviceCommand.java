@@ -185,6 +185,7 @@ final class DeviceCommand extends Cairn.Group {
         }
 
         void remove(NodeClient node, List<Integer> numbers, boolean dryRun) throws IOException {
+            var process = NodeProcess.of(node, this);
             var begun = order(node, numbers, dryRun);
             var devices = (numbers.size() == 1 ? "device " : "devices ")
                     + numbers.stream().map(String::valueOf).collect(Collectors.joining(", "));
@@ -199,7 +200,7 @@ final class DeviceCommand extends Cairn.Group {
             }
             latest = begun;
             if (!dryRun && !noWait) {
-                progress().follow(() -> "emptying " + devices + activity(), () -> hasEnded(node, numbers));
+                progress().follow(() -> "emptying " + devices + activity(), () -> hasEnded(process, node, numbers));
             }
             if (json) {
                 json(latest.toBuilder().clearRemoved().addAllRemoved(numbers).setShortfallBytes(begun.getShortfallBytes()));
@@ -219,18 +220,18 @@ final class DeviceCommand extends Cairn.Group {
                     numbers.stream().map(String::valueOf).collect(Collectors.joining(","))));
         }
 
-        private boolean hasEnded(NodeClient node, List<Integer> numbers) {
+        private boolean hasEnded(NodeProcess process, NodeClient node, List<Integer> numbers) {
             LockSupport.parkNanos(ASK_EVERY.toNanos());
             try {
                 // Force gives up only the blocks that are known to be unreadable by then. For a device that is out it gives up more.
                 boolean again = force && latest.getUnreadableBytes() > 0 && !latest.hasRepair()
                         && latest.getDevicesList().stream().allMatch(one -> !numbers.contains(one.getNr()) || one.getWhyOut().isEmpty());
-                latest = again ? order(node, numbers, false) : CopiesCommand.order(node, "do=list");
+                latest = process.acrossRestart(() -> again ? order(node, numbers, false) : CopiesCommand.order(node, "do=list"));
             } catch (CommandFailure _) {
                 // There is no server at the moment. The next one goes on with the removal.
                 return false;
             } catch (IOException e) {
-                throw new CommandFailure("the node has stopped or restarts; the removal goes on by itself, so keep the disk attached "
+                throw new CommandFailure("the node has stopped; the removal goes on by itself, so keep the disk attached "
                         + "until 'cairn device list DIR' no longer shows it", e);
             }
             stuckLooks = (latest.getLacksRoom() || latest.getUnreadableBytes() > 0) && !latest.hasRepair() ? stuckLooks + 1 : 0;

@@ -10,6 +10,7 @@ import dev.cairn.node.NodeConfig;
 import dev.cairn.node.NodeStatus;
 import dev.cairn.node.RescueDevices;
 import dev.cairn.node.StateDirectory;
+import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Environment;
 import dev.cairn.node.cli.Progress;
@@ -30,7 +31,11 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
     static final Duration USABLE_WITHIN = Duration.ofSeconds(90);
     private static final Duration STOPS_WITHIN = Duration.ofSeconds(30);
     private static final long LOG_BYTES_MAX = 16 << 20;
-    private static final String LAUNCHER = "cairn.launcher";
+    private static final String LAUNCHER = "cairn.launcher", READY = "it has just become ready";
+
+    static NodeProcess of(NodeClient node, Cairn.Subcommand caller) throws IOException {
+        return new NodeProcess(caller.environment(), new StateDirectory(Path.of(node.status().report().getState())), caller.progress());
+    }
 
     void start() throws IOException {
         state.clearFailure();
@@ -107,6 +112,22 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
             throw new CommandFailure("the node is still starting after " + USABLE_WITHIN.toSeconds() + " s, see " + state.log());
     }
 
+    interface Question<T> {
+        T ask() throws IOException;
+    }
+
+    /// Asks again if the node was restarting. Its successor has the same port and token.
+    <T> T acrossRestart(Question<T> question) throws IOException {
+        try {
+            return question.ask();
+        } catch (IOException | CommandFailure e) {
+            var running = state.running();
+            if (!state.nodeAlive() || (running.isPresent() && !new NodeClient(running.get()).status().has(Condition.Name.STARTING))) throw e;
+        }
+        awaitUsable();
+        return question.ask();
+    }
+
     /// Of a node that somebody has started.
     void awaitUsable() {
         awaitUsable(null);
@@ -116,7 +137,7 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
         boolean usable;
         // Other machines and operators may come whenever they like, and a conversion takes as long as the volume is large.
         do usable = awaitUsableOnce(process); while (!usable && (waitsForOthers().isPresent() || whyNotReady().contains(Format1Conversion.CONVERTING)
-                || whyNotReady().contains(RescueDevices.PREPARING)));
+                || whyNotReady().contains(RescueDevices.PREPARING) || whyNotReady().equals(READY)));
         if (!usable) throw new CommandFailure("the node is not usable after " + USABLE_WITHIN.toSeconds() + " s: " + whyNotReady()
                 + advice().complete("; 'cairn status --state STATE' says more, 'cairn down --state STATE' stops it"));
     }
@@ -170,7 +191,7 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
             var running = state.running();
             if (running.isEmpty()) return "it has not opened its devices and journal yet, see " + state.log();
             var why = new NodeClient(running.get()).status().report().getWhyNotReady();
-            return why.isEmpty() ? "it has just become ready" : why;
+            return why.isEmpty() ? READY : why;
         } catch (IOException e) {
             return "it does not answer (" + e.getMessage() + ")";
         }

@@ -110,11 +110,12 @@ final class ScrubCommand extends Cairn.Group {
         public void run() throws IOException, InterruptedException {
             var order = "start&restart=" + restart + "&rate=" + bytesPerSecond();
             var node = node();
+            var process = NodeProcess.of(node, this);
             var report = node.scrub(order);
             while (await && report.getState() == ScrubReport.State.RUNNING) {
                 progress().now(advice().complete(headline(report)));
                 Thread.sleep(ASK_EVERY);
-                report = node.scrub("status");
+                report = process.acrossRestart(() -> node.scrub("status"));
             }
             progress().now("");
             show(report);
