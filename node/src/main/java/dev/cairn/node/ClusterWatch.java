@@ -160,8 +160,7 @@ final class ClusterWatch implements AutoCloseable {
         Threads.await(CompletableFuture.allOf(askCopies(), send(true).completeOnTimeout(null, 1, TimeUnit.SECONDS)), SLOW_ANSWER_WITHIN);
         var slot = volume.server().slots().isPresent() ? volume.config.slot() : OptionalInt.empty();
         return new RestartRules(summaries.nodeId(), slot, health.slots(), summaries.all(),
-                volume.devices().servesDisks() ? copies.filter(last -> last.atNanos - currentNanos >= 0).map(Copies::report)
-                        : Optional.of(CopiesReport.getDefaultInstance()));
+                copies.filter(last -> last.atNanos - currentNanos >= 0).map(Copies::report));
     }
 
     /// See [Departure#awaitOthers].
@@ -232,7 +231,7 @@ final class ClusterWatch implements AutoCloseable {
 
     private CopiesView view(CopiesReport report) {
         var paths = volume.config.volume().paths().stream().map(Path::toString).toList();
-        return new CopiesView(report, health.slots(), paths, Instant.now().getEpochSecond(),
+        return CopiesView.of(report, health.slots(), paths, Instant.now().getEpochSecond(),
                 someNodeHas(Condition.Name.DATA_DAMAGED) || someNodeHas(Condition.Name.METADATA_DAMAGED));
     }
 

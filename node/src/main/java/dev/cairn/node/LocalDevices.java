@@ -47,6 +47,7 @@ final class LocalDevices extends PairDevices implements DeviceSizes, SlotLabels 
 
     private final VolumeDevices files;
     private final Optional<FencingCommand> fence;
+    private volatile boolean slotLost;
     private volatile String shutOut;    // why, in words; null: this node may write
 
     private LocalDevices(NodeContext node, VolumeDevices files, Optional<FencingCommand> fence) throws IOException {
@@ -105,6 +106,18 @@ final class LocalDevices extends PairDevices implements DeviceSizes, SlotLabels 
     Optional<SlotDoor> listen(ServerAccess server, LinkSettings links) throws IOException {
         return slot().isEmpty() ? Optional.empty()
                 : Optional.of(SlotDoor.open(label(), slot().get().nr(), server, metadata(), data(), links, node.neighbours, node.identity));
+    }
+
+    /// Only the slots' nodes keep a fenced mount from writing, so no other node may serve the devices.
+    @Override
+    void slotLost(SlotDoor door) {
+        slotLost = true;
+        door.close();
+    }
+
+    @Override
+    void requireRestartable() throws IOException {
+        if (slotLost) throw new IOException("the node's configuration names a slot that has been removed" + Restart.BY_UNMOUNTING);
     }
 
     @Override

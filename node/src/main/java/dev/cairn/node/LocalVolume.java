@@ -112,8 +112,7 @@ final class LocalVolume {
         server = node.reachSlots(devices.label(), secrets.keyring, List.of());
         slotLost = true;
         followSlots();
-        // Who is fenced is kept from writing at the slots' nodes, and this is none. A node's own disks have their own gates.
-        if (!devices.servesDisks()) door.ifPresent(SlotDoor::close);
+        door.ifPresent(devices::slotLost);
     }
 
     /// What to do, if the slots refuse the secret of this node.

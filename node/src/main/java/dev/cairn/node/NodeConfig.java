@@ -16,7 +16,9 @@ import dev.cairn.filesystem.data.Preallocation;
 import dev.cairn.fuse.mount.MountFlag;
 import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.Transport;
+import dev.cairn.linux.TrustedPath;
 import dev.cairn.node.member.ClusterDisks;
+import dev.cairn.node.member.MemberFile;
 import dev.cairn.proto.FormatRaised;
 import dev.cairn.text.Bytes;
 import dev.cairn.text.ConfigText;
@@ -61,6 +63,12 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         /// The devices that the configuration itself names.
         default List<Path> paths() {
             return List.of();
+        }
+
+        /// Throws if a start would lack a file. The node may be running.
+        default void requireFiles(StateDirectory state) throws IOException {
+            for (var device : paths())
+                if (DiskSearch.read(device).isEmpty()) throw new IOException(device + " is missing, or has no label of a volume");
         }
 
         /// The same after the state directory has moved.
@@ -139,6 +147,12 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         @Override
         public Map<Setting, Object> settings() {
             return Map.of(Setting.OWNED, true);
+        }
+
+        @Override
+        public void requireFiles(StateDirectory state) throws IOException {
+            new MemberFile(state).read();
+            label(state);
         }
 
         @Override
@@ -228,6 +242,12 @@ public record NodeConfig(Path state, OptionalInt slot, Volume volume, List<Mount
         @Override
         public Volume moved(UnaryOperator<Path> move) {
             return new Served(hosts, move.apply(secret));
+        }
+
+        @Override
+        public void requireFiles(StateDirectory state) throws IOException {
+            TrustedPath.require(secret);
+            VolumeSecret.read(secret);
         }
 
         @Override

@@ -82,6 +82,9 @@ abstract class NodeDevices implements AutoCloseable {
         return Optional.empty();
     }
 
+    /// The node goes on without the slot that it has started with.
+    void slotLost(SlotDoor door) {}
+
     /// Hears of each slot table, and returns the slots that the node keeps links to.
     List<QuorumSlot> peers(SlotTable slots) {
         return slots.all();
@@ -96,6 +99,9 @@ abstract class NodeDevices implements AutoCloseable {
     boolean servesDisks() {
         return false;
     }
+
+    /// Throws if the same configuration would not start this node again.
+    void requireRestartable() throws IOException {}
 
     /// The node is about to stop.
     void syncJournal(ServerQuestion server) {}

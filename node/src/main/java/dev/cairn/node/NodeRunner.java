@@ -1,16 +1,13 @@
 package dev.cairn.node;
 
 import com.typesafe.config.ConfigFactory;
-import dev.cairn.block.DiskSearch;
 import dev.cairn.linux.TrustedPath;
-import dev.cairn.node.member.MemberFile;
 import dev.cairn.quorum.slots.QuorumNode;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
 import java.nio.channels.FileLock;
 import java.nio.file.NoSuchFileException;
 import java.time.Duration;
-import java.util.List;
 import java.util.Map;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.ExecutionException;
@@ -56,7 +53,7 @@ public final class NodeRunner {
             var config = new Handover(state).read();
             state.create();
             requireTrusted(config);
-            requireFiles(config, state);
+            config.volume().requireFiles(state);
             QuorumNode.startMounts(ConfigFactory.empty()).terminate();
             System.out.println(Successor.AGREED);
             return 0;
@@ -64,13 +61,6 @@ public final class NodeRunner {
             System.out.println(e instanceof NoSuchFileException ? e.getMessage() + " is missing" : describe(e));
             return 1;
         }
-    }
-
-    private static void requireFiles(NodeConfig config, StateDirectory state) throws IOException {
-        if (config.volume() instanceof NodeConfig.Served served) VolumeSecret.read(served.secret());
-        if (config.volume() instanceof NodeConfig.Owned) new MemberFile(state).read();
-        for (var device : config.volume() instanceof NodeConfig.Owned ? List.of(state.label()) : config.volume().paths())
-            if (DiskSearch.read(device).isEmpty()) throw new IOException(device + " is missing, or has no label of a volume");
     }
 
     private static int run(NodeConfig config, Map<String, String> environment, Handover handover, Consumer<Node> opened) {
@@ -121,7 +111,6 @@ public final class NodeRunner {
     }
 
     private static void requireTrusted(NodeConfig config) throws IOException {
-        if (config.volume() instanceof NodeConfig.Served served) TrustedPath.require(served.secret());
         if (config.fence().isPresent()) TrustedPath.requireCommand(config.fence().get());
     }
 

@@ -154,6 +154,11 @@ public final class RescueDevices extends NodeDevices {
     }
 
     @Override
+    void requireRestartable() throws IOException {
+        throw new IOException("the repairs that a rescue mount shows end with its node" + Restart.BY_UNMOUNTING);
+    }
+
+    @Override
     void start() {
         repaired.devices().forEach((nr, device) -> {
             gates.put(nr, DeviceGate.start(node.system(), device));

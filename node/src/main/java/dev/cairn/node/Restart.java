@@ -2,9 +2,7 @@ package dev.cairn.node;
 
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.proto.SavedNode;
-import dev.cairn.quorum.access.RemoteQuorum;
 import java.io.IOException;
-import java.time.Duration;
 import java.util.List;
 import java.util.Optional;
 import org.slf4j.Logger;
@@ -13,8 +11,7 @@ import org.slf4j.LoggerFactory;
 /// The steps of a restart that can be undone: see docs/design/restart.md. After an exception the node serves on.
 record Restart(NodeConfig config, LocalVolume volume, ClusterWatch cluster, Handover handover) {
     private static final Logger LOG = LoggerFactory.getLogger(Restart.class);
-    private static final Duration HOSTS_ANSWER_WITHIN = Duration.ofSeconds(60);
-    private static final String BY_UNMOUNTING = "; stop and start the node instead";
+    static final String BY_UNMOUNTING = "; stop and start the node instead";
 
     /// Returns what has to happen first. If there is nothing, the mount is paused, and the [Handover] is ordered.
     Optional<String> prepare(boolean force) throws IOException {
@@ -83,16 +80,7 @@ record Restart(NodeConfig config, LocalVolume volume, ClusterWatch cluster, Hand
     }
 
     private void requirePossible(Optional<LocalMount> mount) throws IOException {
-        if (config.volume() instanceof NodeConfig.Rescue) {
-            throw new IOException("the repairs that a rescue mount shows end with its node" + BY_UNMOUNTING);
-        }
-        if (config.volume() instanceof NodeConfig.Served served) {
-            // The running node follows the slots wherever they move, but a start knows only these.
-            RemoteQuorum.describe(volume.devices().label().fsid(), volume.keyring(), served.links(), HOSTS_ANSWER_WITHIN);
-        }
-        if (volume.lostSlot().isPresent() && !volume.devices().label().owned()) {
-            throw new IOException("the node's configuration names a slot that has been removed" + BY_UNMOUNTING);
-        }
+        volume.devices().requireRestartable();
         if (mount.isPresent() && mount.get().status().failure() != null) {
             throw new IOException(mount.get().dir() + " has stopped working" + BY_UNMOUNTING);
         }

@@ -7,6 +7,7 @@ import dev.cairn.chunks.DeviceDirectory;
 import dev.cairn.link.LinkRefusedException;
 import dev.cairn.link.LinkService;
 import dev.cairn.link.RemoteDevice;
+import dev.cairn.linux.TrustedPath;
 import dev.cairn.node.member.RemoteDisks;
 import dev.cairn.quorum.access.RemoteQuorum;
 import dev.cairn.quorum.access.ServerAccess;
@@ -23,12 +24,15 @@ final class ServedDevices extends PairDevices {
     /// Machines start in any order. Shorter than `cairn mount` waits for a node.
     private static final Duration MET_WITHIN = Duration.ofSeconds(60);
 
+    private final NodeConfig.Served served;
     private final DeviceLabel label;
     private final RemoteQuorum server;
     private final RemoteDisks disks;
 
     ServedDevices(NodeContext node, NodeConfig.Served served) throws IOException {
+        TrustedPath.require(served.secret());
         super(node, SecretKeeper.of(served.secret(), node.state));
+        this.served = served;
         try {
             label = RemoteQuorum.describe(secrets.fsid, secrets.keyring, served.links(), MET_WITHIN).label();
         } catch (LinkRefusedException e) {
@@ -41,6 +45,12 @@ final class ServedDevices extends PairDevices {
     @Override
     ServerAccess connect(Map<Integer, LinkService> services) {
         return server;
+    }
+
+    /// The running node follows the slots wherever they move, but a start knows only the configured hosts.
+    @Override
+    void requireRestartable() throws IOException {
+        RemoteQuorum.describe(secrets.fsid, secrets.keyring, served.links(), MET_WITHIN);
     }
 
     @Override

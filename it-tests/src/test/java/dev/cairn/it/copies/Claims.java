@@ -37,7 +37,7 @@ final class Claims {
     }
 
     void check(CopiesReport report) {
-        var view = new CopiesView(report, SLOTS, List.of(), 0);
+        var view = CopiesView.of(report, SLOTS, List.of(), 0, false);
         boolean failed = view.conditions().stream().anyMatch(found -> found.name().severity == Condition.Severity.CRITICAL);
         var said = view.copies();
         if (failed != said.getSurvives().startsWith("nothing")) {

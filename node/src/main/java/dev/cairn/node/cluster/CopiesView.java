@@ -19,11 +19,7 @@ import java.util.stream.Collectors;
 
 /// Turns the server's report about devices and copies into what operators read: what the volume survives, what would improve that, and
 /// the conditions.
-///
-/// @param slots     as this node sees them; empty when they are unknown
-/// @param pairPaths of the metadata and the data device, if this node has a pair
-/// @param damaged   some node has found blocks that are bad in every copy that it can read. The server does not know of those
-public record CopiesView(CopiesReport report, List<SlotReport> slots, List<String> pairPaths, long nowSeconds, boolean damaged) {
+public sealed class CopiesView permits PairView {
     private static final Duration STALLED_AFTER = Duration.ofMinutes(1);
     private static final Duration BAD_BLOCKS_FOR = Duration.ofDays(1);
     /// A device begins out, and comes in within a second or two.
@@ -31,8 +27,28 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
     private static final int DEVICES_NAMED_MAX = 4;
     private static final List<String> NUMBERS = List.of("one", "two", "three", "four", "five", "six", "seven");
 
-    public CopiesView(CopiesReport report, List<SlotReport> slots, List<String> pairPaths, long nowSeconds) {
-        this(report, slots, pairPaths, nowSeconds, false);
+    private final CopiesReport report;
+    private final List<SlotReport> slots;
+    private final long nowSeconds;
+    private final boolean damaged;
+
+    CopiesView(CopiesReport report, List<SlotReport> slots, long nowSeconds, boolean damaged) {
+        this.report = report;
+        this.slots = slots;
+        this.nowSeconds = nowSeconds;
+        this.damaged = damaged;
+    }
+
+    /// @param slots     as this node sees them; empty when they are unknown
+    /// @param pairPaths of the metadata and the data device, if this node has a pair
+    /// @param damaged   some node has found blocks that are bad in every copy that it can read. The server does not know of those
+    public static CopiesView of(CopiesReport report, List<SlotReport> slots, List<String> pairPaths, long nowSeconds, boolean damaged) {
+        return isCluster(report) ? new CopiesView(report, slots, nowSeconds, damaged)
+                : new PairView(report, slots, pairPaths, nowSeconds, damaged);
+    }
+
+    public CopiesReport report() {
+        return report;
     }
 
     public static boolean isCluster(CopiesReport report) {
@@ -41,11 +57,9 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
 
     public ClusterCopies copies() {
         var policy = Spread.effective(report.getPolicy());
-        boolean cluster = isCluster(report);
-        var copies = ClusterCopies.newBuilder().setOwnDisks(cluster).setSurvives(survives()).setImprovement(improvements())
+        var copies = ClusterCopies.newBuilder().setOwnDisks(true).setSurvives(survives()).setImprovement(improvements())
                 .setSurvivesMachines(damaged ? 0 : machines()).setSurvivesDevices(damaged ? 0 : devices())
-                .setDataCopies(report.getDataCopies())
-                .setMetadataCopies(cluster ? report.getMetadataCopies() : report.getFewestMetadataCopies())
+                .setDataCopies(report.getDataCopies()).setMetadataCopies(report.getMetadataCopies())
                 .setDataCopiesWanted(policy.getDataCopies()).setMetadataCopiesWanted(policy.getMetadataCopies())
                 .setRepairBytesPerSecondMax(Spread.repairBytesPerSecond(policy, report.getDevicesCount()))
                 .setUnreadableBytes(unreadableBytes()).setRebuildAfterSeconds(policy.getRebuildAfterSeconds())
@@ -68,14 +82,12 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
         return copies.build();
     }
 
-    private ClusterDevice row(CopiesReport.Device found) {
+    ClusterDevice row(CopiesReport.Device found) {
         var device = found.getDevice();
-        boolean owned = ChunkMap.isOwned(device);
         var state = device.getRemoving() ? "removing" : !device.getOut() ? "in" : found.getSecondsToRebuild() > 0 ? "out" : "lost";
         var row = ClusterDevice.newBuilder().setNr(device.getNr()).setNode(device.getNodeId()).setState(state)
-                .setPath(owned || pairPaths.isEmpty() ? device.getPath() : pairPaths.get(device.getNr())).setWhyOut(device.getWhyOut())
-                .setSizeBytes(owned ? Spread.bytes(device) + device.getJournalBytes() : found.getPlacedBytes())
-                .setPlacedBytes(found.getPlacedBytes())
+                .setPath(device.getPath()).setWhyOut(device.getWhyOut())
+                .setSizeBytes(Spread.bytes(device) + device.getJournalBytes()).setPlacedBytes(found.getPlacedBytes())
                 .setPreferredForMetadata(Spread.isForMetadata(device,
                         report.getDevicesList().stream().map(CopiesReport.Device::getDevice).toList(), report.getPolicy()))
                 .setMissingBytes(found.getMissingBytes()).setBadBlocks(device.getBadBlocks());
@@ -85,13 +97,16 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
     // ---- what the volume survives
 
     /// The slots that may fail before the others are no majority.
-    private int spareSlots() {
+    int spareSlots() {
         return (int) slots.stream().filter(slot -> slot.getUp() && slot.getVotes()).count() - (slots.size() / 2 + 1);
     }
 
-    /// Shared devices belong to no machine.
-    private int machines() {
-        return Math.max(0, isCluster(report) ? Math.min(lasting(report.getFewestMachines()) - 1, spareSlots()) : spareSlots());
+    int machines() {
+        return Math.max(0, Math.min(lasting(report.getFewestMachines()) - 1, spareSlots()));
+    }
+
+    String anyMachines() {
+        return any(machines(), "machine");
     }
 
     private int devices() {
@@ -128,7 +143,7 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
             return "nothing: damaged blocks cannot be read now";
         }
         if (machines() > 0) {
-            return any(machines(), "machine") + (isCluster(report) ? "" : ", but not the loss of a shared device");
+            return anyMachines();
         }
         if (devices() > 0) {
             return any(devices(), "device") + (report.getFewestMachines() < 2 ? ""
@@ -153,7 +168,8 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
 
     /// New copies count before they are verified, so the answer says that this is pending.
     private String improvements() {
-        var other = improvement();
+        var other = damaged && out().isEmpty() && report.getUnreachableBytes() + unreadableBytes() == 0
+                ? "repair, restore or delete what is damaged" : improvement();
         return unverified().isEmpty() || report.getUnderprotectedBytes() > 0 ? other
                 : "wait until a scrub has verified " + named(unverified(), _ -> "") + (other.isEmpty() ? "" : ", and " + other);
     }
@@ -163,15 +179,7 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
                 .map(VolumeDevice::getNodeId).distinct().count();
     }
 
-    private String improvement() {
-        if (damaged && out().isEmpty() && report.getUnreachableBytes() + unreadableBytes() == 0) {
-            return "repair, restore or delete what is damaged";
-        }
-        if (!isCluster(report)) {
-            // Every status of a pair shows this, so it has no command that could be taken for the remedy of a problem.
-            return (report.getFewestMetadataCopies() < 2 ? "keep the metadata twice, or " : "")
-                    + "make it a cluster: see docs/getting-started/cluster.md";
-        }
+    String improvement() {
         boolean weak = report.getUnderprotectedBytes() > 0;
         var away = out().stream().filter(found -> found.getPlacedBytes() > 0).toList();
         if (report.getUnreachableBytes() > 0) {
@@ -231,7 +239,7 @@ public record CopiesView(CopiesReport report, List<SlotReport> slots, List<Strin
         if (!out().isEmpty()) {
             found.add(new Condition(Name.DEVICE_OUT, "out: " + named(out(), this::whyOut)));
         }
-        if (isCluster(report) && report.getUnderprotectedBytes() > 0) {
+        if (report.getUnderprotectedBytes() > 0) {
             var what = "too few copies of " + Bytes.human(report.getUnderprotectedBytes());
             found.add(!report.getLacksRoom() ? new Condition(Name.TOO_FEW_COPIES, what)
                     : new Condition(Name.TOO_FEW_COPIES, what + ", and no room for more",

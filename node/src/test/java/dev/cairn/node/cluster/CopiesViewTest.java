@@ -24,8 +24,8 @@ class CopiesViewTest {
     }
 
     private static CopiesView view(CopiesReport.Builder report, int slotsUp, int slots) {
-        return new CopiesView(report.build(), IntStream.range(0, slots)
-                .mapToObj(nr -> SlotReport.newBuilder().setUp(nr < slotsUp).setVotes(true).build()).toList(), List.of(), NOW);
+        return CopiesView.of(report.build(), IntStream.range(0, slots)
+                .mapToObj(nr -> SlotReport.newBuilder().setUp(nr < slotsUp).setVotes(true).build()).toList(), List.of(), NOW, false);
     }
 
     @Test

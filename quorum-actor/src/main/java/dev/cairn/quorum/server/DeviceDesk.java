@@ -128,10 +128,8 @@ final class DeviceDesk {
 
     /// A copy job could not write to the device. The device stays in unless it is faulted, because it can still be read.
     void refusedWrite(DecisionDraft draft, int nr, String why) {
-        var device = maps.map().device(nr);
-        if (ChunkMap.isOwned(device) && !device.getOut()) {
-            faults.failed(device, unixSeconds.getAsLong()).ifPresent(lost -> putOutFaulted(draft, lost, why));
-        }
+        ownedAndIn().stream().filter(device -> device.getNr() == nr).findFirst()
+                .flatMap(device -> faults.failed(device, unixSeconds.getAsLong())).ifPresent(lost -> putOutFaulted(draft, lost, why));
     }
 
     private void failed(DecisionDraft draft, VolumeDevice device, String why) {
@@ -184,7 +182,7 @@ final class DeviceDesk {
     }
 
     private Optional<VolumeDevice> known(VolumeDevice reported) {
-        return maps.map().devices().stream().filter(device -> ChunkMap.isOwned(device) && device.getUuid().equals(reported.getUuid())
+        return maps.map().devices().stream().filter(device -> device.getUuid().equals(reported.getUuid())
                 && !reported.getNodeId().isEmpty() && !isClone(device, reported)).findFirst();
     }
 

@@ -78,7 +78,7 @@ final class VerificationDesk {
     /// To be called for a chunk whose leaving copies go. What they have not waited for is verified afterwards.
     void dropping(DecisionDraft draft, Chunk chunk) {
         chunk.staying().stream().map(copy -> maps.map().device(copy.device()))
-                .filter(device -> ChunkMap.isOwned(device) && !device.getVerified() && !device.getVerifyAll())
+                .filter(device -> !device.getVerified() && !device.getVerifyAll())
                 .forEach(device -> maps.change(draft, ChunkMapDelta.newBuilder().addDevices(ChunkMap.unverified(device, true))));
     }
 

@@ -27,12 +27,13 @@ final class CopiesText {
 
     /// The commands that give a pair more copies.
     static void forPair(ClusterCopies copies, BiConsumer<String, String> line) {
-        if (!copies.getOwnDisks() && copies.getMetadataCopies() < 2) {
+        if (copies.getOwnDisks()) {
+            return;
+        }
+        if (copies.getMetadataCopies() < 2) {
             line.accept("", "'cairn copies --metadata 2 DIR' keeps the metadata twice on its device");
         }
-        if (!copies.getOwnDisks()) {
-            line.accept("", "'cairn device add PATH DIR' gives the volume a disk, and 'cairn up --listen ADDR DIR' lets machines join");
-        }
+        line.accept("", "'cairn device add PATH DIR' gives the volume a disk, and 'cairn up --listen ADDR DIR' lets machines join");
     }
 
     static String repair(ClusterCopies.Repair repair) {
