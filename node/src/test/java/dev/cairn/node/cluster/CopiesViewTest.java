@@ -29,6 +29,16 @@ class CopiesViewTest {
     }
 
     @Test
+    void a_start_explains_only_the_disks_of_the_starting_node() {
+        var report = report("a", "b");
+        assertThat(view(report, 3, 3).lacksOnlyDisksOf("a")).isFalse();
+        report.getDevicesBuilder(0).getDeviceBuilder().setOut(true);
+        assertThat(view(report, 3, 3).lacksOnlyDisksOf("a")).isTrue();
+        report.getDevicesBuilder(1).getDeviceBuilder().setOut(true);
+        assertThat(view(report, 3, 3).lacksOnlyDisksOf("a")).isFalse();
+    }
+
+    @Test
     void copies_that_the_policy_is_about_to_drop_do_not_count() {
         var report = report("a", "b", "c");
         report.getPolicyBuilder().setDataCopies(1);

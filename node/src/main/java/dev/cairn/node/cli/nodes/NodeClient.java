@@ -49,7 +49,8 @@ record NodeClient(StateDirectory.Running node) {
     static NodeClient mountedAt(Environment environment, Path dir) throws IOException {
         var same = MountTable.read().sameFileSystem(dir).stream().map(MountTable.Entry::dir).toList();
         return new NodeClient(serving(environment, mount -> mount.equals(dir) || same.contains(mount)).flatMap(StateDirectory::running).orElseThrow(() -> new CommandFailure(MountTable.read().cairnAt(dir)
-                ? dir + " is served by a node of another user: run the command as that user" : dir + " is not the mount point of a Cairn volume")));
+                ? "no node of this user answers for " + dir + ": if 'cairn status' shows one that is starting or busy, try again; otherwise run the "
+                        + "command as the mount's owner" : dir + " is not the mount point of a Cairn volume")));
     }
 
     private static Optional<StateDirectory> serving(Environment environment, Predicate<Path> mount) throws IOException {
