@@ -101,7 +101,7 @@ def restart(mount, other, other_runs_in_gap):
         until(in_gap.exists)
         try:
             if other_runs_in_gap:
-                until(lambda: 'grace-period' in run(commands, 'status', other, check=False).stdout)
+                until(lambda: 'grace-period' in run(commands, 'status', '--state', f'{other}.state', check=False).stdout)
                 change_there()
         finally:
             gate.unlink()
