@@ -266,7 +266,9 @@ public final class Attempt implements Tx {
 
     @Override
     public long numberOfFile(long dir, long next, GroupEnd end) {
-        long number = mount.fileNumbers.next(dir, next, end);
+        // FileNumbers hears of one number, and only when the attempt has succeeded. Until then it would give the same one again.
+        if (numbered != 0 && numberedIn != dir) return newInodeGroup();
+        long number = numbered == 0 ? mount.fileNumbers.next(dir, next, end) : (numbered + 1) % InodeGroups.INODES == 0 ? 0 : numbered + 1;
         numberedIn = dir;
         return numbered = number != 0 ? number : newInodeGroup();
     }
