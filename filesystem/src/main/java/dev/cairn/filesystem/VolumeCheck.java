@@ -27,6 +27,7 @@ import java.util.function.Consumer;
 /// everywhere and still cannot be reached, directories that are each other's parents, is found by going up from each.
 ///
 /// [BlockCoverage] says where data blocks have no owner or two. Only such regions take a further walk, which names the blocks.
+/// [Counterparts] does the same for the items that every file has elsewhere: those of its names, and of the two indexes.
 ///
 /// It goes on past lost items. What depends on one cannot be judged, and is no further problem.
 public final class VolumeCheck {
@@ -95,6 +96,9 @@ public final class VolumeCheck {
     private final Findings findings;
     private final Account account;
     private final BlockCoverage data;
+    private final Counterparts counterparts = new Counterparts();
+    /// The first walk is over, and `counterparts` knows which pairs may be broken.
+    private boolean looksUp;
     private final Set<Long> reached = new HashSet<>(), unreached = new HashSet<>();     // asked only, never walked
     private final List<String> problems = new ArrayList<>();
     private long problemCount, accountProblems, unlistedTrees;
@@ -140,6 +144,7 @@ public final class VolumeCheck {
     public static Report run(Items items, Account account, Findings findings) {
         var check = new VolumeCheck(items, account, findings);
         check.walk();
+        if (check.counterparts.hasSuspects()) check.lookUpSuspects();
         if (!check.hasLosses()) check.compareWithAccount();
         check.judgeDataBlocks();
         return check.report();
@@ -242,15 +247,11 @@ public final class VolumeCheck {
             case Keys.ZONE_FS -> ofInode(key, value);
             case Keys.ZONE_META_SEQ -> {
                 metaSeqCount++;
-                var of = Inodes.stored(items, key.second());
-                if (of == null || of.deleted() || of.metaSeq != key.first())
-                    problem("meta_seq has inode %d at %d, where it is not", key.second(), key.first());
+                pairIndexItem(key);
             }
             case Keys.ZONE_DATA_SEQ -> {
                 dataSeqCount++;
-                var of = Inodes.stored(items, key.second());
-                if (of == null || of.deleted() || !of.isRegular() || of.dataSeq != key.first())
-                    problem("data_seq has inode %d at %d, where it is not", key.second(), key.first());
+                pairIndexItem(key);
             }
             case Keys.ZONE_ORPHAN -> {
                 orphanCount++;
@@ -346,12 +347,9 @@ public final class VolumeCheck {
         if (ino / Inodes.GROUP != group) endGroup();
         group = ino / Inodes.GROUP;
         if (usage.home() != 0) TreeUsage.add(homes.computeIfAbsent(usage.home(), _ -> TreeUsage.none()), TreeUsage.counts(found, usage, 1));
-        if (items.get(Keys.index(false, found.metaSeq, ino)) == null) problem("inode %d is not in meta_seq at %d", ino, found.metaSeq);
+        pairInode(found);
         if (found.isDirectory()) directoryCount++;
-        if (found.isRegular()) {
-            regularCount++;
-            if (items.get(Keys.index(true, found.dataSeq, ino)) == null) problem("inode %d is not in data_seq at %d", ino, found.dataSeq);
-        }
+        if (found.isRegular()) regularCount++;
         if (found.nlink == 0 || found.truncating()) {
             orphanInodes++;
             if (items.get(Keys.orphan(ino)) == null)
@@ -425,8 +423,7 @@ public final class VolumeCheck {
         if (NameHash.of(entry.name()) != key.second()) problem("directory %d: '%s' has another hash", ino, name(entry));
         if (key.third() > 0 && (previous == null || !previous.equals(Keys.entry(ino, key.second(), key.third() - 1))))
             problem("directory %d: a gap among names of equal hash before '%s'", ino, name(entry));
-        if (!Arrays.equals(value, items.get(Keys.readdir(ino, entry.pos()))))
-            problem("directory %d: '%s' is not at its readdir position %d", ino, name(entry), entry.pos());
+        pairEntry(ino, entry, value);
         if (inode != null && entry.pos() >= inode.nextPosition)
             problem("directory %d: '%s' is at position %d, beyond the next one", ino, name(entry), entry.pos());
     }
@@ -435,8 +432,7 @@ public final class VolumeCheck {
         var entry = Entry.decode(ino, value, -1);
         positions++;
         if (entry.pos() != key.second()) problem("directory %d: '%s' at position %d says %d", ino, name(entry), key.second(), entry.pos());
-        if (!Arrays.equals(value, items.get(Keys.backref(entry.ino(), ino, entry.pos()))))
-            problem("directory %d: '%s' names inode %d, which has no backref for it", ino, name(entry), entry.ino());
+        pairPosition(key, entry, value);
     }
 
     private void backref(Key key, byte[] value) {
@@ -445,8 +441,7 @@ public final class VolumeCheck {
         isAtHome |= inode != null && key.second() == inode.home;
         if (entry.ino() != ino || entry.pos() != key.third()) problem("inode %d: its backref %s says otherwise", ino, key);
         if (inode != null && entry.type() != inode.type()) problem("inode %d: '%s' names it as another type", ino, name(entry));
-        if (!Arrays.equals(value, items.get(Keys.readdir(key.second(), key.third()))))
-            problem("inode %d: directory %d does not have '%s' at position %d", ino, key.second(), name(entry), key.third());
+        pairBackref(key, entry, value);
     }
 
     /// Goes up from a directory. A parent that is missing is not said here: its names have said so.
@@ -522,6 +517,93 @@ public final class VolumeCheck {
 
     private void count(String what, long found, long counted) {
         if (found != counted) problem("inode %d has %d %s and counts %d", ino, found, what, counted);
+    }
+
+    // ---- pairs of items
+
+    private void lookUpSuspects() {
+        looksUp = true;
+        long passed = 0;
+        for (var cursor = all.scan(Key.MIN, Keys.orphan(0).previous()).withLost(); cursor.next(); ) {
+            if (++passed % PROGRESS_ITEMS == 0) findings.progress(passed);
+            current = cursor.key();
+            try {
+                if (!cursor.lost()) pair(current, cursor.value());
+            } catch (KnownItems.Unknown _) {
+                // The first walk has reported the lost item.
+            } catch (Errno.Failure _) {
+                // The first walk has reported what cannot be decoded, but not the index items that lead to it.
+                if (current.zone() != Keys.ZONE_FS) problem("item %s cannot be decoded; the log says why", current);
+            }
+        }
+        current = null;
+    }
+
+    private void pair(Key key, byte[] value) {
+        if (key.zone() == Keys.ZONE_META_SEQ || key.zone() == Keys.ZONE_DATA_SEQ) pairIndexItem(key);
+        if (key.zone() != Keys.ZONE_FS) return;
+        switch (key.type()) {
+            case Keys.INODE -> pairInode(Inode.decode(key.first(), value));
+            case Keys.ENTRY -> pairEntry(key.first(), Entry.decode(key.first(), value, key.third()), value);
+            case Keys.READDIR -> pairPosition(key, Entry.decode(key.first(), value, -1), value);
+            case Keys.BACKREF -> pairBackref(key, Entry.decode(key.first(), value, -1), value);
+            default -> {}
+        }
+    }
+
+    /// The first walk notes that this item has to exist. The second one looks for it if it is a suspect.
+    private boolean lacks(Key key, byte[] value) {
+        long pair = Counterparts.pair(key, value);
+        if (!looksUp) counterparts.expect(pair);
+        if (!looksUp || !counterparts.isSuspect(pair)) return false;
+        try {
+            byte[] found = items.get(key);
+            return value.length == 0 ? found == null : !Arrays.equals(value, found);
+        } catch (KnownItems.Unknown _) {
+            return false;
+        }
+    }
+
+    /// The first walk notes that this item exists. The second one learns whether perhaps no other item calls for it.
+    private boolean mayBeStray(Key key, byte[] value) {
+        long pair = Counterparts.pair(key, value);
+        if (!looksUp) counterparts.meet(pair);
+        return looksUp && counterparts.isSuspect(pair);
+    }
+
+    private void pairInode(Inode of) {
+        if (of.deleted()) return;
+        if (lacks(Keys.index(false, of.metaSeq, of.ino), Inodes.EMPTY)) problem("inode %d is not in meta_seq at %d", of.ino, of.metaSeq);
+        if (of.isRegular() && lacks(Keys.index(true, of.dataSeq, of.ino), Inodes.EMPTY))
+            problem("inode %d is not in data_seq at %d", of.ino, of.dataSeq);
+    }
+
+    private void pairIndexItem(Key key) {
+        if (!mayBeStray(key, Inodes.EMPTY)) return;
+        boolean ofData = key.zone() == Keys.ZONE_DATA_SEQ;
+        var of = Inodes.loadOrNull(items, key.second());
+        if (of == null || (ofData ? !of.isRegular() || of.dataSeq != key.first() : of.metaSeq != key.first()))
+            problem("%s has inode %d at %d, where it is not", ofData ? "data_seq" : "meta_seq", key.second(), key.first());
+    }
+
+    private void pairEntry(long dir, Entry entry, byte[] value) {
+        if (lacks(Keys.readdir(dir, entry.pos()), value))
+            problem("directory %d: '%s' is not at its readdir position %d", dir, name(entry), entry.pos());
+    }
+
+    private void pairPosition(Key key, Entry entry, byte[] value) {
+        // The directory's counts show a position without an entry.
+        var _ = mayBeStray(key, value);
+        var backref = Keys.backref(entry.ino(), key.first(), entry.pos());
+        // A position in the wrong place must not vouch for the backref.
+        if (!looksUp && !key.equals(Keys.readdir(key.first(), entry.pos()))) counterparts.expect(Counterparts.pair(backref, value));
+        if (lacks(backref, value))
+            problem("directory %d: '%s' names inode %d, which has no backref for it", key.first(), name(entry), entry.ino());
+    }
+
+    private void pairBackref(Key key, Entry entry, byte[] value) {
+        if (mayBeStray(key, value) && !Arrays.equals(value, items.get(Keys.readdir(key.second(), key.third()))))
+            problem("inode %d: directory %d does not have '%s' at position %d", key.first(), key.second(), name(entry), key.third());
     }
 
     // ---- the account

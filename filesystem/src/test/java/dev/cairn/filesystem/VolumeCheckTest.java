@@ -12,6 +12,8 @@ import dev.cairn.proto.TotalCounts.Kind;
 import dev.cairn.proto.TreeCounts;
 import dev.cairn.transaction.Total;
 import dev.cairn.transaction.Totals;
+import dev.cairn.transaction.items.Cursor;
+import dev.cairn.transaction.items.Items;
 import dev.cairn.transaction.items.Key;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
@@ -275,5 +277,39 @@ class VolumeCheckTest {
                 check());
         unused.add(new Extent(dataBlocks - 1, 1));
         assertEquals(List.of(), check());
+    }
+
+    private long lookupsOfCheck(int problems) {
+        var items = MemoryVolume.readable(volume.items);
+        long[] lookups = {0};
+        var counting = new Items() {
+            @Override
+            public byte[] get(Key key) {
+                lookups[0]++;
+                return items.get(key);
+            }
+
+            @Override
+            public Cursor scan(Key first, Key last) {
+                lookups[0]++;
+                return items.scan(first, last);
+            }
+        };
+        assertEquals(problems, VolumeCheck.run(counting, account()).count());
+        return lookups[0];
+    }
+
+    @Test
+    void more_files_cost_no_more_lookups_and_a_broken_one_costs_few() {
+        long before = lookupsOfCheck(0);
+        for (int i = 0; i < 500; i++) {
+            byte[] name = bytes("empty" + i);
+            volume.doing(tx -> Namespace.create(tx, dir, name, 0644, Creator.ROOT, volume.now()));
+        }
+        volume.commit();
+        totals = volume.totals;
+        assertTrue(lookupsOfCheck(0) < before + 10);
+        change(file, inode -> inode.metaSeq += 1000);
+        assertTrue(lookupsOfCheck(2) < before + 20);
     }
 }

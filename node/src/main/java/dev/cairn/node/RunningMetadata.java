@@ -17,6 +17,8 @@ final class RunningMetadata {
     /// The node itself as a reader of a device; no mount has this rid.
     private static final DeviceUser NODE = new DeviceUser(0, 0);
     private static final Duration ASK_EVERY = Duration.ofMillis(250);
+    /// Every read waits a little for its disk, and the server answers nobody while it encodes the map of a large volume.
+    private static final Duration ASK_WHILE_READING = Duration.ofSeconds(5);
     private static final Duration PATIENCE = Duration.ofSeconds(20);
 
     private final MountChunks chunks;
@@ -37,7 +39,9 @@ final class RunningMetadata {
 
     /// Returns true when the read has waited for too long.
     private boolean followOrGiveUp() {
-        if (System.nanoTime() - askedNanos > ASK_EVERY.toNanos()) {
+        long nowNanos = System.nanoTime();
+        boolean stuck = io.waits().stream().anyMatch(wait -> nowNanos - wait.sinceNanos() > ASK_EVERY.toNanos());
+        if (nowNanos - askedNanos > (stuck ? ASK_EVERY : ASK_WHILE_READING).toNanos()) {
             chunks.follow(server.manage(ManageCopies.newBuilder().setWantsMap(true).build(), PATIENCE).getMap());
             askedNanos = System.nanoTime();
         }
