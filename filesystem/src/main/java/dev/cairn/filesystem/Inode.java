@@ -105,6 +105,14 @@ public final class Inode {
         return length == BYTES && ((int) U32.get(bytes, start + MODE_AT) & S_IFMT) == S_IFDIR;
     }
 
+    public static boolean encodesTruncating(byte[] bytes, int start, int length) {
+        return length == BYTES && ((int) U32.get(bytes, start + FLAGS_AT) & TRUNCATING) != 0;
+    }
+
+    public static long encodedUnwrittenBlocks(byte[] bytes, int start, int length) {
+        return length == BYTES ? (long) U64.get(bytes, start + UNWRITTEN_AT) : 0;
+    }
+
     public boolean isRegular() {
         return (mode & S_IFMT) == S_IFREG;
     }

@@ -87,4 +87,19 @@ class SweepTest extends OnTwoMounts {
         shell("dd if=/dev/urandom of=reserved bs=1M seek=1 count=1 conv=notrunc");
         assertThat(unwritten.getAsLong()).isEqualTo(256);
     }
+
+    @Test
+    void eachBlockThatOnlySnapshotsHaveIsReadOnce() throws DeviceException {
+        shell("for f in kept emptied cut punched overwritten; do head -c 64K /dev/urandom >$f; done");
+        var changes = List.of(": >emptied", "truncate -s 8K cut", "touch kept", "fallocate -p -l 64K punched",
+                "dd if=/dev/urandom of=overwritten bs=64K count=1 conv=notrunc");
+        for (var change : changes) {
+            cairn(a, "snapshot", "create", "before" + changes.indexOf(change)).orFail();
+            shell(change);
+        }
+        var scrub = new SteppedScrub(mounts.b.client);
+        finish(scrub);
+        // The beginning of the cut file is read with its longer extent again.
+        assertThat(scrub.progress().getDoneBytes()).isEqualTo((6 * 64 + 8) << 10);
+    }
 }

@@ -7,6 +7,7 @@ import dev.cairn.transaction.items.Items;
 import dev.cairn.transaction.items.Key;
 import dev.cairn.transaction.items.NotReady;
 import dev.cairn.transaction.run.BlockCache;
+import dev.cairn.transaction.run.KeySearch;
 import dev.cairn.transaction.run.LoadResult;
 import dev.cairn.transaction.run.Needs;
 import dev.cairn.transaction.run.RunCursor;
@@ -50,6 +51,11 @@ public final class CommittedItems implements Items {
 
     public RunScrub scrub() {
         return new RunScrub(runs, cache);
+    }
+
+    /// @param other null, or items that the caller has dealt with: see [KeySearch#walk]
+    public KeySearch.Walk search(KeySearch search, CommittedItems other) {
+        return search.walk(runs, other == null ? null : other.runs, cache);
     }
 
     /// Of the manifest: while it is the same, nothing has been committed.

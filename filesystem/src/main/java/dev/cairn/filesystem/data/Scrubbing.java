@@ -16,6 +16,7 @@ import dev.cairn.transaction.LockMode;
 import dev.cairn.transaction.ReadTx;
 import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.items.Items;
+import dev.cairn.transaction.run.KeySearch;
 import java.lang.foreign.MemorySegment;
 import java.util.Arrays;
 import java.util.Comparator;
@@ -27,6 +28,18 @@ public final class Scrubbing {
     private static final long BLOCK = Sizes.BLOCK_BYTES;
 
     private Scrubbing() {}
+
+    /// Finds the files that have blocks, or other blocks than in another manifest. A file that is being cut has lost blocks before
+    /// its extents show that.
+    public static KeySearch filesWithBlocks() {
+        return new KeySearch(Keys.inode(-1), (type, bytes, start, length) ->
+                type == Keys.EXTENT || (type == Keys.INODE && Inode.encodesTruncating(bytes, start, length)));
+    }
+
+    public static KeySearch filesWithUnwritten(long blocksMin) {
+        return new KeySearch(Keys.inode(-1), (type, bytes, start, length) ->
+                type == Keys.INODE && Inode.encodedUnwrittenBlocks(bytes, start, length) >= blocksMin);
+    }
 
     /// The first readable inode from `ino` on, or null.
     ///

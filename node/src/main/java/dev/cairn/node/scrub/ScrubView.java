@@ -27,6 +27,7 @@ import dev.cairn.transaction.Tx;
 import dev.cairn.transaction.client.MountClient;
 import dev.cairn.transaction.mount.Operation;
 import dev.cairn.transaction.mount.Operation.Hold;
+import dev.cairn.transaction.run.KeySearch;
 import java.lang.foreign.MemorySegment;
 import java.time.Duration;
 import java.util.List;
@@ -45,6 +46,8 @@ final class ScrubView {
     final BooleanSupplier readOnly;
     /// 0: the live volume.
     final int snapshotNr;
+    /// Common to all views of a mount.
+    final KeySearch files;
     private final VolumeClient client;
     private final MountClient mount;
     private final AtomicBoolean closed;
@@ -61,6 +64,7 @@ final class ScrubView {
             }
             mount.submit(event);
         });
+        files = Scrubbing.filesWithBlocks();
         snapshotNr = 0;
         snapshot = null;
         openedByRid = 0;
@@ -71,6 +75,7 @@ final class ScrubView {
         readOnly = () -> true;
         closed = live.closed;
         client = live.client;
+        files = live.files;
         snapshotNr = nr;
         openedByRid = rid();
         snapshot = client.snapshots.open(nr);

@@ -56,6 +56,9 @@ public final class Sweeps {
         var result = sweep.step(order, Runtime.getRuntime().maxMemory() / PART_OF_HEAP / Math.max(SHARES_MIN, sweeps.size()));
         if (result.getFinished()) {
             sweeps.remove(key, sweep);
+            if (sweeps.isEmpty()) {
+                live.files.forget();
+            }
         }
         return result;
     }

@@ -5,10 +5,12 @@ import dev.cairn.block.Extent;
 import dev.cairn.block.Threads;
 import dev.cairn.filesystem.Extents;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.data.FileData;
 import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
+import dev.cairn.transaction.run.KeySearch;
 import java.time.Duration;
 import java.util.List;
 import java.util.NavigableMap;
@@ -19,7 +21,7 @@ import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// Tells copy jobs which blocks `fallocate` has reserved and nobody has written. No item leads from a block to its file, so each job
-/// pays for a short step of a walk over all inodes. What the walk has found counts only after a look under the file's lock.
+/// pays for a short step of a walk over the runs. What the walk has found counts only after a look under the file's lock.
 final class UnwrittenExtents {
     private static final Logger LOG = LoggerFactory.getLogger(UnwrittenExtents.class);
     private static final Duration STEP = Duration.ofMillis(10);
@@ -32,6 +34,7 @@ final class UnwrittenExtents {
     private record Hint(long ino, long firstInFile, Extent blocks) {}
 
     private final ScrubView live;
+    private final KeySearch files = Scrubbing.filesWithUnwritten(BLOCKS_MIN);
     /// By first block. One search at a time uses this and the walk's fields.
     private final NavigableMap<Long, Hint> hints = new TreeMap<>();
     private long nextIno = Inode.ROOT_INO;
@@ -68,8 +71,10 @@ final class UnwrittenExtents {
 
     private void walk(ReadTx items) {
         long untilNanos = System.nanoTime() + STEP.toNanos();
+        var candidates = items.committed().search(files, null);
         do {
-            var inode = Scrubbing.nextInode(items, nextIno, _ -> {});
+            var next = candidates.skip(Keys.inode(nextIno));
+            var inode = next == null ? null : Scrubbing.nextInode(items, next.first(), _ -> {});
             if (inode == null) {
                 nextIno = Inode.ROOT_INO;
                 walkAtNanos = System.nanoTime() + WALK_AGAIN_AFTER.toNanos();

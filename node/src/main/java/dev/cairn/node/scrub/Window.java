@@ -7,6 +7,7 @@ import dev.cairn.chunks.Copy;
 import dev.cairn.chunks.Route;
 import dev.cairn.filesystem.Digests;
 import dev.cairn.filesystem.Inode;
+import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.Mapping;
 import dev.cairn.filesystem.data.Scrubbing;
 import dev.cairn.filesystem.values.Sizes;
@@ -16,6 +17,7 @@ import dev.cairn.proto.ScrubSuspect;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.ReadTx;
+import dev.cairn.transaction.run.KeySearch;
 import dev.cairn.transaction.run.RunScrub;
 import java.util.ArrayDeque;
 import java.util.ArrayList;
@@ -72,6 +74,7 @@ final class Window {
     private ReadTx items;
     private ReadTx newer;
     private RunScrub runs;
+    private KeySearch.Walk candidates;
     private Inode inode;
     private SweptFile file;
     private long heapBytes;
@@ -137,6 +140,7 @@ final class Window {
         items = view.committed(newest);
         newer = newerView == null ? null : newerView.committed(newest);
         runs = newer == null ? items.committed().scrub() : items.committed().scrub().without(newer.committed().scrub());
+        candidates = items.committed().search(live.files, newer == null ? null : newer.committed());
     }
 
     private void advance() {
@@ -236,7 +240,11 @@ final class Window {
     }
 
     private void findFile() {
-        inode = Scrubbing.nextInode(items, end.getIno(), ino -> skipped(ino, "their metadata is lost"));
+        var next = candidates.skip(Keys.inode(end.getIno()));
+        if (next != null && next.first() != end.getIno()) {
+            end.setIno(next.first()).clearOffset();
+        }
+        inode = next == null ? null : Scrubbing.nextInode(items, end.getIno(), ino -> skipped(ino, "their metadata is lost"));
         skippedInos = 0;
         if (inode == null) {
             nextSnapshot();

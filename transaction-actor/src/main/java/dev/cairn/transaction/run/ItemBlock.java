@@ -92,6 +92,10 @@ final class ItemBlock implements Decoded {
                 (long) U64.get(raw, at + 18));
     }
 
+    byte type(int i) {
+        return raw[keyAt(i) + 9];
+    }
+
     int compare(int i, Key key) {
         return compare(raw, RunFormat.KEYS_AT + i * Key.BYTES, key);
     }

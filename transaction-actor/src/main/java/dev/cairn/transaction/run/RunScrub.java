@@ -3,6 +3,7 @@ package dev.cairn.transaction.run;
 import dev.cairn.block.CheckedRead.Findings;
 import dev.cairn.block.DeviceException;
 import java.lang.foreign.MemorySegment;
+import java.util.Arrays;
 import java.util.Comparator;
 import java.util.List;
 import java.util.function.Predicate;
@@ -22,6 +23,7 @@ public final class RunScrub {
     public record Block(long run, int ordinal, long address, Predicate<MemorySegment> check) {}
 
     private final List<Run> runs;
+    private final long[] ids;
     private final BlockCache cache;
 
     public RunScrub(RunSet manifest, BlockCache cache) {
@@ -30,6 +32,7 @@ public final class RunScrub {
 
     private RunScrub(List<Run> runs, BlockCache cache) {
         this.runs = runs;
+        ids = runs.stream().mapToLong(run -> run.id).toArray();
         this.cache = cache;
     }
 
@@ -47,8 +50,9 @@ public final class RunScrub {
     }
 
     private Run runFrom(long runId, int fromOrdinal) {
-        return runs.stream().filter(run -> run.id >= runId && firstOrdinal(run, runId, fromOrdinal) < run.blocks())
-                .findFirst().orElse(null);
+        int found = Arrays.binarySearch(ids, runId);
+        int at = found < 0 ? -found - 1 : fromOrdinal < runs.get(found).blocks() ? found : found + 1;
+        return at < ids.length ? runs.get(at) : null;
     }
 
     private static int firstOrdinal(Run run, long runId, int fromOrdinal) {
