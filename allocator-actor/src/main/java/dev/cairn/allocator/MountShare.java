@@ -48,6 +48,7 @@ public final class MountShare {
     private boolean exchanging;
     private boolean toldLow;
     private long dataInCommit;
+    private long dataWanted;
     /// The commit under way returns so many blocks, which the server's last report does not count as free yet.
     private long metadataReturning, dataReturning;
     private final Stripes stripes;
@@ -238,6 +239,18 @@ public final class MountShare {
         if (terms.discardingRun() >= run) return Shortage.AWAIT_DISCARD;
         exchanging = terms.serverHasLong() && data.blocks() >= terms.overwriteReserve() + FRAGMENT_BLOCKS;
         return exchanging ? Shortage.AWAIT_COMMIT : null;
+    }
+
+    /// An operation is about to reserve so many blocks, which may be more than are in hand.
+    public void want(long count) {
+        if (count > dataBlocks()) dataWanted = count;
+    }
+
+    /// For `CommitLog.data_wanted` of the transaction that is being frozen.
+    public long takeDataWanted() {
+        long wanted = dataWanted;
+        dataWanted = 0;
+        return wanted;
     }
 
     /// For `CommitLog.data_allocated` of the transaction that is being frozen.

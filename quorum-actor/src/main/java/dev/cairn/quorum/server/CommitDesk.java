@@ -33,7 +33,7 @@ record CommitDesk(ServerState state, RequestValidator validator, ManifestNews ma
         var holder = HolderId.mount(rid);
         var pools = state.pools();
         var committed = LogCommitted.newBuilder().setTransactionSeq(commit.getTransactionSeq()).setNextSeq(draft.seq())
-                .setSpace(freeing.grant(draft, rid, pools.metadataShort(holder), pools.dataLow(holder), nowNanos))
+                .setSpace(freeing.grant(draft, rid, pools.metadataShort(holder), pools.dataLow(holder), commit.getDataWanted(), nowNanos))
                 .setManifestVersion(state.runs().version())
                 .setSlowDownPercent(merges.slowDownPercent()).setInodeCount(state.totals().inodes())
                 .addAllLimited(state.limits().among(commit.getTotalsList())).addAllDataKept(snapshots.kept(commit.getDataFreedList()));
@@ -54,7 +54,7 @@ record CommitDesk(ServerState state, RequestValidator validator, ManifestNews ma
     }
 
     void refill(DecisionDraft draft, long rid, long nr, Refill refill, long nowNanos) {
-        var grant = freeing.grant(draft, rid, refill.getMetadata(), refill.getData(), nowNanos);
+        var grant = freeing.grant(draft, rid, refill.getMetadata(), refill.getData(), 0, nowNanos);
         var reply = ServerReply.newBuilder().setRefilled(grant);
         // An answer that gave nothing can be given anew: a full volume is asked often, and that costs no journal.
         if (grant.getMetadataCount() + grant.getDataCount() > 0) draft.keep(rid, nr, reply);

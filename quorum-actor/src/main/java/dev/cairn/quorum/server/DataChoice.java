@@ -30,10 +30,10 @@ final class DataChoice {
         failing = devices;
     }
 
-    List<Extent> choose(long rid, int extentsMax) {
+    List<Extent> choose(long rid, long wantedBlocks, int extentsMax) {
         var pools = state.pools();
         var map = state.chunks();
-        long count = pools.dataRefill(HolderId.mount(rid));
+        long count = pools.dataRefill(HolderId.mount(rid), wantedBlocks);
         long zoneBlocks = state.geometry().getDataZoneBlocks();
         if (map.hasOwnedDevices() && count > 0) {
             String node = state.mounts().get(rid).nodeId;

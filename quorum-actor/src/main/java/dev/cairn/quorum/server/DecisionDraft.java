@@ -121,12 +121,12 @@ final class DecisionDraft {
     // ---- space
 
     /// Fills the mount's share to its targets, where asked and below them; and says how things stand.
-    SpaceGrant.Builder refill(long rid, boolean metadata, boolean data) {
+    SpaceGrant.Builder refill(long rid, boolean metadata, boolean data, long dataWanted) {
         var pools = state.pools();
         var holder = HolderId.mount(rid);
         var grantedMetadata = new ArrayList<Extent>();
         List<Extent> grantedData = List.of();
-        if (data) grantedData = dataChoice.choose(rid, GRANT_EXTENTS_MAX);
+        if (data) grantedData = dataChoice.choose(rid, dataWanted, GRANT_EXTENTS_MAX);
         if (metadata) {
             long missing = pools.metadataRefill(holder);
             // A swap may be due before the grant, and another one when the grant has emptied the pool.

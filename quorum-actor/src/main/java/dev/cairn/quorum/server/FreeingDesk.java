@@ -53,15 +53,15 @@ final class FreeingDesk {
     }
 
     /// A refill for the mount, which also says whether blocks are on their way from an agent or another mount.
-    SpaceGrant grant(DecisionDraft draft, long rid, boolean metadata, boolean data, long nowNanos) {
-        var grant = draft.refill(rid, metadata, data);
+    SpaceGrant grant(DecisionDraft draft, long rid, boolean metadata, boolean data, long dataWanted, long nowNanos) {
+        var grant = draft.refill(rid, metadata, data, dataWanted);
         boolean recalls = grant.getDataLow() && anotherMountHasFreed(rid);
         if (!recalls || grant.getDataCount() > 0) recalledNanos.remove(rid);
         boolean returns = recalls && nowNanos - recalledNanos.computeIfAbsent(rid, _ -> nowNanos) < PATIENCE.toNanos();
         return grant.setDataComes(comes(nowNanos) || returns).build();
     }
 
-    /// Only blocks that a mount has freed take its share above the target. It gives them back when another mount is short.
+    /// Only blocks that a mount has freed keep its share above the target. It gives them back when another mount is short.
     private boolean anotherMountHasFreed(long rid) {
         var pools = state.pools();
         return state.mounts().keySet().stream()

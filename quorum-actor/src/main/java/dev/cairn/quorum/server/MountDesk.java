@@ -66,7 +66,7 @@ record MountDesk(ServerState state, ServerSettings settings, ServerClock clock, 
         leases.heard(rid, nowNanos);
         chunks.maps.joined(rid);
         var registered = MountRegistered.newBuilder().setLeaseMillis(settings.lease().toMillis())
-                .setFirstSeq(draft.seq()).setSecondSeq(draft.seq()).setSpace(freeing.grant(draft, rid, true, true, nowNanos))
+                .setFirstSeq(draft.seq()).setSecondSeq(draft.seq()).setSpace(freeing.grant(draft, rid, true, true, 0, nowNanos))
                 .setInodes(draft.inodes()).setInodeCount(state.totals().inodes()).setLimitsNr(state.limits().setBy())
                 .setClock(clock.now(nowNanos));
         joined(rid, registered.build());

@@ -8,6 +8,7 @@ import dev.cairn.allocator.AllocatorEffect;
 import dev.cairn.allocator.MountShare;
 import dev.cairn.allocator.Stripes;
 import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
@@ -35,7 +36,7 @@ class AllDisksTest {
     void aStreamFarShorterThanAChunkUsesSixDisksAlike(String machines) {
         var volume = volume(16_000 * GIB, machines);
         var share = new MountShare(new Stripes(volume.map::stripedChunkAt));
-        share.take(new AllocatorEffect.Supply(List.of(), volume.draft.dataChoice.choose(PlacedVolume.RID, 512), share.terms(), false));
+        share.take(new AllocatorEffect.Supply(List.of(), volume.draft.dataChoice.choose(PlacedVolume.RID, 0, 512), share.terms(), false));
         var mibByDevice = new TreeMap<Integer, Integer>();
         long goal = 0;
         int extents = 0;
@@ -83,5 +84,16 @@ class AllDisksTest {
 
         assertThat(volume.map.chunks(Role.METADATA))
                 .allMatch(chunk -> chunk.isOn(ssd) || volume.state.pools().isFree(Role.METADATA, chunk.blocks()));
+    }
+
+    @ParameterizedTest
+    @ValueSource(longs = {100, 16_000})
+    void aLargeFallocateGetsManyRefillsAtOnceUnlessOthersCouldMissThem(long diskGib) {
+        var volume = volume(diskGib * GIB, "aa");
+        var share = new MountShare();
+        share.want(Long.MAX_VALUE);
+        var granted = volume.draft.refill(PlacedVolume.RID, false, true, share.takeDataWanted()).getDataList();
+        assertThat(Extent.blocks(Extent.of(granted)) * Role.DATA.blockBytes()).isEqualTo(diskGib == 100 ? GIB : 16 * GIB);
+        assertThat(share.takeDataWanted()).isZero();
     }
 }

@@ -124,7 +124,7 @@ class PlacementTest {
         var volume = cluster("b", "c");
         volume.setOut(3, true);
 
-        var granted = Extent.of(volume.draft.refill(PlacedVolume.RID, false, true).getDataList());
+        var granted = Extent.of(volume.draft.refill(PlacedVolume.RID, false, true, 0).getDataList());
 
         assertThat(Extent.blocks(granted)).isEqualTo(volume.state.pools().policy().dataTarget());
         assertThat(granted.stream().flatMap(blocks -> volume.map.chunks(Role.DATA, blocks).stream())).noneMatch(chunk -> chunk.isOn(3));
@@ -179,7 +179,7 @@ class PlacementTest {
 
     /// The mount uses all blocks that it gets.
     private static List<Chunk> chunksOfRefill(PlacedVolume volume, long rid) {
-        var granted = Extent.of(volume.draft.refill(rid, false, true).getDataList());
+        var granted = Extent.of(volume.draft.refill(rid, false, true, 0).getDataList());
         granted.forEach(blocks -> volume.state.pools().useData(HolderId.mount(rid), blocks));
         return granted.stream().flatMap(blocks -> volume.map.chunks(Role.DATA, blocks).stream()).toList();
     }

@@ -18,7 +18,7 @@ class ShortMountTest {
     }
 
     private boolean waits(long nowNanos) {
-        return freeing.grant(volume.draft, SHORT, false, true, nowNanos).getDataComes();
+        return freeing.grant(volume.draft, SHORT, false, true, 0, nowNanos).getDataComes();
     }
 
     @Test

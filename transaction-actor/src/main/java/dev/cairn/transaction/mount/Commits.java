@@ -214,7 +214,8 @@ final class Commits {
         var transaction = transactions.frozen;
         var commit = CommitLog.newBuilder().setTransactionSeq(transaction.seq).addAllTotals(transaction.totals.messages())
                 .setWantsInodes(transactions.inodeGroups.low()).addAllDataAllocated(Extent.messages(transaction.dataReferred))
-                .addAllDataFreed(Extent.messages(transaction.dataFreed.toList())).addAllDataReturned(Extent.messages(transaction.dataReturned));
+                .addAllDataFreed(Extent.messages(transaction.dataFreed.toList())).addAllDataReturned(Extent.messages(transaction.dataReturned))
+                .setDataWanted(transaction.dataWanted);
         var run = written.run();
         replacedRuns = List.of();
         if (run != null) {

@@ -365,6 +365,7 @@ public final class Attempt implements Tx {
 
     @Override
     public Extent reserveData(long count, long goal, long lead, long room) {
+        mount.share.want(count);
         avoidFragments(count + room, goal);
         long spare = mount.share.dataBlocks() + replacements - mount.share.terms().overwriteReserve();
         var extent = spare > 0 ? mount.share.reserveData(Math.min(count, spare), goal, lead, room) : null;

@@ -23,6 +23,7 @@ public final class Transaction {
     public final ExtentSet dataFreed = new ExtentSet();
     /// Blocks of the share that the commit gives back to the server; filled when the transaction is frozen.
     public List<Extent> dataReturned = List.of();
+    public long dataWanted;
     /// See [Tx#cut].
     final Set<Long> cutFiles = new HashSet<>();
     public final PinCount pins = new PinCount();

@@ -230,6 +230,7 @@ public final class Transactions {
         frozen = open;
         frozen.dataReferred = share.takeReferred();
         frozen.dataReturned = share.takeDataSurplus();
+        frozen.dataWanted = share.takeDataWanted();
         open = new Transaction(nextSeq);
         nextSeq = 0;
         return frozen;
