@@ -24,6 +24,8 @@ final class MergeDesk {
     private static final int SUNK_AT_ONCE = 8;
     /// Without a commit for so long, a volume is idle and can be tidied.
     private static final long IDLE_NANOS = 3_000_000_000L;
+    /// A steady writer commits every five seconds. Eager merges in each of its pauses would rewrite a large tree again and again.
+    private static final long LARGE_IDLE_NANOS = 30_000_000_000L;
     /// Without one for longer than mounts leave between commits, nobody is writing, and even rewriting everything disturbs
     /// nobody. The more there is to write, the longer the wait: on average it is some 12 MiB/s, and never of a large volume.
     private static final long TIDY_NANOS = 6_000_000_000L, TIDY_NANOS_PER_BLOCK = 5_000_000L;
@@ -69,7 +71,8 @@ final class MergeDesk {
         if (weight <= TIDY_BLOCKS_MAX && idle > TIDY_NANOS + weight * TIDY_NANOS_PER_BLOCK) return MergePlanner.Zeal.TIDY;
         // Where space is getting scarce, what brings it back is worth as much trouble as on an idle volume.
         boolean scarce = state.pools().metadataFreeBlocks() < state.pools().policy().metadataBlocks() / SCARCE_PART;
-        return scarce || nowNanos - emptiedUntil < 0 || idle > IDLE_NANOS ? MergePlanner.Zeal.IDLE : MergePlanner.Zeal.BUSY;
+        boolean rests = idle > (weight <= TIDY_BLOCKS_MAX ? IDLE_NANOS : LARGE_IDLE_NANOS);
+        return scarce || nowNanos - emptiedUntil < 0 || rests ? MergePlanner.Zeal.IDLE : MergePlanner.Zeal.BUSY;
     }
 
     /// Says to one mount that there is work: to `preferred`, or in turn.

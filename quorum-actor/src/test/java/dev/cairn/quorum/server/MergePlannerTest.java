@@ -8,12 +8,14 @@ import dev.cairn.proto.Extent;
 import dev.cairn.proto.Manifest;
 import dev.cairn.proto.MergeTask;
 import dev.cairn.proto.RunRef;
+import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.server.MergePlanner.Zeal;
 import dev.cairn.quorum.state.Runs;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.items.Key;
+import java.time.Duration;
 import org.junit.jupiter.api.Test;
 
 /// What is worth a merge while nothing presses.
@@ -92,5 +94,25 @@ class MergePlannerTest {
             assertThat(job.targetLevel()).isEqualTo(2);
             assertThat(job.through()).isEqualTo(Runs.below(busy.getFirstKey()));
         });
+    }
+
+    @Test
+    void a_large_volume_is_not_idle_between_the_commits_of_a_steady_writer() {
+        var manifest = Manifest.newBuilder().setVersion(1).addRuns(run(100, 1, 0, 800, 4, 700, 10_000, 1));
+        for (int n = 0; n < 5; n++) manifest.addRuns(run(n + 1, 2, n * 100, n * 100 + 99, 1000 + n * 1000, 1000, 10_000, 0));
+        var avail = new ExtentSet();
+        avail.add(10_000, 990_000);
+        var none = ByteString.copyFrom(new ExtentSet().encode());
+        var state = ServerState.restore(ServerSnapshot.newBuilder().setManifest(manifest)
+                .setGeometry(VolumeGeometry.newBuilder().setMetadataBlocks(1_000_000).setDataBlocks(1000))
+                .setMetadataAvail(ByteString.copyFrom(avail.encode())).setMetadataFreed(none).setDataFree(none).build());
+        var draft = new DecisionDraft(state);
+        draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(7).setNodeId("a")));
+        var desk = new MergeDesk(state, null, null);
+        desk.heardCommit(1);
+        desk.offer(draft, 7, Duration.ofSeconds(5).toNanos());
+        assertThat(draft.take().sends()).isEmpty();
+        desk.offer(draft, 7, Duration.ofMinutes(1).toNanos());
+        assertThat(draft.take().sends()).hasSize(1);
     }
 }
