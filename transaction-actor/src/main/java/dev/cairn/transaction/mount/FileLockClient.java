@@ -111,7 +111,11 @@ final class FileLockClient {
         session.find(request -> request.hasLockFile() && request.getLockFile().getWaiter() == waiter
                 && request.getLockFile().getKind() != LockFile.Kind.UNLOCK).ifPresent(request -> {
                     stopWaiting(waiter);
-                    session.take(request.getRequestNr()).asker.accept(ServerReply.newBuilder()
+                    var asked = session.take(request.getRequestNr());
+                    if (request.getLockFile().getWantsDelegation()) {
+                        giveBack(request.getLockFile().getLock().getIno(), request.getRequestNr());
+                    }
+                    asked.asker.accept(ServerReply.newBuilder()
                             .setFileLock(FileLockAnswer.newBuilder().setOutcome(FileLockAnswer.Outcome.STOPPED)).build());
                 });
     }

@@ -55,4 +55,15 @@ class FileLockClientTest {
         assertThat(sent().getFirst().getLockFile().getReturned().getLocksList()).hasSize(1).isEqualTo(client.held());
         assertThat(ask(LockFile.Kind.UNLOCK, 1, true)).isOne();
     }
+
+    @Test
+    void aCancelledRequestReturnsTheDelegationThatItMayHaveGot() {
+        ask(LockFile.Kind.UNLOCK, 1, true);
+        client.termEnded();
+        client.ask(LockFile.newBuilder().setKind(LockFile.Kind.WAIT).setWaiter(9).setLock(FileLock.newBuilder().setIno(INO)).build(),
+                true, _ -> {});
+        long requestNr = sent().getFirst().getRequestNr();
+        client.cancel(9);
+        assertThat(sent().getLast().getLockFile().getReturned().getRequestNr()).isEqualTo(requestNr);
+    }
 }
