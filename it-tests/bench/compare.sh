@@ -18,7 +18,7 @@
 #
 # One kind runs at a time, because idle nodes cost CPU time. Its first rounds warm up caches and compilers, and are not counted.
 # With -a all kinds run at once and take turns, so that a change in the machine's speed hits them alike. A cluster comes last.
-# With -j the kinds with two mounts run jobs.py too.
+# With -j the kinds with two mounts run jobs.py too. Without -a, a last row then has the CPU time of an idle node in ms a second.
 # A further kind is a function start_KIND, which mounts below $at and names each thing to measure with 'column'.
 set -euo pipefail
 
@@ -161,7 +161,7 @@ stop() {
     local mount
     if [ -n "$replacing" ]; then kill "$replacing" $(pgrep -f "device replace $running/") || true; fi
     # The volume is thrown away, and the last slot would wait for the others if they stopped in order.
-    grep -sohP '"pid": ?\K\d+' "$running"/*/{state*,served}/running.json | xargs -r kill -9 || true
+    node_pids | xargs -r kill -9 || true
     for mount in $(awk -v below="$running/" '$3 == "fuse.cairn" && index($2, below) == 1 { print $2 }' /proc/mounts); do
         umount -c -i -l "$mount"
     done
@@ -186,6 +186,24 @@ measure() {
     if [ -n "$3" ] && $jobs_too; then "$here/jobs.py" "$mib" "$2" "$3" | awk -v column="$1" '{ print column, $0 }'; fi
     rm -rf "$2"/fsbench.*
     sync "$2"
+}
+
+node_pids() {
+    grep -sohP '"pid": ?\K\d+' "$running"/*/{state*,served}/running.json || true
+}
+
+# Prints the mean CPU time of the nodes in ms.
+node_cpu() {
+    node_pids | sed 's|.*|/proc/&/stat|' | xargs awk -v hz="$(getconf CLK_TCK)" '{ ticks += $14 + $15 } END { print int(ticks * 1000 / hz / NR) }'
+}
+
+measure_idle() {
+    local before
+    # Deletions, merges and compilers come to rest first.
+    sleep 60
+    before=$(node_cpu)
+    sleep 20
+    echo "${columns[0]} idle $((($(node_cpu) - before) / 20))"
 }
 
 print_table() {
@@ -233,6 +251,7 @@ for kind in "$@"; do
             if [ $round -gt 0 ]; then cat "$work/round" >>"$work/results"; fi
         done
     done
+    if $jobs_too && ! $at_once && [ -n "$(node_pids)" ]; then measure_idle >>"$work/results"; fi
     stop
     echo "$kind${build:+/$build} is done after $SECONDS s" >&2
 done

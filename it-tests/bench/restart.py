@@ -1,7 +1,8 @@
 #!/usr/bin/env python3
 """Measures how long programs pause in 'cairn restart': on one machine, and on each machine of a cluster. It needs a quiet machine.
 
-Exits with 1 if a pause is more than two seconds longer than 'cairn up' of the same node. CAIRN names another launcher."""
+Exits with 1 if a pause is more than two seconds longer than 'cairn up' of the same node. The nodes share this machine's CPUs, so
+the other mounts have the same writers during both. CAIRN names another launcher."""
 import json
 import os
 import subprocess
@@ -10,6 +11,7 @@ import tempfile
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
 from pathlib import Path
 
 CAIRN = os.environ.get("CAIRN", str(Path(__file__).resolve().parents[2] / "cairn"))
@@ -35,23 +37,32 @@ def longest_pause(mount, stop):
     return longest
 
 
+@contextmanager
+def writers(mounts):
+    stop = threading.Event()
+    with ThreadPoolExecutor() as pool:
+        pauses = {each: pool.submit(longest_pause, each, stop) for each in mounts}
+        try:
+            yield pauses
+        finally:
+            stop.set()
+    for pause in pauses.values():
+        pause.result()
+
+
 def measure(mount, mounts):
     for nr in range(CACHED_FILES):
         (mount / mount.name / str(nr)).write_text("text")
     status = json.loads(cairn("status", "--json", *state(mount), check=False))
     has_server = any(slot["has_server"] and slot["nr"] == status["slot"] for slot in status["slots"])
-    stop = threading.Event()
-    with ThreadPoolExecutor() as pool:
-        pauses = {each: pool.submit(longest_pause, each, stop) for each in mounts}
-        try:
-            cairn("restart", mount)
-        finally:
-            stop.set()
+    with writers(mounts) as pauses:
+        cairn("restart", mount)
     here, elsewhere = pauses.pop(mount).result(), max((pause.result() for pause in pauses.values()), default=0)
-    cairn("down", *state(mount))
-    began = time.monotonic()
-    cairn("up", *state(mount), mount)
-    start = time.monotonic() - began
+    with writers(list(pauses)):
+        cairn("down", *state(mount))
+        began = time.monotonic()
+        cairn("up", *state(mount), mount)
+        start = time.monotonic() - began
     print(f"{mount.name}{' (server)' * has_server}: start {start:.1f} s, pause {here:.1f} s, elsewhere {elsewhere:.1f} s", flush=True)
     return max(here, elsewhere) <= start + SLACK_SECONDS
 
