@@ -12,6 +12,7 @@ import java.time.Duration;
 import java.util.LinkedHashSet;
 import java.util.List;
 import java.util.Map;
+import java.util.Optional;
 import java.util.SequencedSet;
 import java.util.TreeMap;
 import java.util.function.Consumer;
@@ -99,6 +100,13 @@ final class FileLockClient {
                 giveBack(ino, delegation.requestNr);
             }
         });
+    }
+
+    /// A blocking request is left out, because it may wait for another program for days.
+    Optional<MountStatus.Wait> waiting(long nowNanos) {
+        var asked = session.unanswered(request -> request.hasLockFile() && request.getLockFile().getKind() != LockFile.Kind.WAIT);
+        return asked.stream().findFirst().map(oldest -> new MountStatus.Wait("a file lock",
+                "the server, or the mount that has locked the file last", asked.size(), Duration.ofNanos(nowNanos - oldest.atNanos)));
     }
 
     /// The new server hears of all locks with the registration.

@@ -384,6 +384,7 @@ public final class MountCore {
         var waiting = operations.waits.longest(nowNanos);
         waiting.addAll(revocations.waits(nowNanos));
         commits.waiting(nowNanos).ifPresent(waiting::add);
+        programLocks.waiting(nowNanos).ifPresent(waiting::add);
         mapFollower.waiting(nowNanos).ifPresent(waiting::add);
         return new MountStatus(settings.rid(), session.term(), registration.serving() && failure == null, registration.leaseEndNanos(), failure,
                 commits.failure(), open == null ? 0 : open.seq, open == null ? 0 : transactions.dirtyHeapBytes(), List.copyOf(waiting),

@@ -111,6 +111,11 @@ final class ServerSession {
         return asked.values().stream().map(one -> one.request).filter(test).findFirst();
     }
 
+    /// The oldest first.
+    List<Asked> unanswered(Predicate<ServerRequest> test) {
+        return asked.values().stream().filter(one -> test.test(one.request)).toList();
+    }
+
     /// The request is answered, or no longer of interest.
     ///
     /// @return null when it was taken before

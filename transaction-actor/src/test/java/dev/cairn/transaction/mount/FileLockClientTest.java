@@ -66,4 +66,12 @@ class FileLockClientTest {
         client.cancel(9);
         assertThat(sent().getLast().getLockFile().getReturned().getRequestNr()).isEqualTo(requestNr);
     }
+
+    @Test
+    void anUnansweredRequestHasANameInStatusUnlessItsProgramWantsToWait() {
+        client.ask(LockFile.newBuilder().setKind(LockFile.Kind.WAIT).build(), true, _ -> {});
+        assertThat(client.waiting(5_000_000_000L)).isEmpty();
+        client.ask(LockFile.newBuilder().setKind(LockFile.Kind.TRY).build(), true, _ -> {});
+        assertThat(client.waiting(5_000_000_000L).orElseThrow().text()).contains("a file lock", "5 s");
+    }
 }
