@@ -32,6 +32,12 @@ def read(path: Path) -> None:
             pass
 
 
+def commit_files(directory: Path, files: int) -> None:
+    directory.mkdir()
+    for nr in range(files):
+        write(directory / str(nr), 4096, 1)
+
+
 def insert(path: Path, transactions: int) -> None:
     with closing(sqlite3.connect(path, isolation_level=None)) as database:
         database.execute("create table numbers (n)")
@@ -51,6 +57,7 @@ def main() -> None:
     with tempfile.TemporaryDirectory(dir=sys.argv[2]) as name:
         here = Path(name)
         there = Path(sys.argv[3], here.name)
+        measure("500-fsyncs", lambda: commit_files(here / "synced", 500))
         measure("50-sqlite", lambda: insert(here / "database", 50))
         measure("5000-appends", lambda: write(here / "log", 100, 5000))
         measure("two-write", lambda: write(here / "a", MIB, mib), lambda: write(there / "b", MIB, mib))

@@ -1,15 +1,16 @@
 #!/usr/bin/env python3
 """Measures large streams with two copies on one machine, on the modelled disks of scrub.py. It needs a quiet machine.
 
-Exits with 1 if a figure misses its target."""
+Exits with 1 if the median of a figure misses its target."""
 import contextlib
+import statistics
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 from scrub import DISK_MBPS, MIB, Cluster, run, write
 
-TOTAL_MIB = 512
+TOTAL_MIB, ROUNDS = 512, 5
 
 
 def read(path, _):
@@ -17,15 +18,21 @@ def read(path, _):
     run("dd", f"if={path}", "of=/dev/null", "bs=128K")
 
 
-def measure(cluster, job, streams, target):
+def speed_in_disks(cluster, job, streams, round_nr):
     cluster.drop_caches()
     before, began = cluster.counts(), time.monotonic()
     with ThreadPoolExecutor(streams) as pool:
-        list(pool.map(lambda nr: job(cluster.mounts[0] / f"{nr}-of-{streams}", TOTAL_MIB // streams), range(streams)))
+        list(pool.map(lambda nr: job(cluster.mounts[0] / f"{nr}-of-{streams}.{round_nr}", TOTAL_MIB // streams), range(streams)))
     speed = TOTAL_MIB * MIB / (time.monotonic() - began) / (DISK_MBPS * 1e6)
     seeks, _, *mib = (now - then for now, then in zip(cluster.counts(), before))
-    print(f"{job.__name__:5} {streams}: {speed:.2f} times one disk (target {target}); {seeks} seeks, MiB read {mib}", flush=True)
-    return speed >= target
+    print(f"{job.__name__:5} {streams}: {speed:.2f} times one disk; {seeks} seeks, MiB read {mib}", flush=True)
+    return speed
+
+
+def measure(cluster, job, streams, target):
+    median = statistics.median(speed_in_disks(cluster, job, streams, nr) for nr in range(ROUNDS))
+    print(f"{job.__name__:5} {streams}: median {median:.2f} (target {target})", flush=True)
+    return median >= target
 
 
 def main():
