@@ -249,11 +249,11 @@ final class ChunkReader {
         try {
             for (var device : route.targets().stream().map(Target::device).distinct().toList()) {
                 var label = new Transfer(device, new DeviceOperation.Read(0, block, true));
-                var outcome = io.run(route.version(), List.of(label), null).getFirst();
+                var outcome = io.run(route.version(), List.of(label), false).getFirst();
                 if (outcome instanceof Outcome.Failed) {
                     // One bad sector is no failed device.
                     var second = new Transfer(device, new DeviceOperation.Read(Disk.FIRST_BYTE / 2, block, true));
-                    outcome = io.run(route.version(), List.of(second), null).getFirst();
+                    outcome = io.run(route.version(), List.of(second), false).getFirst();
                 }
                 if (outcome != Outcome.Plain.DONE) {
                     throw outcome instanceof Outcome.Failed(var why) ? why
@@ -290,10 +290,10 @@ final class ChunkReader {
         boolean abandonable = ChunkedDevice.hasAlternatives(route);
         Outcome outcome = Outcome.Plain.DONE;
         if (!abandonable || uncached || !readNow(route, target, byteOffset, into)) {
-            try (var memory = abandonable ? new TransferMemory(into.byteSize()) : null) {
-                var read = new DeviceOperation.Read(deviceOffset, memory == null ? into : memory.segment(), uncached);
-                outcome = io.run(route.version(), List.of(new Transfer(target.device(), read)), memory).getFirst();
-                if (memory != null && outcome == Outcome.Plain.DONE) {
+            try (var memory = abandonable ? new TransferMemory(into.byteSize()) : TransferMemory.NONE) {
+                var read = new DeviceOperation.Read(deviceOffset, abandonable ? memory.segment() : into, uncached);
+                outcome = io.run(route.version(), List.of(new Transfer(target.device(), read, memory)), abandonable).getFirst();
+                if (abandonable && outcome == Outcome.Plain.DONE) {
                     into.copyFrom(read.into());
                 }
             }

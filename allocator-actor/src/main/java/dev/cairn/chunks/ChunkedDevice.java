@@ -11,7 +11,6 @@ import dev.cairn.chunks.ChunkIo.Outcome;
 import dev.cairn.chunks.ChunkIo.Transfer;
 import dev.cairn.chunks.Route.Target;
 import java.lang.foreign.MemorySegment;
-import java.util.ArrayList;
 import java.util.List;
 
 /// One address space of a volume, as a device. A write goes to every copy that is in and does not miss its blocks. After a flush each
@@ -132,72 +131,9 @@ public final class ChunkedDevice implements BlockDevice {
 
     @Override
     public void write(long byteOffset, MemorySegment from) throws DeviceException {
-        write(byteOffset, from, false);
-    }
-
-    @Override
-    public void writeBeforeFlush(long byteOffset, MemorySegment from) throws DeviceException {
-        // Other writes need a flush of their own, which covers this one.
-        write(byteOffset, from, !io.chunks().hasUnflushed(space));
-    }
-
-    private void write(long byteOffset, MemorySegment from, boolean beforeFlush) throws DeviceException {
-        io.chunks().used(space);
-        try {
-            for (long done = 0; done < from.byteSize(); ) {
-                done += writePiece(byteOffset + done, from.asSlice(done), beforeFlush && done == 0);
-            }
-        } finally {
-            io.endWait();
-        }
-    }
-
-    /// Returns the number of bytes written; 0 when it has to be tried again.
-    private long writePiece(long byteOffset, MemorySegment rest, boolean beforeFlush) throws DeviceException {
-        var chunks = io.chunks();
-        var route = chunks.beginChange(space, blocks(space, byteOffset, Math.min(rest.byteSize(), PIECE_BYTES_MAX)));
-        if (route == null) {
-            io.pauseFor(List.of());
-            return 0;
-        }
-        var piece = piece(route, byteOffset, rest);
-        // The failed flush of an only copy has to be told from a failed write.
-        boolean durable = beforeFlush && piece.byteSize() == rest.byteSize() && !route.targets().isEmpty() && hasAlternatives(route);
-        var holders = new ArrayList<Target>(route.targets().size());
-        List<Outcome> outcomes = List.of();
-        boolean written;
-        try {
-            if (!route.targets().isEmpty()) {
-                outcomes = transfer(route, byteOffset, piece, durable);
-            }
-            // A copy that has refused the map gets the write under the next one. It would have to be repaired otherwise.
-            for (int i = 0; i < outcomes.size() && !outcomes.contains(Outcome.Plain.STALE); i++) {
-                if (outcomes.get(i) == Outcome.Plain.DONE) {
-                    holders.add(route.targets().get(i));
-                }
-            }
-        } finally {
-            written = chunks.endWrite(route, holders, durable);
-        }
-        if (written) {
-            return piece.byteSize();
-        }
-        if (outcomes.stream().allMatch(Outcome.Failed.class::isInstance) && (!outcomes.isEmpty() || route.away().isEmpty())) {
-            throw outcomes.isEmpty() ? noCopy(route) : ((Outcome.Failed) outcomes.getFirst()).why();
-        }
-        io.pauseFor(outcomes.isEmpty() ? route.away().stream().map(Target::device).toList() : List.of());
-        return 0;
-    }
-
-    private List<Outcome> transfer(Route route, long byteOffset, MemorySegment piece, boolean durable) throws DeviceException {
-        try (var memory = hasAlternatives(route) ? new TransferMemory(piece.byteSize()) : null) {
-            var bytes = memory == null ? piece : memory.segment().copyFrom(piece);
-            var transfers = new ArrayList<Transfer>(route.targets().size());
-            for (var target : route.targets()) {
-                transfers.add(new Transfer(target.device(),
-                        new DeviceOperation.Write(byteOffset + target.copy().shiftBytes(), bytes, durable)));
-            }
-            return io.run(route.version(), transfers, memory);
+        var operation = new DeviceOperation.Write(byteOffset, from);
+        try (var write = new ReplicatedWrite(io, io.thisThread(), space, operation, TransferMemory.NONE)) {
+            io.await(write);
         }
     }
 
@@ -227,19 +163,17 @@ public final class ChunkedDevice implements BlockDevice {
     private boolean flushDevices(MountChunks.Flush flush, MountChunks.FlushStep step) throws DeviceException {
         var devices = step.devices();
         boolean abandonable = devices.size() > 1 || (step.replaceable() && ChunkMap.isOwned(devices.getFirst()));
-        try (var memory = abandonable ? new TransferMemory(0) : null) {
-            var transfers = devices.stream().map(device -> new Transfer(device, new DeviceOperation.Flush())).toList();
-            var outcomes = io.run(step.version(), transfers, memory);
-            for (int i = 0; i < outcomes.size(); i++) {
-                if (outcomes.get(i) instanceof Outcome.Failed(var why) && !ChunkMap.isOwned(devices.get(i))) {
-                    throw why;
-                }
-                if (outcomes.get(i) == Outcome.Plain.DONE || outcomes.get(i) instanceof Outcome.Failed) {
-                    io.chunks().flushed(flush, devices.get(i), outcomes.get(i) == Outcome.Plain.DONE);
-                }
+        var transfers = devices.stream().map(device -> new Transfer(device, new DeviceOperation.Flush())).toList();
+        var outcomes = io.run(step.version(), transfers, abandonable);
+        for (int i = 0; i < outcomes.size(); i++) {
+            if (outcomes.get(i) instanceof Outcome.Failed(var why) && !ChunkMap.isOwned(devices.get(i))) {
+                throw why;
             }
-            return !outcomes.contains(Outcome.Plain.STALE);
+            if (outcomes.get(i) == Outcome.Plain.DONE || outcomes.get(i) instanceof Outcome.Failed) {
+                io.chunks().flushed(flush, devices.get(i), outcomes.get(i) == Outcome.Plain.DONE);
+            }
         }
+        return !outcomes.contains(Outcome.Plain.STALE);
     }
 
     /// {@inheritDoc} A copy that is out or misses the blocks is left alone, and no discard is reported.
@@ -252,9 +186,9 @@ public final class ChunkedDevice implements BlockDevice {
                 return;
             }
             boolean abandonable = !route.targets().isEmpty() && ChunkMap.isOwned(route.targets().getFirst().device());
-            try (var memory = abandonable ? new TransferMemory(0) : null) {
+            try {
                 var transfers = route.targets().stream().map(target -> discardAt(target, route.blocks())).toList();
-                for (var outcome : io.run(route.version(), transfers, memory)) {
+                for (var outcome : io.run(route.version(), transfers, abandonable)) {
                     if (outcome instanceof Outcome.Failed(var why)) {
                         throw why;
                     }

@@ -18,7 +18,6 @@ import java.util.Comparator;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
-import java.util.concurrent.CompletableFuture;
 import java.util.function.LongConsumer;
 
 /// The I/O of one copy job: reads blocks from the other copies, writes them to the copy that misses them, and flushes that.
@@ -33,7 +32,7 @@ public final class CopyWorker {
     private static final MemorySegment ZEROS = MemorySegment.ofArray(new byte[ChunkedDevice.PIECE_BYTES_MAX]);
 
     /// A read that has begun before its piece's turn, so that the source works while the piece before it travels and is written.
-    private record ReadAhead(Route route, Target source, Transfer transfer, TransferMemory memory, CompletableFuture<Void> reply) {}
+    private record ReadAhead(Route route, Target source, TransferMemory memory, Transfers transfers) {}
 
     private final ChunkIo io;
     private final ChunkReader reader;
@@ -77,7 +76,7 @@ public final class CopyWorker {
                     rest.accept(Math.min(REST_NANOS_MAX, REST_TIMES * (io.nowNanos() - beganNanos)));
                 }
             }
-            if (!worker.copied.isEmpty() && worker.atTarget(io.chunks().version(), new DeviceOperation.Flush(), new TransferMemory(0))) {
+            if (!worker.copied.isEmpty() && worker.atTarget(io.chunks().version(), new DeviceOperation.Flush(), TransferMemory.NONE)) {
                 ended.addAllCopied(Extent.messages(worker.copied));
             }
             return ended.build();
@@ -140,14 +139,17 @@ public final class CopyWorker {
     private Outcome read(Route route, Target source, MemorySegment into) throws DeviceException {
         var begun = ahead.remove(route.blocks());
         try (var memory = begun == null ? null : begun.memory) {
-            var outcome = begun != null && begun.source.copy().equals(source.copy())
-                    ? io.await(begun.transfer, begun.reply, io.nowNanos()) : Outcome.Plain.UNANSWERED;
-            io.endWait();
-            if (outcome == Outcome.Plain.UNANSWERED || !io.chunks().stillHolds(begun.route, source)) {
-                return reader.readCopy(route, source, route.blocks().start() * copy.space().blockBytes(), into, true);
+            if (begun != null && begun.source.copy().equals(source.copy())) {
+                begun.transfers.restartClock();
+                io.await(begun.transfers);
+                if (io.chunks().stillHolds(begun.route, source)) {
+                    into.copyFrom(memory.segment());
+                    return begun.transfers.outcomes().getFirst();
+                }
             }
-            into.copyFrom(memory.segment());
-            return outcome;
+            return reader.readCopy(route, source, route.blocks().start() * copy.space().blockBytes(), into, true);
+        } finally {
+            io.endWait();
         }
     }
 
@@ -159,8 +161,10 @@ public final class CopyWorker {
             var source = sources.getFirst();
             var memory = new TransferMemory(route.blocks().count() * copy.space().blockBytes());
             var read = new Transfer(source.device(),
-                    new DeviceOperation.Read(source.copy().byteOffset(blocks.start()), memory.segment(), true));
-            ahead.put(route.blocks(), new ReadAhead(route, source, read, memory, io.ask(route.version(), read, memory)));
+                    new DeviceOperation.Read(source.copy().byteOffset(blocks.start()), memory.segment(), true), memory);
+            var transfers = new Transfers(io, io.thisThread(), route.version(), List.of(read), true);
+            ahead.put(route.blocks(), new ReadAhead(route, source, memory, transfers));
+            transfers.begin();
         }
     }
 
@@ -180,7 +184,6 @@ public final class CopyWorker {
         if (bytes.mismatch(ZEROS.asSlice(0, bytes.byteSize())) < 0 && compare(route, bytes) == Outcome.Plain.DONE) {
             return true;
         }
-        memory.retain();
         if (!atTarget(route.version(), new DeviceOperation.Write(copy.byteOffset(route.blocks().start()), bytes), memory)) {
             return false;
         }
@@ -197,15 +200,13 @@ public final class CopyWorker {
         }
     }
 
-    /// Returns whether the target's device has carried the operation out, in the opening with which the job began. Closes the memory.
+    /// Returns whether the target's device has carried the operation out, in the opening with which the job began.
     private boolean atTarget(long version, DeviceOperation operation, TransferMemory memory) throws DeviceException {
-        try (memory) {
-            return isDone(call(version, operation, memory));
-        }
+        return isDone(call(version, operation, memory));
     }
 
     private Outcome call(long version, DeviceOperation operation, TransferMemory memory) throws DeviceException {
-        return io.run(version, List.of(new Transfer(device, operation)), ChunkMap.isOwned(device) ? memory : null).getFirst();
+        return io.run(version, List.of(new Transfer(device, operation, memory)), ChunkMap.isOwned(device)).getFirst();
     }
 
     private boolean isDone(Outcome outcome) throws DeviceException {

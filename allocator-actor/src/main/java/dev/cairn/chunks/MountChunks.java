@@ -174,7 +174,8 @@ public final class MountChunks {
         listeners.add(listener);
     }
 
-    private void changed() {
+    /// Wakes the calls that wait.
+    public synchronized void changed() {
         listeners.forEach(Runnable::run);
         listeners.clear();
     }

@@ -57,11 +57,6 @@ public interface BlockDevice extends AutoCloseable {
         write(byteOffset, from);
     }
 
-    /// As [#write], for the last write before a [#flush]. A device may send both together, which leaves that flush nothing to do.
-    default void writeBeforeFlush(long byteOffset, MemorySegment from) throws DeviceException {
-        write(byteOffset, from);
-    }
-
     void flush() throws DeviceException;
 
     /// Sends earlier writes from a cache of this machine to the device and waits for them, so that a later flush finds less to do.

@@ -57,7 +57,7 @@ class CheckedReadTest {
         COPIES.forEach(copy -> whole.addDevices(device(copy.device())));
         map = ChunkMap.of(whole.build());
         chunks = MountChunks.of(map);
-        space = new ChunkIo(chunks, device -> DeviceAccess.direct(devices.get(device.getNr())), new DeviceUser(1, 1), () -> {})
+        space = new ChunkIo(chunks, device -> DeviceAccess.direct(devices.get(device.getNr())), new DeviceUser(1, 1), () -> true)
                 .device(Role.DATA);
         byte[] bytes = new byte[(int) written.byteSize()];
         new SplittableRandom(1).nextBytes(bytes);
@@ -160,8 +160,8 @@ class CheckedReadTest {
             @Override
             public void unpark(Thread thread) {}
         };
-        space = new ChunkIo(chunks, device -> DeviceAccess.direct(devices.get(device.getNr())), new DeviceUser(1, 1), () -> {}, restarting)
-                .device(Role.DATA);
+        space = new ChunkIo(chunks, device -> DeviceAccess.direct(devices.get(device.getNr())), new DeviceUser(1, 1), () -> true,
+                restarting).device(Role.DATA);
         assertThat(read(false).accepted()).isTrue();
         assertThat(found.mismatch(written)).isNegative();
     }

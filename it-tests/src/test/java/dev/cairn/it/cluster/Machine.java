@@ -133,9 +133,9 @@ final class Machine extends Cluster.Process implements MountListener {
         var of = process;
         meters = new SimpleMeterRegistry();
         var devices = DeviceDirectory.ofPair(DeviceAccess.direct(new Fenced(cluster.metadata, rid)), DeviceAccess.direct(new Fenced(cluster.data, rid)));
-        var chunkIo = new ChunkIo(new MountChunks(), devices, new DeviceUser(rid, 1), () -> {}, new NoWaiting());
+        var chunkIo = new ChunkIo(new MountChunks(), devices, new DeviceUser(rid, 1), () -> true, new NoWaiting());
         var unfenced = DeviceDirectory.ofPair(DeviceAccess.direct(new Fenced(cluster.metadata, 0)), null);
-        var reader = new ChunkIo(chunkIo.chunks(), unfenced, new DeviceUser(0, 1), () -> {}, new NoWaiting());
+        var reader = new ChunkIo(chunkIo.chunks(), unfenced, new DeviceUser(0, 1), () -> true, new NoWaiting());
         mount = new Mount(new MountSettings(Cluster.FSID, rid, "node" + nr, incarnation(), chunkIo, chunkIo.device(Role.METADATA),
                 new TrackedDevice(chunkIo.device(Role.DATA)), until -> leaseEndNanos = until, () -> {},
                 new BlockCache(reader.device(Role.METADATA), Cluster.FSID, 1 << 20, new SimpleMeterRegistry(), Tags.empty()), SummaryRule.INSTANCE,

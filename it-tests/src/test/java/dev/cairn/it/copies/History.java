@@ -173,7 +173,7 @@ final class History {
         var before = oracle.device(transfer.disk());
         time.after(upTo(12 * SECOND), time.always, () -> {
             var now = oracle.device(transfer.disk());
-            boolean abandoned = !transfer.blocks && before != null && now != null && now.getSinceVersion() != before.getSinceVersion();
+            boolean abandoned = !transfer.isAwaited() && before != null && now != null && now.getSinceVersion() != before.getSinceVersion();
             if (abandoned && random.nextBoolean()) {
                 held.add(transfer);
             } else {

@@ -52,6 +52,10 @@ final class Link implements DeviceAccess {
             }
         }
 
+        boolean isAwaited() {
+            return blocks || mount.awaits(call.operation());
+        }
+
         Disk disk() {
             return disk;
         }

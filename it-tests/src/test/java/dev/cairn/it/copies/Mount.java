@@ -5,17 +5,20 @@ import static dev.cairn.it.copies.Scheduler.MILLI;
 import dev.cairn.allocator.ExtentSet;
 import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Extent;
 import dev.cairn.block.FencedException;
 import dev.cairn.block.Formats;
 import dev.cairn.block.WritesLostException;
+import dev.cairn.chunks.AsyncWrites;
 import dev.cairn.chunks.ChunkIo;
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Copy;
 import dev.cairn.chunks.CopyWorker;
 import dev.cairn.chunks.DeviceDirectory;
 import dev.cairn.chunks.MountChunks;
+import dev.cairn.chunks.TransferMemory;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyJob;
 import dev.cairn.proto.RegisterMount;
@@ -26,8 +29,12 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.mount.FollowingSession;
 import dev.cairn.transaction.mount.MountEffect;
 import dev.cairn.transaction.mount.MountEvent;
+import java.lang.foreign.MemorySegment;
 import java.time.Duration;
+import java.util.ArrayList;
+import java.util.EnumMap;
 import java.util.HashMap;
+import java.util.List;
 import java.util.Map;
 
 /// The real chunk layer of one mount, under scripted [Programs]. It takes no notice of its lease, so it goes on writing when it has been
@@ -49,6 +56,8 @@ final class Mount extends Scheduler.Life {
     final Reader checked;
     private final History history;
     private final Map<Integer, Link> links = new HashMap<>();
+    private final Map<Role, AsyncWrites> asyncWrites = new EnumMap<>(Role.class);
+    private final List<MemorySegment> awaitedBytes = new ArrayList<>();
     private long registeredTerm;
     private long registeringNr;
     private boolean renewing;
@@ -62,9 +71,9 @@ final class Mount extends Scheduler.Life {
         DeviceDirectory directory = device -> links.computeIfAbsent(device.getNr(),
                 _ -> new Link(history, this, history.disk(device.getUuid())));
         var user = new DeviceUser(rid, 1);
-        io = new ChunkIo(chunks, directory, user, () -> {}, history.time);
+        io = new ChunkIo(chunks, directory, user, () -> !dead, history.time);
         boolean twoViews = history.omits(Omission.REPORT_COUNTS_BEFORE_ITS_ANSWER) || history.omits(Omission.WRITE_SKIPS_MISSING_BLOCKS);
-        reader = twoViews ? new ChunkIo(new MountChunks(), directory, user, () -> {}, history.time) : io;
+        reader = twoViews ? new ChunkIo(new MountChunks(), directory, user, () -> !dead, history.time) : io;
         session = new FollowingSession(History.FSID, rid, io, history.time::nowNanos, this::carryOut);
         checked = new Reader(history, this);
         programs = new Programs(history, this);
@@ -212,6 +221,30 @@ final class Mount extends Scheduler.Life {
         } else {
             throw new AssertionError("the map's follower asks for " + effect);
         }
+    }
+
+    /// Events take the write's steps, and the fiber only waits for its result.
+    void writeAsync(Role space, long byteOffset, int[] ints, boolean durable) throws DeviceException {
+        var writes = asyncWrites.computeIfAbsent(space, _ -> new AsyncWrites(io, space,
+                (nanos, task) -> history.time.after(nanos == 0 ? 0 : Math.max(nanos, Scheduler.PARK_NANOS_MIN), this, task)));
+        try (var memory = new TransferMemory((long) ints.length * Integer.BYTES)) {
+            var bytes = memory.segment().copyFrom(MemorySegment.ofArray(ints));
+            awaitedBytes.add(bytes);
+            var result = writes.write(new DeviceOperation.Write(byteOffset, bytes, durable), memory);
+            var _ = result.whenComplete((_, _) -> history.time.signal(this));
+            history.time.await(result::isDone);
+            awaitedBytes.remove(bytes);
+            if (result.isCompletedExceptionally() && result.exceptionNow() instanceof DeviceException failure) {
+                throw failure;
+            }
+            result.join();
+        }
+    }
+
+    /// Whether the operation belongs to an asynchronous write that has not ended.
+    boolean awaits(DeviceOperation operation) {
+        return operation instanceof DeviceOperation.Write write
+                && awaitedBytes.stream().anyMatch(bytes -> bytes.asOverlappingSlice(write.from()).isPresent());
     }
 
     boolean isInJob() {

@@ -241,8 +241,8 @@ final class Programs {
         }
         history.writtenBytes += Math.ceilDiv(cells * CELL_BYTES, device.blockBytes()) * (long) device.blockBytes();
         return mount.attempt(() -> {
-            if (stamps[0] % 4 == 0) {
-                device.writeBeforeFlush(byteOffset, MemorySegment.ofArray(ints));
+            if (stamps[0] % 2 == 0) {
+                mount.writeAsync(device.equals(data) ? Role.DATA : Role.METADATA, byteOffset, ints, stamps[0] % 4 == 0);
             } else {
                 device.write(byteOffset, MemorySegment.ofArray(ints));
             }

@@ -61,7 +61,8 @@ final class Reader {
 
     void sending(Link.Transfer transfer) {
         var earlier = reads.get(Thread.currentThread());
-        if (earlier != null) {
+        // An event may begin an asynchronous write on the thread of any fiber.
+        if (earlier != null && !transfer.call.operation().changes()) {
             earlier.forEach(one -> one.isLate |= !one.reply.isDone());
             earlier.add(transfer);
         }

@@ -13,8 +13,8 @@ import java.util.function.BooleanSupplier;
 final class Scheduler implements Waiting {
     static final long MILLI = 1_000_000;
     static final long SECOND = 1000 * MILLI;
-    /// The product looks at the map every few milliseconds while it waits. Here each new map wakes it, so it may look seldom.
-    private static final long PARK_NANOS_MIN = 400 * MILLI;
+    /// Each new map wakes a call, so its timeouts may be long, which saves events.
+    static final long PARK_NANOS_MIN = 400 * MILLI;
 
     /// Of a process or a mount. Its events and fibers end when it dies.
     static class Life {

@@ -6,37 +6,53 @@ import dev.cairn.block.DeviceException;
 import dev.cairn.block.DeviceLayer;
 import dev.cairn.block.DeviceOperation;
 import java.lang.foreign.MemorySegment;
-import java.util.concurrent.locks.LockSupport;
+import java.util.concurrent.Phaser;
 
 /// Until when a mount may use what its locks cover, for the threads that do its I/O. They look before every call: a process that was
 /// stopped in the middle of its work finds out here, when it goes on, that others may have its blocks.
 final class Lease {
-    private static final long LOOK_AGAIN_NANOS = 5_000_000;
-
+    private final Runnable resumed;
+    private final Phaser changes = new Phaser(1);
     private volatile long endNanos = System.nanoTime();
     private volatile boolean over;
 
+    /// @param resumed runs when a lease that had run out is renewed, and at the end
+    Lease(Runnable resumed) {
+        this.resumed = resumed;
+    }
+
     void until(long nanos) {
+        long formerNanos = endNanos;
+        if (nanos == formerNanos) return;
         endNanos = nanos;
+        if (System.nanoTime() - formerNanos >= 0) wake();
     }
 
     /// It is not renewed any more.
     void end() {
         over = true;
+        wake();
+    }
+
+    private synchronized void wake() {
+        changes.arrive();
+        resumed.run();
     }
 
     private boolean holds() {
         return !over && System.nanoTime() - endNanos < 0;
     }
 
-    void await() throws DeviceException {
-        while (!holds()) {
-            if (over) throw new DeviceException("the mount has ended, or was given up");
-            LockSupport.parkNanos(LOOK_AGAIN_NANOS);
-        }
+    boolean admits() throws DeviceException {
+        if (over) throw new DeviceException("the mount has ended, or was given up");
+        return holds();
     }
 
-    /// The device for this mount alone. A write may have several transfers, so [ChunkIo] calls [#await] before each.
+    private void await() throws DeviceException {
+        for (int seen = changes.getPhase(); !admits(); ) seen = changes.awaitAdvance(seen);
+    }
+
+    /// The device for this mount alone. A write may have several transfers, so [ChunkIo] calls [#admits] before each.
     BlockDevice guard(BlockDevice device) {
         return new Guarded(device);
     }
@@ -56,11 +72,6 @@ final class Lease {
         public CheckedRead.Findings readChecked(CheckedRead read) throws DeviceException {
             await();
             return device.readChecked(read);
-        }
-
-        @Override
-        public void writeBeforeFlush(long byteOffset, MemorySegment from) throws DeviceException {
-            device.writeBeforeFlush(byteOffset, from);
         }
 
         @Override

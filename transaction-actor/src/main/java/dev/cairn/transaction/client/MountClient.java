@@ -4,6 +4,7 @@ import dev.cairn.block.CallingThread;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.DeviceUser;
 import dev.cairn.block.Threads;
+import dev.cairn.chunks.AsyncWrites;
 import dev.cairn.chunks.ChunkIo;
 import dev.cairn.chunks.DeviceDirectory;
 import dev.cairn.chunks.MountChunks;
@@ -26,6 +27,7 @@ import java.util.concurrent.CompletionStage;
 import java.util.concurrent.ExecutorService;
 import java.util.concurrent.Executors;
 import java.util.concurrent.ScheduledThreadPoolExecutor;
+import java.util.concurrent.TimeUnit;
 import java.util.function.LongFunction;
 import java.util.function.Supplier;
 import org.apache.pekko.actor.typed.ActorRef;
@@ -71,7 +73,8 @@ public final class MountClient implements Submitter {
         background = Executors.newSingleThreadExecutor(Thread.ofPlatform().name("cairn-merge").daemon(true).priority(Thread.MIN_PRIORITY)
                 .factory());
         copying = Threads.pool("cairn-copy", 1);
-        var writing = Threads.pool("cairn-write");
+        // The JDK's timer outlives this client, whose last writes have to end too. Their steps do not block.
+        AsyncWrites.Timer timer = (nanos, task) -> CompletableFuture.delayedExecutor(nanos, TimeUnit.NANOSECONDS, Runnable::run).execute(task);
         soon = new ScheduledThreadPoolExecutor(1, Threads.factory("cairn-soon"));
         soon.setRemoveOnCancelPolicy(true);
         reading = ChunkIo.reading(() -> chunks, options.devices(), READER, io::isShutdown);
@@ -79,12 +82,16 @@ public final class MountClient implements Submitter {
         var cache = new BlockCache(reader, options.fsid(), options.cacheBytesMax(), options.meters(), Tags.empty());
         var meters = new CoordinatorMeters(options.meters());
         coordinator = system.systemActorOf(Coordinator.create(options, rid -> {
-            var lease = new Lease();
             chunks = new MountChunks();
-            var chunkIo = new ChunkIo(chunks, options.devices(), new DeviceUser(rid, EPOCH), lease::await);
-            var data = new TrackedDevice(new WriteBehind(lease.guard(chunkIo.device(Role.DATA)), writing));
+            var lease = new Lease(chunks::changed);
+            var chunkIo = new ChunkIo(chunks, options.devices(), new DeviceUser(rid, EPOCH), lease::admits);
+            var behind = new WriteBehind(lease.guard(chunkIo.device(Role.DATA)), new AsyncWrites(chunkIo, Role.DATA, timer)::write);
+            Runnable end = () -> {
+                lease.end();
+                behind.abandon();
+            };
             return new MountSettings(options.fsid(), rid, options.nodeId(), options.nodeIncarnation(), chunkIo, lease.guard(chunkIo.device(Role.METADATA)),
-                    data, lease::until, lease::end, cache, options.summaryRule(),
+                    new TrackedDevice(behind), lease::until, end, cache, options.summaryRule(),
                     io, background, options.dirtyBytesMax(), options.commitInterval(), LOCKS_AT_ONCE,
                     meters, options.listener());
         }, soon, copying, s -> status = s), "mount-" + UUID.randomUUID(), DispatcherSelector.fromConfig("cairn.calling-thread-dispatcher"));

@@ -3,12 +3,14 @@ package dev.cairn.transaction.client;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.UnreachableException;
-import java.lang.foreign.Arena;
+import dev.cairn.chunks.TransferMemory;
 import java.lang.foreign.MemorySegment;
 import java.util.ArrayDeque;
-import java.util.concurrent.Executor;
+import java.util.List;
+import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.locks.Condition;
 import java.util.concurrent.locks.ReentrantLock;
 import java.util.function.Consumer;
@@ -32,46 +34,56 @@ final class WriteBehind extends ForwardingDevice {
     private static final int OPEN_BATCHES_MAX = 8;
     /// Each call looks at all batches.
     private static final int BATCHES_MAX = 256;
-    private static final int WRITERS_MAX = 4;
+    /// While so many are in flight, the next batch grows. A call that waits for batches begins all of them.
+    private static final int RUNNING_MAX = 4;
+    /// A batch gets room for so many times its bytes.
+    private static final int GROWTH = 8;
+
+    /// See [dev.cairn.chunks.AsyncWrites#write].
+    @FunctionalInterface
+    interface Writer {
+        CompletableFuture<Void> write(DeviceOperation.Write write, TransferMemory memory);
+    }
 
     private enum State { QUEUED, RUNNING, FAILED, DONE }
 
     private static final class Batch {
         final long nr;
         final long byteOffset;
-        final long bufferOffset;
+        /// The replicas are written from it, so it changes only while the batch is queued.
+        TransferMemory memory = TransferMemory.NONE;
         long bytes;
         State state = State.QUEUED;
         DeviceException failure;
 
-        Batch(long nr, long byteOffset, long bufferOffset) {
+        Batch(long nr, long byteOffset) {
             this.nr = nr;
             this.byteOffset = byteOffset;
-            this.bufferOffset = bufferOffset;
         }
 
         boolean overlaps(long otherOffset, long otherBytes) {
-            return state != State.DONE && byteOffset < otherOffset + otherBytes && otherOffset < byteOffset + bytes;
+            return byteOffset < otherOffset + otherBytes && otherOffset < byteOffset + bytes;
+        }
+
+        long capacityBytes() {
+            return memory.segment().byteSize();
         }
     }
 
-    private final Executor threads;
+    private final Writer writer;
     private final ReentrantLock lock = new ReentrantLock();
     private final Condition ended = lock.newCondition();
-    /// In the order of their places in the buffer, which is a ring. The first one is never done.
+    /// Those that are not written yet, the oldest first.
     private final ArrayDeque<Batch> batches = new ArrayDeque<>();
-    private MemorySegment buffer;
+    private long allocatedBytes;
     private volatile long lastNr;
     private volatile boolean isEmpty = true;
-    /// A flush has asked for the batches up to this one.
-    private long flushNr;
-    private int writers;
+    private int running;
     private boolean closed;
 
-    /// @param threads may block on the device
-    WriteBehind(BlockDevice device, Executor threads) {
+    WriteBehind(BlockDevice device, Writer writer) {
         super(device);
-        this.threads = threads;
+        this.writer = writer;
     }
 
     @Override
@@ -84,47 +96,53 @@ final class WriteBehind extends ForwardingDevice {
     }
 
     private boolean enqueue(long byteOffset, MemorySegment from) {
-        boolean startsWriter;
         lock.lock();
         try {
-            long at = freePlace(from.byteSize());
-            if (closed || at < 0 || batches.size() == BATCHES_MAX || first(batch -> batch.failure != null) != null) {
+            if (closed || batches.size() == BATCHES_MAX || first(batch -> batch.failure != null) != null) {
                 return false;
             }
-            if (buffer == null) {
-                buffer = Arena.ofAuto().allocate(BUFFER_BYTES, blockBytes());
-            }
-            buffer.asSlice(at).copyFrom(from);
             var last = batches.peekLast();
             // A single block may be a file's tail, which should not leave with the batch that it fills.
             long bytesMax = from.byteSize() > blockBytes() ? BATCH_BYTES_MAX : LARGE_BATCH_BYTES - 1;
-            if (last == null || last.state != State.QUEUED || last.byteOffset + last.bytes != byteOffset
-                    || last.bufferOffset + last.bytes != at || last.bytes + from.byteSize() > bytesMax) {
-                last = new Batch(lastNr + 1, byteOffset, at);
-                batches.add(last);
-                lastNr = last.nr;
+            boolean continues = last != null && last.state == State.QUEUED && last.byteOffset + last.bytes == byteOffset
+                    && last.bytes + from.byteSize() <= bytesMax;
+            var batch = continues ? last : new Batch(lastNr + 1, byteOffset);
+            if (!reserve(batch, batch.bytes + from.byteSize())) {
+                return false;
+            }
+            batch.memory.segment().asSlice(batch.bytes).copyFrom(from);
+            batch.bytes += from.byteSize();
+            if (!continues) {
+                batches.add(batch);
+                lastNr = batch.nr;
                 isEmpty = false;
             }
-            last.bytes += from.byteSize();
-            startsWriter = writers < WRITERS_MAX && nextDue() != null;
-            writers += startsWriter ? 1 : 0;
+            beginDue();
+            return true;
         } finally {
             lock.unlock();
         }
-        if (startsWriter) {
-            startWriter();
+    }
+
+    /// Returns false when the buffer is full.
+    private boolean reserve(Batch batch, long bytes) {
+        if (bytes <= batch.capacityBytes()) {
+            return true;
         }
+        long capacityBytes = Math.max(bytes, Math.min(GROWTH * bytes, BATCH_BYTES_MAX));
+        if (allocatedBytes - batch.capacityBytes() + capacityBytes > BUFFER_BYTES) {
+            return false;
+        }
+        var larger = new TransferMemory(capacityBytes);
+        larger.segment().copyFrom(batch.memory.segment().asSlice(0, batch.bytes));
+        replaceMemory(batch, larger);
         return true;
     }
 
-    /// Negative when the ring has no room.
-    private long freePlace(long bytes) {
-        long start = batches.isEmpty() ? 0 : batches.getFirst().bufferOffset;
-        long end = batches.isEmpty() ? 0 : batches.getLast().bufferOffset + batches.getLast().bytes;
-        if (!batches.isEmpty() && end <= start) {
-            return end + bytes <= start ? end : -1;
-        }
-        return end + bytes <= BUFFER_BYTES ? end : bytes <= start ? 0 : -1;
+    private void replaceMemory(Batch batch, TransferMemory next) {
+        allocatedBytes += next.segment().byteSize() - batch.capacityBytes();
+        batch.memory.close();
+        batch.memory = next;
     }
 
     private Batch first(Predicate<Batch> which) {
@@ -136,14 +154,18 @@ final class WriteBehind extends ForwardingDevice {
         return null;
     }
 
-    /// The batch that a writer takes, or null.
-    private Batch nextDue() {
-        var next = closed ? null : first(batch -> batch.state == State.QUEUED);
-        long queuedBytes = 0;
-        for (var batch : batches) {
-            queuedBytes += batch.state == State.QUEUED ? batch.bytes : 0;
+    private void beginDue() {
+        while (!closed && running < RUNNING_MAX) {
+            var next = first(batch -> batch.state == State.QUEUED);
+            long queuedBytes = 0;
+            for (var batch : batches) {
+                queuedBytes += batch.state == State.QUEUED ? batch.bytes : 0;
+            }
+            if (next == null || (queuedBytes < LARGE_BATCH_BYTES && next.nr > lastNr - OPEN_BATCHES_MAX)) {
+                return;
+            }
+            begin(next, false);
         }
-        return next != null && (queuedBytes >= LARGE_BATCH_BYTES || next.nr <= Math.max(flushNr, lastNr - OPEN_BATCHES_MAX)) ? next : null;
     }
 
     /// Passes the buffer's bytes to `access` if one queued batch has them all.
@@ -158,80 +180,77 @@ final class WriteBehind extends ForwardingDevice {
                     || byteOffset + bytes > found.byteOffset + found.bytes) {
                 return false;
             }
-            access.accept(buffer.asSlice(found.bufferOffset + byteOffset - found.byteOffset, bytes));
+            access.accept(found.memory.segment().asSlice(byteOffset - found.byteOffset, bytes));
             return true;
         } finally {
             lock.unlock();
         }
     }
 
-    private void startWriter() {
+    /// Gives up the lock meanwhile.
+    private void begin(Batch batch, boolean durable) {
+        var memory = batch.memory;
+        var write = new DeviceOperation.Write(batch.byteOffset, memory.segment().asSlice(0, batch.bytes), durable);
+        batch.state = State.RUNNING;
+        running++;
+        lock.unlock();
         try {
-            threads.execute(this::writeQueued);
-        } catch (OutOfMemoryError noThread) {
-            writeQueued();
+            var _ = writer.write(write, memory).whenComplete((_, failure) -> end(batch, failure));
+        } catch (RuntimeException | Error e) {
+            end(batch, e);
+        } finally {
+            lock.lock();
         }
     }
 
-    private void writeQueued() {
+    private void end(Batch batch, Throwable failure) {
+        if (failure != null) {
+            LOG.warn("{}: a write of {} bytes has failed; the next commit tries it again: {}", name(), batch.bytes, failure.toString());
+        }
         lock.lock();
         try {
-            for (var batch = nextDue(); batch != null; batch = nextDue()) {
-                carryOut(batch);
+            running--;
+            if (failure == null) {
+                batch.state = State.DONE;
+                batches.remove(batch);
+                isEmpty = batches.isEmpty();
+            } else {
+                batch.state = State.FAILED;
+                // Nothing is lost, so a commit that meets this failure is tried again.
+                batch.failure = new UnreachableException("an earlier write has failed, and is kept for another try: "
+                        + failure.getMessage(), failure);
             }
+            if (failure == null || closed) {
+                replaceMemory(batch, TransferMemory.NONE);
+            }
+            ended.signalAll();
+            beginDue();
         } finally {
-            writers--;
             lock.unlock();
         }
     }
 
-    /// Gives up the lock for the transfer.
-    private void carryOut(Batch batch) {
-        batch.state = State.RUNNING;
-        var bytes = buffer.asSlice(batch.bufferOffset, batch.bytes);
-        boolean endsFlush = batch.nr == flushNr && batches.getFirst().equals(batch);
-        DeviceException failure = null;
-        lock.unlock();
-        try {
-            if (endsFlush) {
-                device.writeBeforeFlush(batch.byteOffset, bytes);
-            } else {
-                device.write(batch.byteOffset, bytes);
-            }
-        } catch (DeviceException | RuntimeException | Error e) {
-            // Nothing is lost, so a commit that meets this failure is tried again.
-            failure = new UnreachableException("an earlier write has failed, and is kept for another try: " + e.getMessage(), e);
-            LOG.warn("{}: a write of {} bytes has failed; the next commit tries it again: {}", name(), bytes.byteSize(), e.toString());
-        } finally {
-            lock.lock();
-        }
-        batch.failure = failure;
-        batch.state = failure == null ? State.DONE : State.FAILED;
-        while (!batches.isEmpty() && batches.getFirst().state == State.DONE) {
-            batches.removeFirst();
-        }
-        isEmpty = batches.isEmpty();
-        ended.signalAll();
-    }
-
     private void awaitOverlapping(long byteOffset, long bytes) throws DeviceException {
-        await(batch -> batch.overlaps(byteOffset, bytes));
+        await(batch -> batch.overlaps(byteOffset, bytes), false);
     }
 
-    /// The caller writes the batches that have not begun, because all writers may be waiting for another device.
-    private void await(Predicate<Batch> which) throws DeviceException {
+    /// @param flushes a flush follows, which an only batch takes along
+    private void await(Predicate<Batch> which, boolean flushes) throws DeviceException {
         if (isEmpty) {
             return;
         }
         lock.lock();
         try {
-            for (var batch = first(which); batch != null; batch = first(which)) {
-                if (batch.state != State.RUNNING) {
+            var awaited = first(which) == null ? List.<Batch>of() : batches.stream().filter(which).toList();
+            for (var batch : awaited) {
+                if (batch.state == State.QUEUED || batch.state == State.FAILED) {
                     if (closed) {
                         throw new DeviceException("the mount has ended before an earlier write was carried out");
                     }
-                    carryOut(batch);
+                    begin(batch, flushes && awaited.size() == 1);
                 }
+            }
+            for (var batch : awaited) {
                 while (batch.state == State.RUNNING) {
                     ended.awaitUninterruptibly();
                 }
@@ -291,33 +310,28 @@ final class WriteBehind extends ForwardingDevice {
     @Override
     public void flush() throws DeviceException {
         long throughNr = lastNr;
-        for (long more = isEmpty ? 0 : makeDue(throughNr); more > 0; more--) {
-            startWriter();
-        }
-        await(batch -> batch.nr <= throughNr && batch.state != State.DONE);
+        await(batch -> batch.nr <= throughNr, true);
         device.flush();
     }
 
-    /// Returns how many writers the caller has to start. The caller writes one batch itself.
-    private int makeDue(long throughNr) {
+    /// No batch begins any more, and a flush that would need one fails. This does not wait.
+    void abandon() {
         lock.lock();
         try {
-            flushNr = Math.max(flushNr, throughNr);
-            int more = Math.clamp(batches.stream().filter(batch -> batch.state == State.QUEUED).count() - 1, 0, WRITERS_MAX - writers);
-            writers += more;
-            return more;
+            closed = true;
+            batches.stream().filter(batch -> batch.state != State.RUNNING).forEach(batch -> replaceMemory(batch, TransferMemory.NONE));
         } finally {
             lock.unlock();
         }
     }
 
-    /// No batch begins any more, and none is in flight when this returns. A flush that would need one fails.
+    /// As [#abandon], and no batch is in flight when this returns.
     @Override
     public void close() {
+        abandon();
         lock.lock();
         try {
-            closed = true;
-            while (first(batch -> batch.state == State.RUNNING) != null) {
+            while (running > 0) {
                 ended.awaitUninterruptibly();
             }
         } finally {

@@ -6,18 +6,21 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.block.CheckedRead;
 import dev.cairn.block.DeviceException;
+import dev.cairn.block.DeviceOperation;
 import dev.cairn.block.Extent;
 import dev.cairn.block.ForwardingDevice;
 import dev.cairn.block.UnreachableException;
 import dev.cairn.block.simulated.SimulatedDevice;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
-import java.util.ArrayDeque;
 import java.util.ArrayList;
 import java.util.Arrays;
+import java.util.List;
 import java.util.Random;
 import java.util.concurrent.Callable;
 import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.Executor;
 import java.util.concurrent.Executors;
 import org.junit.jupiter.api.Test;
 
@@ -28,9 +31,25 @@ class WriteBehindTest {
     private static final int LARGE = 64;
 
     private final SimulatedDevice disk = SimulatedDevice.create("disk", BLOCK, BLOCKS);
-    /// The writers run when a test says so.
-    private final ArrayDeque<Runnable> writers = new ArrayDeque<>();
-    private final WriteBehind behind = new WriteBehind(new Remote(disk), writers::add);
+    private final WriteBehind behind = over(new Remote(disk), Runnable::run);
+    /// The writes of `stalling`, which end when a test says so.
+    private final List<Stalled> stalled = new ArrayList<>();
+    private final WriteBehind stalling = new WriteBehind(new Remote(disk), (write, _) -> {
+        stalled.add(new Stalled(write, new CompletableFuture<>()));
+        return stalled.getLast().result;
+    });
+
+    private record Stalled(DeviceOperation.Write write, CompletableFuture<Void> result) {}
+
+    private static WriteBehind over(BlockDevice device, Executor threads) {
+        return new WriteBehind(device, (write, _) -> CompletableFuture.runAsync(() -> {
+            try {
+                device.write(write.byteOffset(), write.from());
+            } catch (DeviceException e) {
+                throw new CompletionException(e);
+            }
+        }, threads));
+    }
 
     private static class Remote extends ForwardingDevice {
         Remote(BlockDevice device) {
@@ -76,12 +95,6 @@ class WriteBehindTest {
         assertThat(firstDifference(device, block, blocks(count, stamp))).as("first wrong byte from block %d", block).isEqualTo(-1);
     }
 
-    private void runWriters() {
-        while (!writers.isEmpty()) {
-            writers.poll().run();
-        }
-    }
-
     @Test
     void adjacent_writes_reach_the_device_as_one_before_the_flush() throws Exception {
         for (int block = 0; block < 10; block++) {
@@ -105,7 +118,6 @@ class WriteBehindTest {
             var read = new CheckedRead(at - at % BLOCK, tail, false, (_, found) -> found.mismatch(block) < 0);
             assertThat(behind.readChecked(read).accepted()).isTrue();
             behind.write(at, expected.asSlice(at, 512).fill((byte) (at / 512)));
-            runWriters();
         }
         behind.flush();
         assertThat(disk.history()).filteredOn(SimulatedDevice.Write.class::isInstance).hasSize(2);
@@ -114,7 +126,7 @@ class WriteBehindTest {
 
     @Test
     void a_local_device_is_written_at_once() throws Exception {
-        new WriteBehind(disk, writers::add).writeBehind(0, blocks(1, 7));
+        over(disk, Runnable::run).writeBehind(0, blocks(1, 7));
         assertHas(disk, 0, 1, 7);
     }
 
@@ -129,7 +141,6 @@ class WriteBehindTest {
     void a_failed_write_fails_each_flush_until_it_has_reached_the_device_and_new_writes_fail_at_once() throws Exception {
         disk.failWrites(new Extent(0, BLOCKS));
         behind.writeBehind(0, blocks(LARGE, 7));
-        runWriters();
         assertThatThrownBy(() -> behind.writeBehind((long) LARGE * BLOCK, blocks(1, 8))).isInstanceOf(DeviceException.class);
         for (int i = 0; i < 2; i++) {
             assertThatThrownBy(behind::flush).as("the commit is tried again").isInstanceOf(UnreachableException.class);
@@ -143,7 +154,7 @@ class WriteBehindTest {
     void a_full_buffer_makes_the_writer_wait_for_the_device() throws Exception {
         int buffered = WriteBehind.BUFFER_BYTES / BLOCK;
         for (int block = 0; block <= buffered; block += 256) {
-            behind.writeBehind((long) block * BLOCK, blocks(256, 7));
+            stalling.writeBehind((long) block * BLOCK, blocks(256, 7));
         }
         assertThat(disk.history()).hasSize(1);
         assertHas(disk, buffered, 256, 7);
@@ -151,23 +162,22 @@ class WriteBehindTest {
 
     @Test
     void nothing_is_written_after_the_end_and_no_flush_succeeds_without_it() throws Exception {
-        behind.writeBehind(0, blocks(LARGE, 7));
+        behind.writeBehind(0, blocks(1, 7));
         behind.close();
-        runWriters();
         assertThatThrownBy(behind::flush).isInstanceOf(DeviceException.class);
         assertThat(disk.history()).isEmpty();
     }
 
     @Test
     void a_stalled_write_holds_up_no_call_for_other_blocks() throws Exception {
-        var stalled = new CompletableFuture<Void>();
+        var began = new CompletableFuture<Void>();
         var goesOn = new CompletableFuture<Void>();
         try (var threads = Executors.newCachedThreadPool()) {
-            var device = new WriteBehind(new Remote(disk) {
+            var device = over(new Remote(disk) {
                 @Override
                 public void write(long byteOffset, MemorySegment from) throws DeviceException {
                     if (byteOffset == 0) {
-                        stalled.complete(null);
+                        began.complete(null);
                         goesOn.join();
                     }
                     super.write(byteOffset, from);
@@ -175,7 +185,7 @@ class WriteBehindTest {
             }, threads);
             try {
                 device.writeBehind(0, blocks(LARGE, 7));
-                stalled.join();
+                began.join();
                 device.writeBehind((long) LARGE * BLOCK, blocks(1, 8));
                 assertHas(device, LARGE, 1, 8);
             } finally {
@@ -190,7 +200,7 @@ class WriteBehindTest {
         int programs = 3;
         var memory = new Memory(disk);
         try (var threads = Executors.newCachedThreadPool()) {
-            var device = new WriteBehind(memory, threads);
+            var device = over(memory, threads);
             var all = new ArrayList<Callable<Void>>();
             for (int nr = 0; nr < programs; nr++) {
                 var random = new Random(Long.getLong("cairn.seed", 1) * programs + nr);
@@ -233,16 +243,38 @@ class WriteBehindTest {
     @Test
     void the_only_write_of_a_flush_takes_the_flush_along() throws Exception {
         var announced = new ArrayList<Long>();
-        var buffer = new WriteBehind(new Remote(disk) {
-            @Override
-            public void writeBeforeFlush(long byteOffset, MemorySegment from) {
-                announced.add(byteOffset);
+        var buffer = new WriteBehind(new Remote(disk), (write, _) -> {
+            if (write.durable()) {
+                announced.add(write.byteOffset());
             }
-        }, writers::add);
+            return CompletableFuture.completedFuture(null);
+        });
         buffer.writeBehind(0, blocks(LARGE, 7));
-        runWriters();
         buffer.writeBehind(100L * BLOCK, blocks(1, 7));
         buffer.flush();
         assertThat(announced).containsExactly(100L * BLOCK);
+    }
+
+    @Test
+    void a_stalled_write_keeps_only_its_own_part_of_the_buffer() throws Exception {
+        stalling.writeBehind(0, blocks(256, 1));
+        for (int block = 256; block < BLOCKS; block += 256) {
+            stalling.writeBehind((long) block * BLOCK, blocks(256, 7));
+            stalled.getLast().result.complete(null);
+        }
+        assertThat(disk.history()).as("writes past the buffer").isEmpty();
+        assertThat(stalled.getFirst().write.from().mismatch(blocks(256, 1))).isEqualTo(-1);
+    }
+
+    @Test
+    void a_mount_that_is_given_up_begins_no_queued_write() throws Exception {
+        for (int nr = 0; nr < 6; nr++) {
+            stalling.writeBehind((long) nr * 256 * BLOCK, blocks(256, 7));
+        }
+        var begun = List.copyOf(stalled);
+        stalling.abandon();
+        begun.forEach(write -> write.result.complete(null));
+        assertThat(stalled).hasSameSizeAs(begun);
+        assertThatThrownBy(stalling::flush).hasMessageContaining("the mount has ended");
     }
 }

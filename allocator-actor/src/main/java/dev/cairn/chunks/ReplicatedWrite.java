@@ -1,0 +1,125 @@
+package dev.cairn.chunks;
+
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.DeviceOperation;
+import dev.cairn.chunks.ChunkIo.Outcome;
+import dev.cairn.chunks.ChunkIo.Transfer;
+import dev.cairn.chunks.Route.Target;
+import java.util.ArrayList;
+import java.util.List;
+
+/// One write to all replicas of its blocks, piece by piece. One caller takes the steps, and closes the write after the last one.
+final class ReplicatedWrite implements ChunkIo.Steps, AutoCloseable {
+    private final ChunkIo io;
+    private final MountChunks chunks;
+    private final ChunkIo.Caller caller;
+    private final Role space;
+    private final DeviceOperation.Write write;
+    private final TransferMemory memory;
+    private long doneBytes;
+    /// Of the piece that is under way; null between two pieces.
+    private Route route;
+    private Transfers transfers;
+    private TransferMemory copy = TransferMemory.NONE;
+    private long pieceBytes;
+    private boolean durable;
+    /// A piece that no replica has taken is tried again with another map, or at that time.
+    private long refusedVersion = -1;
+    private long retryAtNanos;
+
+    /// @param write  if it is durable, the replicas flush it where that saves a round trip; the caller still has to flush
+    /// @param memory has the write's bytes. With [TransferMemory#NONE] they are the caller's, and an abandonable transfer gets a copy
+    ReplicatedWrite(ChunkIo io, ChunkIo.Caller caller, Role space, DeviceOperation.Write write, TransferMemory memory) {
+        this.io = io;
+        this.caller = caller;
+        this.space = space;
+        this.write = write;
+        this.memory = memory;
+        chunks = io.chunks();
+        chunks.used(space);
+    }
+
+    @Override
+    public long step() throws DeviceException {
+        while (doneBytes < write.bytes()) {
+            long nanos = route == null ? beginPiece() : DONE;
+            nanos = nanos == DONE ? transfers.step() : nanos;
+            if (nanos != DONE) {
+                return nanos;
+            }
+            endPiece(transfers.outcomes());
+        }
+        return DONE;
+    }
+
+    private long beginPiece() throws DeviceException {
+        long earlyNanos = refusedVersion >= 0 && refusedVersion == chunks.version() ? retryAtNanos - io.nowNanos() : 0;
+        if (earlyNanos > 0) {
+            return earlyNanos;
+        }
+        long byteOffset = write.byteOffset() + doneBytes;
+        var rest = write.from().asSlice(doneBytes);
+        long bytesMax = Math.min(rest.byteSize(), ChunkedDevice.PIECE_BYTES_MAX);
+        route = chunks.beginChange(space, ChunkedDevice.blocks(space, byteOffset, bytesMax));
+        if (route == null) {
+            return io.noteWaitForMap(caller, List.of());
+        }
+        var piece = ChunkedDevice.piece(route, byteOffset, rest);
+        pieceBytes = piece.byteSize();
+        boolean abandonable = !route.targets().isEmpty() && ChunkedDevice.hasAlternatives(route);
+        // The failed flush of an only copy has to be told from a failed write. Other writes need a flush, which covers this one.
+        durable = write.durable() && pieceBytes == write.bytes() && abandonable && !chunks.hasUnflushed(space);
+        var owner = memory;
+        if (abandonable && memory.equals(TransferMemory.NONE)) {
+            copy = new TransferMemory(pieceBytes);
+            owner = copy;
+            piece = copy.segment().copyFrom(piece);
+        }
+        var all = new ArrayList<Transfer>(route.targets().size());
+        for (var target : route.targets()) {
+            var operation = new DeviceOperation.Write(byteOffset + target.copy().shiftBytes(), piece, durable);
+            all.add(new Transfer(target.device(), operation, owner));
+        }
+        transfers = new Transfers(io, caller, route.version(), all, abandonable);
+        return DONE;
+    }
+
+    private void endPiece(List<Outcome> outcomes) throws DeviceException {
+        var ended = route;
+        var holders = new ArrayList<Target>(outcomes.size());
+        // A copy that has refused the map gets the write under the next one. It would have to be repaired otherwise.
+        for (int i = 0; i < outcomes.size() && !outcomes.contains(Outcome.Plain.STALE); i++) {
+            if (outcomes.get(i) == Outcome.Plain.DONE) {
+                holders.add(ended.targets().get(i));
+            }
+        }
+        if (release(holders)) {
+            doneBytes += pieceBytes;
+            return;
+        }
+        if (outcomes.stream().allMatch(Outcome.Failed.class::isInstance) && (!outcomes.isEmpty() || ended.away().isEmpty())) {
+            throw outcomes.isEmpty() ? ChunkedDevice.noCopy(ended) : ((Outcome.Failed) outcomes.getFirst()).why();
+        }
+        refusedVersion = ended.version();
+        retryAtNanos = io.nowNanos()
+                + io.noteWaitForMap(caller, outcomes.isEmpty() ? ended.away().stream().map(Target::device).toList() : List.of());
+    }
+
+    /// Returns whether the piece counts as written.
+    private boolean release(List<Target> holders) {
+        var ended = route;
+        route = null;
+        copy.close();
+        copy = TransferMemory.NONE;
+        return chunks.endWrite(ended, holders, durable);
+    }
+
+    @Override
+    public void close() {
+        if (route != null) {
+            release(List.of());
+        }
+        io.endWait(caller);
+    }
+}
