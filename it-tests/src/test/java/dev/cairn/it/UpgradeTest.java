@@ -76,9 +76,15 @@ class UpgradeTest {
         }
     }
 
+    @ParameterizedTest
+    @ValueSource(strings = {"format-4-copies", "0.4-copies"})
+    void a_cluster_of_format_4_and_its_encrypted_tier_open_whole(String name) throws IOException {
+        play("stored_copies", name);
+    }
+
     @Test
-    void a_cluster_of_format_4_and_its_encrypted_tier_open_whole() throws IOException {
-        play("stored_copies");
+    void the_journal_on_the_disks_of_version_0_4_brings_its_cluster_back() throws IOException {
+        play("stored_disks", "0.4-copies");
     }
 
     static void play(Object... scenario) throws IOException {

@@ -13,6 +13,7 @@ import dev.cairn.proto.Handshake;
 import dev.cairn.proto.JournalEntry;
 import dev.cairn.proto.Member;
 import dev.cairn.proto.NodeRequest;
+import dev.cairn.proto.SavedNode;
 import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.SecretRequest;
 import dev.cairn.proto.ServerEvent;
@@ -35,21 +36,21 @@ class FieldNumbersTest {
     private static final List<FileDescriptor> ROOTS = Stream.of(AdminRequest.getDescriptor(), CatalogueHead.getDescriptor(),
             DeviceRequest.getDescriptor(), Format1Entry.getDescriptor(), Handshake.getDescriptor(), JournalEntry.getDescriptor(),
             NodeRequest.getDescriptor(), ScrubReport.getDescriptor(), ServerEvent.getDescriptor(), SharedOut.getDescriptor(),
-            Member.getDescriptor(), SecretRequest.getDescriptor())
+            Member.getDescriptor(), SecretRequest.getDescriptor(), SavedNode.getDescriptor())
             .map(Descriptor::getFile).toList();
 
     @ParameterizedTest
-    @ValueSource(ints = {2, 3, 4})
-    void every_field_of_a_release_is_unchanged(int format) throws IOException {
-        var changed = released(format).entrySet();
+    @ValueSource(strings = {"format-2", "format-3", "format-4", "0.4"})
+    void every_field_of_a_release_is_unchanged(String release) throws IOException {
+        var changed = released(release).entrySet();
         changed.removeAll(present().entrySet());
         assertThat(changed).as("fields that were changed or removed").isEmpty();
     }
 
     @Test
     void a_number_of_format_1_is_unchanged_or_unused_unless_format_2_took_it() throws IOException {
-        var first = released(1);
-        first.keySet().removeAll(released(2).keySet());
+        var first = released("format-1");
+        first.keySet().removeAll(released("format-2").keySet());
         var present = present();
         present.keySet().retainAll(first.keySet());
         assertThat(present.entrySet()).isSubsetOf(first.entrySet());
@@ -62,9 +63,9 @@ class FieldNumbersTest {
         assertThat(ServerSnapshot.parseFrom(new byte[] {7 << 3, 2}).getTotalsList()).isEmpty();
     }
 
-    private static Map<String, String> released(int format) throws IOException {
+    private static Map<String, String> released(String release) throws IOException {
         var fields = new TreeMap<String, String>();
-        try (var in = FieldNumbersTest.class.getResourceAsStream("/releases/format-" + format + ".desc")) {
+        try (var in = FieldNumbersTest.class.getResourceAsStream("/releases/" + release + ".desc")) {
             for (var file : FileDescriptorSet.parseFrom(in).getFileList()) {
                 add("", file.getMessageTypeList(), file.getEnumTypeList(), fields);
             }

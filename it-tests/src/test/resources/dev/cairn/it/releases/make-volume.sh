@@ -90,9 +90,12 @@ fi
 echo synced | dd of=synced conv=fsync status=none
 "$here/manifest.py" . away | gzip -9n >"$here/$name.manifest.gz"
 block=$("$cairn" fiemap synced | awk 'NR == 2 { print $3 }')
+# The journal on a cluster's disks may be so many seconds behind.
+[ "$kind" != copies ] || sleep 10
 cd /
 trap - EXIT
 kill_nodes
 [ "$kind" != power-cut ] || dd if=/dev/zero of="$state/data.img" bs=4K seek="$block" count=1 conv=notrunc status=none
-tar -C "$work" -cS --exclude node.log --exclude token --exclude secret --exclude .reserve "$name" | zstd -19 -qfo "$here/$name.tar.zst"
+tar -C "$work" -cS --exclude node.log --exclude token --exclude secret --exclude .reserve --exclude heap "$name" |
+    zstd -19 -qfo "$here/$name.tar.zst"
 rm -r "$work"

@@ -302,13 +302,13 @@ def old_cluster_at_new_addresses(port):
     consistent('m0')
 
 
-def stored_copies():
+def stored_copies(name):
     """Two of the three machines have everything, the third one returns, and the key alone opens the tier."""
-    unpack('format-4-copies', '.')
+    unpack(name, '.')
     up = lambda nr: cairn('up', '--state', f'state{nr}', f'm{nr}')
     with concurrent.futures.ThreadPoolExecutor() as pool:
         list(pool.map(up, (1, 2)))
-    compare('format-4-copies', 'm1')
+    compare(name, 'm1')
     write('m2/added', 'after')
     up(0)
     until('the repair', lambda: 'any one machine' in cairn('copies', 'm0'))
@@ -316,6 +316,19 @@ def stored_copies():
     cairn('check', 'm0')
     cairn('tier', 'extract', '--to', 'out', '--key', 'tier.key', os.path.abspath('bucket'))
     run('diff', '-r', 'out/files', 'm0/files')
+
+
+def stored_disks(name):
+    """The disks of two machines bring the volume back without any state."""
+    unpack(name, 'old')
+    for nr in (1, 2):
+        os.rename(f'old/state{nr}/disk.img', f'disk{nr}.img')
+    shutil.rmtree('old')
+    cairn('recover', '--accept-loss', '--state', 'state', 'disk1.img', 'disk2.img')
+    cairn('up', '--state', 'state', '--listen', '127.0.44.9:23440', 'm')
+    compare(name, 'm')
+    write('m/added', 'after')
+    cairn('check', 'm')
 
 
 class Writer(threading.Thread):
