@@ -9,6 +9,7 @@ import dev.cairn.transaction.run.MergeRun;
 import java.util.function.Consumer;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
+import org.slf4j.event.Level;
 
 /// The I/O of a merge job that the server has cut.
 public final class MergeWorker {
@@ -29,7 +30,9 @@ public final class MergeWorker {
         } catch (WritesLostException e) {
             return new MountEvent.WritesLost(e);
         } catch (DeviceException | RuntimeException e) {
-            log.error("merge job {} is abandoned; its inputs stay as they are: {}", job.getJobId(), e.toString());
+            // An orderly stop ends a running merge, too.
+            log.atLevel(e instanceof DeviceException && settings.chunkIo().chunks().hasEnded() ? Level.INFO : Level.ERROR)
+                    .log("merge job {} is abandoned; its inputs stay as they are: {}", job.getJobId(), e.toString());
             return new MountEvent.MergeEnded(ServerRequest.newBuilder().setAbandonMerge(
                     AbandonMerge.newBuilder().setJobId(job.getJobId()).setWhy(e.toString())));
         }
