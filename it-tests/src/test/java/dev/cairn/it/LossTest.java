@@ -6,6 +6,7 @@ import static java.nio.file.StandardOpenOption.READ;
 import static java.nio.file.StandardOpenOption.WRITE;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
+import static org.assertj.core.api.Assertions.catchIOException;
 import static org.awaitility.Awaitility.await;
 
 import dev.cairn.block.WritesLostException;
@@ -26,6 +27,7 @@ import java.nio.channels.FileChannel;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.Arrays;
 import java.util.concurrent.FutureTask;
 import org.assertj.core.api.ThrowableAssert.ThrowingCallable;
 import org.junit.jupiter.api.Tag;
@@ -64,7 +66,7 @@ class LossTest extends OnTwoMounts {
     }
 
     @Test
-    void every_descriptor_that_was_open_hears_once_and_no_other_does() throws Exception {
+    void every_descriptor_that_was_open_hears_and_no_other_does() throws Exception {
         var log = synced("log", "kept ");
         var closed = synced("closed", "kept");
         var untouched = synced("untouched", "kept");
@@ -85,7 +87,9 @@ class LossTest extends OnTwoMounts {
                 channel.force(true);
             }
             assertEio(() -> third.write(bytes("refused ")));
+            assertEio(() -> third.write(bytes("refused again ")));
             third.write(bytes("third"));
+            assertEio(() -> third.force(true));
             third.force(true);
             assertEio(neverSyncs::close);
             bystander.force(true);
@@ -108,6 +112,26 @@ class LossTest extends OnTwoMounts {
         cairn(a, "sync", ".").orFail();
         assertThat(metric("cairn.lost.files")).isEqualTo(4);
         assertThat(mounts.a.session.losses().recent()).isPresent();
+    }
+
+    /// The kernel splits a large write, and turns the error of a later piece into a short count.
+    @Test
+    void a_loss_in_the_middle_of_a_large_write_is_heard() throws Exception {
+        var file = synced("large", "");
+        var contents = "x".repeat(48 << 20).getBytes(US_ASCII);
+        try (var channel = FileChannel.open(file, WRITE)) {
+            var writeFails = new FutureTask<>(() -> catchIOException(() -> {
+                for (var rest = ByteBuffer.wrap(contents); rest.hasRemaining(); ) channel.write(rest);
+            }) != null);
+            Thread.ofPlatform().start(writeFails);
+            await().atMost(SOON).pollInterval(Duration.ofMillis(1)).until(() -> metric("cairn_fuse_written_bytes") > 2 << 20);
+            lose();
+            boolean writeHasFailed = writeFails.get();
+            // A commit may have come just before the loss.
+            boolean whole = Arrays.equals(Files.readAllBytes(b.resolve("large")), contents);
+            boolean fsyncHasFailed = catchIOException(() -> channel.force(true)) != null;
+            assertThat(whole || fsyncHasFailed || writeHasFailed).as("the file is whole, or its writer has heard of the loss").isTrue();
+        }
     }
 
     @Test

@@ -38,7 +38,7 @@ final class LossCheck {
         boolean writesBack = buffer.opcode() == FuseProtocol.WRITE && !isProgramsWrite();
         if ((writesBack ? losses.mayBeMappedWithLostLock(buffer.node()) : losses.hasLostLock(handle()))
                 || (copies && losses.hasLostLock(argument(FuseProtocol.COPY_TO_HANDLE)))
-                || (isProgramsWrite() && isUntold())) {
+                || (isProgramsWrite() && losses.failsWrite(handle()))) {
             throw Errno.EIO.failure();
         }
     }
@@ -60,7 +60,8 @@ final class LossCheck {
     /// The request is about to be answered with EIO.
     void failing() {
         boolean fsync = buffer.opcode() == FuseProtocol.FSYNC || buffer.opcode() == FuseProtocol.FSYNCDIR;
-        if (fsync || isProgramsWrite()) losses.told(handle(), buffer.node(), fsync);
+        if (fsync) losses.fsyncFailed(handle(), buffer.node());
+        else if (isProgramsWrite()) losses.writeFailed(handle());
     }
 
     /// The write-back of a mapping carries any handle of the file, and no program sees its answer.

@@ -26,8 +26,8 @@ import org.slf4j.LoggerFactory;
 ///
 /// | what was lost | who hears | how |
 /// | --- | --- | --- |
-/// | changes of an inode | each handle that was open | EIO once, from write or fsync |
-/// | | if none of them has heard, a later handle | EIO once, from fsync |
+/// | changes of an inode | each handle that was open | EIO once from fsync, and until then from close and two writes |
+/// | | if no fsync has reported it, a later handle | EIO once, from fsync |
 /// | any changes | the next `cairn sync`, and `status` for an hour | a message |
 /// | an fcntl or flock lock | the handle that took it | EIO until it is released |
 public final class Losses {
@@ -36,6 +36,10 @@ public final class Losses {
     private static final int INODES_IN_STATUS = 5;
     private static final int INODES_IN_LOG = 1000;
 
+    /// The kernel turns the error of a write's later piece into a short count, so the program may hear only of the second one. It may
+    /// hear of neither in splice(2). Therefore only an fsync ends the report.
+    private static final int FAILING_WRITES = 2;
+
     private record Report(String text, long atNanos) {}
 
     private final String mount;
@@ -43,7 +47,8 @@ public final class Losses {
     private final LockOwners lockOwners;
     private final Counter lostFiles;
     private final Counter lostLocks;
-    private final Set<Long> untoldHandles = ConcurrentHashMap.newKeySet();
+    /// For each, how many writes have yet to fail.
+    private final Map<Long, Integer> untoldHandles = new ConcurrentHashMap<>();
     private final Set<Long> untoldInodes = ConcurrentHashMap.newKeySet();
     /// The inode of each handle whose lock is lost.
     private final Map<Long, Long> unlockedHandles = new ConcurrentHashMap<>();
@@ -70,7 +75,7 @@ public final class Losses {
         if (inos.isEmpty()) return;
         untoldInodes.addAll(inos);
         BiConsumer<Long, Long> mark = (handle, ino) -> {
-            if (inos.contains(ino)) untoldHandles.add(handle);
+            if (inos.contains(ino)) untoldHandles.put(handle, FAILING_WRITES);
         };
         files.forEach((handle, file) -> mark.accept(handle, file.ino));
         files.forEachDirectory(mark);
@@ -127,18 +132,26 @@ public final class Losses {
         return unlockedHandles.entrySet().stream().anyMatch(lost -> lost.getValue() == ino && files.mayMapForWriting(lost.getKey()));
     }
 
-    /// Whether the handle was open when changes of its inode were lost, and has not heard of that.
+    /// Whether the handle was open when changes of its inode were lost, and no fsync of it has reported that.
     boolean isUntold(long handle) {
-        return untoldHandles.contains(handle);
+        return untoldHandles.containsKey(handle);
     }
 
     boolean failsFsync(long handle, long ino) {
         return hasLostLock(handle) || isUntold(handle) || untoldInodes.contains(ino);
     }
 
-    /// A write or an fsync through the handle is answered with EIO.
-    void told(long handle, long ino, boolean byFsync) {
-        if (untoldHandles.remove(handle) || byFsync) untoldInodes.remove(ino);
+    boolean failsWrite(long handle) {
+        return untoldHandles.getOrDefault(handle, 0) > 0;
+    }
+
+    void writeFailed(long handle) {
+        untoldHandles.computeIfPresent(handle, (_, writes) -> Math.max(0, writes - 1));
+    }
+
+    void fsyncFailed(long handle, long ino) {
+        untoldHandles.remove(handle);
+        untoldInodes.remove(ino);
     }
 
     /// Describes the latest loss of changes, once.
@@ -157,15 +170,15 @@ public final class Losses {
     }
 
     void save(SavedMount.UntoldLosses.Builder saved) {
-        saved.setCount(count.get()).addAllHandles(untoldHandles).addAllInodes(untoldInodes).putAllUnlockedHandles(unlockedHandles)
-                .setForSyncfs(untoldToSyncfs.get());
+        saved.setCount(count.get()).addAllHandles(untoldHandles.keySet()).addAllInodes(untoldInodes).putAllUnlockedHandles(unlockedHandles)
+                .putAllFailingWrites(untoldHandles).setForSyncfs(untoldToSyncfs.get());
         Optional.ofNullable(untoldToSync.get()).ifPresent(saved::setForSync);
         Optional.ofNullable(latest).ifPresent(last -> saved.setLatest(last.text).setLatestAgeNanos(System.nanoTime() - last.atNanos));
     }
 
     void restore(SavedMount.UntoldLosses saved) {
         count.set(saved.getCount());
-        untoldHandles.addAll(saved.getHandlesList());
+        saved.getHandlesList().forEach(handle -> untoldHandles.put(handle, saved.getFailingWritesOrDefault(handle, FAILING_WRITES)));
         untoldInodes.addAll(saved.getInodesList());
         unlockedHandles.putAll(saved.getUnlockedHandlesMap());
         untoldToSync.set(saved.hasForSync() ? saved.getForSync() : null);

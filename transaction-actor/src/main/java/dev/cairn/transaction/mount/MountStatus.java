@@ -22,9 +22,9 @@ public record MountStatus(long rid, long term, boolean serving, long leaseEndNan
     /// @param what   it waits for
     /// @param number of those who wait for the same
     public record Wait(String who, String what, int number, Duration lasts) {
-        /// "setxattr has waited for 34 s for a commit to pass, and 11 others with it".
+        /// "setxattr has waited for 34 s for a commit to pass, and 11 more with it".
         public String text() {
-            var others = number > 1 ? ", and %d others with it".formatted(number - 1) : "";
+            var others = number > 1 ? ", and %d more with it".formatted(number - 1) : "";
             return "%s has waited for %d s for %s%s".formatted(who, lasts.toSeconds(), what, others);
         }
     }
