@@ -38,6 +38,11 @@ def commit_files(directory: Path, files: int) -> None:
         write(directory / str(nr), 4096, 1)
 
 
+def create_files(directory: Path, prefix: str, files: int) -> None:
+    for nr in range(files):
+        (directory / f"{prefix}{nr}").write_bytes(bytes(4000))
+
+
 def insert(path: Path, transactions: int) -> None:
     with closing(sqlite3.connect(path, isolation_level=None)) as database:
         database.execute("create table numbers (n)")
@@ -57,11 +62,12 @@ def main() -> None:
     with tempfile.TemporaryDirectory(dir=sys.argv[2]) as name:
         here = Path(name)
         there = Path(sys.argv[3], here.name)
-        measure("500-fsyncs", lambda: commit_files(here / "synced", 500))
+        measure("300-fsyncs", lambda: commit_files(here / "synced", 300))
         measure("50-sqlite", lambda: insert(here / "database", 50))
         measure("5000-appends", lambda: write(here / "log", 100, 5000))
         measure("two-write", lambda: write(here / "a", MIB, mib), lambda: write(there / "b", MIB, mib))
         measure("write-read", lambda: write(here / "c", MIB, mib), lambda: read(there / "a"))
+        measure("two-create", lambda: create_files(here, "d", 300), lambda: create_files(there, "e", 300))
 
 
 if __name__ == "__main__":

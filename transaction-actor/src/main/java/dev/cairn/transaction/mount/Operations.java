@@ -145,7 +145,7 @@ final class Operations {
 
     // One attempt. False when the operation lacks something; otherwise it has ended, well or not.
     private boolean attempted(Operation operation, Prerequisites lacking) {
-        attempt.begin(lacking, operation.pin() instanceof Pin pin ? pin : null);
+        attempt.begin(lacking, operation.pin() instanceof Pin pin ? pin : null, effects.nowNanos);
         boolean admitted = false;
         try {
             admit(operation, lacking);
@@ -245,7 +245,10 @@ final class Operations {
             case LOCK -> {
                 var lock = transactions.locks.get(lacking.lockId);
                 waitingForLock.computeIfAbsent(lock, _ -> new ArrayList<>()).add(waiter);
-                if (LockClient.want(lock, lacking.lockMode)) lockRequests.acquire(lock);
+                if (LockClient.want(lock, lacking.lockMode)) {
+                    lock.holdTime.asked(effects.nowNanos);
+                    lockRequests.acquire(lock);
+                }
             }
             case COMMIT, SPACE -> {
                 lacking.mustPass.waiters.add(error -> {

@@ -27,7 +27,7 @@ import java.util.function.Consumer;
 /// the kernel was told may leave pages behind that it has passed already: then it is told again. The same goes for a lookup that
 /// keeps the kernel from reading a listing.
 final class Revocations {
-    private static final Duration LOOK_AGAIN = Duration.ofNanos(500_000), PAGES_DROPPED_WITHIN = Duration.ofNanos(500_000);
+    private static final Duration PAGES_DROPPED_WITHIN = Duration.ofNanos(500_000);
 
     private static final int IDLE_GOING_MAX = 32;
 
@@ -54,8 +54,10 @@ final class Revocations {
 
     void revoke(RevokeLock revoke) {
         var lock = transactions.locks.get(LockClient.id(revoke.getName()));
-        if (staysBusy(lock, revoke)) {
-            effects.after(LOOK_AGAIN, () -> revoke(revoke));
+        if (lock.questions > 0) lock.holdTime.used(effects.nowNanos);
+        var stays = lock.holdTime.remaining(effects.nowNanos);
+        if (stays.isPositive() && !lock.revoked && lock.held != null && revoke.getSeq() == lock.seq) {
+            effects.after(stays, () -> revoke(revoke));
             return;
         }
         // Now somebody waits for it.
@@ -97,17 +99,9 @@ final class Revocations {
         lock.questions++;
         return answer -> {
             lock.questions--;
-            lock.uses++;
+            lock.holdTime.used(effects.nowNanos);
             answered.accept(answer);
         };
-    }
-
-    private boolean staysBusy(Lock lock, RevokeLock revoke) {
-        if (lock.revoked || lock.held == null || revoke.getSeq() != lock.seq
-                || effects.nowNanos - lock.grantedAtNanos >= LockClient.STAY.toNanos()) return false;
-        boolean used = lock.uses != lock.usesSeen || lock.questions > 0;
-        lock.usesSeen = lock.uses;
-        return used;
     }
 
     /// The last user has gone, or a transaction has passed: perhaps the lock can go.

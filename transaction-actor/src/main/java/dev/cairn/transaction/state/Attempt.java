@@ -61,6 +61,7 @@ public final class Attempt implements Tx {
     private final ArrayList<Lock> locks = new ArrayList<>();
     private Pin finished;
     private long nr;
+    private long beganNanos;
     private int changesBefore;
 
     public Attempt(Transactions mount) {
@@ -68,7 +69,8 @@ public final class Attempt implements Tx {
     }
 
     /// @param finished what a plan before has pinned and this attempt finishes; null when it begins something
-    public void begin(Prerequisites lacking, Pin finished) {
+    public void begin(Prerequisites lacking, Pin finished, long nowNanos) {
+        beganNanos = nowNanos;
         this.lacking = lacking;
         this.finished = finished;
         nr++;
@@ -149,7 +151,7 @@ public final class Attempt implements Tx {
     private void lock(long id, LockMode mode) {
         var lock = mount.locks.get(id);
         if (!lock.covers(mode) || lock.revoked && !isInside(lock)) throw lacking.lock(id, mode);
-        lock.uses++;
+        lock.holdTime.used(beganNanos);
         if (mode == LockMode.WRITE) {
             seq = Math.max(seq, lock.seq);
             lock.writtenBy = nr;

@@ -25,11 +25,9 @@ public final class Lock {
     public long releasedBy;
     /// The last transaction that has changed something under it; 0: none since it was granted.
     long changedIn;
-    /// Attempts that used it, and how many there were at the last look: whether it is busy just now, for [LockClient#STAY].
-    public int uses, usesSeen;
+    public final HoldTime holdTime = new HoldTime();
     /// Writers that wait for other mounts to hear of a new size.
     public int questions;
-    public long grantedAtNanos;
     /// Of an inode group that this mount fills: the number after the last file's; 0: none. Under another grant somebody else may have used it.
     long nextFile;
     /// The last file that this mount has made in the group, under any grant.

@@ -8,7 +8,6 @@ import dev.cairn.proto.ReleaseLock;
 import dev.cairn.proto.RevokeLock;
 import dev.cairn.transaction.FreshGroups;
 import dev.cairn.transaction.LockMode;
-import java.time.Duration;
 import java.util.ArrayList;
 import java.util.Comparator;
 import java.util.LinkedHashMap;
@@ -26,10 +25,6 @@ import org.agrona.collections.Long2ObjectHashMap;
 /// what it has pinned, from the plan of a read or write to its finish. History that goes wrong without them: a read has
 /// resolved block 7; the lock goes; the next holder frees block 7, and another file gets it; the read returns that file's bytes.
 public final class LockClient {
-    /// A lock that several mounts want all the time stays with each for a while, since every hand-over costs a commit: as long
-    /// as it is being used, up to this.
-    public static final Duration STAY = Duration.ofMillis(5);
-
     /// Kinds are below 256 and groups are inode numbers divided by 1024: both fit one long.
     public static long id(LockName.Kind kind, long group) {
         return (long) kind.getNumber() << 56 | group;
@@ -94,7 +89,7 @@ public final class LockClient {
         if (grant.getSeq() <= lock.seq) return lock.held != null;
         lock.held = mode;
         lock.seq = grant.getSeq();
-        lock.grantedAtNanos = nowNanos;
+        lock.holdTime.granted(nowNanos);
         return true;
     }
 

@@ -95,7 +95,7 @@ class TransactionsTest {
     /// As the coordinator: what is missing is loaded, and the body runs again.
     private void operate(java.util.function.Consumer<Tx> body) throws Exception {
         while (true) {
-            attempt.begin(lacking, null);
+            attempt.begin(lacking, null, 0);
             try {
                 body.accept(attempt);
                 attempt.succeed();
@@ -273,12 +273,12 @@ class TransactionsTest {
     @Test
     void a_full_share_waits_for_a_commit_and_fails_only_when_the_server_has_said_that_it_is_low() throws Exception {
         operate(tx -> tx.referData(tx.reserveData(100, 0, 0, 0)));
-        attempt.begin(lacking, null);
+        attempt.begin(lacking, null, 0);
         assertThat(org.assertj.core.api.Assertions.catchThrowable(() -> attempt.reserveData(1, 0, 0, 0))).isSameAs(NotReady.INSTANCE);
         assertThat(lacking.kind).isEqualTo(Prerequisites.Kind.SPACE);
         attempt.undo();
         supply(List.of(), List.of(), Shortage.ENOSPC);
-        attempt.begin(lacking, null);
+        attempt.begin(lacking, null, 0);
         assertThat(org.assertj.core.api.Assertions.catchThrowable(() -> attempt.reserveData(1, 0, 0, 0)))
                 .isSameAs(Errno.ENOSPC.failure());
         attempt.undo();
@@ -287,13 +287,13 @@ class TransactionsTest {
     /// Once it waited for a commit instead, and for another one, for ever: the server saw the blocks in this mount's share.
     @Test
     void an_attempt_that_has_reserved_all_there_is_gets_on_with_that() {
-        attempt.begin(lacking, null);
+        attempt.begin(lacking, null, 0);
         assertThat(attempt.reserveData(1000, 0, 0, 0).count()).isEqualTo(100);
         assertThatThrownBy(() -> attempt.reserveData(900, 0, 0, 0)).isInstanceOfSatisfying(Errno.Failure.class,
                 failure -> assertThat(failure.errno()).isEqualTo(Errno.ENOSPC));
         attempt.referData(new Extent(64, 100));
         attempt.succeed();
-        attempt.begin(lacking, null);
+        attempt.begin(lacking, null, 0);
         assertThatThrownBy(() -> attempt.reserveData(900, 0, 0, 0)).isSameAs(NotReady.INSTANCE);
         assertThat(lacking.kind).isEqualTo(Prerequisites.Kind.SPACE);
         attempt.undo();

@@ -1,0 +1,45 @@
+package dev.cairn.transaction.state;
+
+import java.time.Duration;
+
+/// Says how long a mount keeps a lock that another mount wants. No clock, no I/O.
+///
+/// A hand-over costs a commit, in which nobody can use the lock. So a mount keeps a lock that it is using for a multiple of the time that
+/// it has waited for the lock. The times of two busy mounts thus grow to the maximum, and a mount that only looks in causes short ones.
+public final class HoldTime {
+    private static final long HOLD_NANOS_MIN = Duration.ofMillis(5).toNanos();
+    private static final long HOLD_NANOS_MAX = Duration.ofMillis(200).toNanos();
+    private static final int HOLD_PER_WAIT = 2;
+    /// The pause between two calls of a program that still counts as use.
+    private static final long IDLE_NANOS_MIN = 500_000;
+    private static final long IDLE_NANOS_MAX = Duration.ofMillis(5).toNanos();
+    private static final int WAIT_PER_IDLE = 16;
+
+    private long askedAtNanos;
+    private long grantedAtNanos;
+    /// Negative while the lock has never been granted, such as one that came with inode numbers.
+    private long waitedNanos = -1;
+    private long usedAtNanos;
+
+    public void asked(long nowNanos) {
+        askedAtNanos = nowNanos;
+    }
+
+    void granted(long nowNanos) {
+        waitedNanos = Math.clamp(nowNanos - askedAtNanos, 0, HOLD_NANOS_MAX);
+        grantedAtNanos = nowNanos;
+        usedAtNanos = nowNanos;
+    }
+
+    public void used(long nowNanos) {
+        usedAtNanos = nowNanos;
+    }
+
+    /// How long the lock stays without a further use. It has to go unless that is positive.
+    public Duration remaining(long nowNanos) {
+        long holdNanos = Math.clamp(HOLD_PER_WAIT * waitedNanos, HOLD_NANOS_MIN, HOLD_NANOS_MAX);
+        long idleNanos = Math.clamp(waitedNanos / WAIT_PER_IDLE, IDLE_NANOS_MIN, IDLE_NANOS_MAX);
+        return waitedNanos < 0 ? Duration.ZERO
+                : Duration.ofNanos(Math.min(holdNanos - (nowNanos - grantedAtNanos), idleNanos - (nowNanos - usedAtNanos)));
+    }
+}

@@ -1,0 +1,45 @@
+package dev.cairn.transaction.state;
+
+import org.junit.jupiter.api.Test;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+class HoldTimeTest {
+    private static final long MILLI = 1_000_000;
+
+    /// Returns how long a mount keeps a wanted lock, while its program makes so many calls, one each millisecond.
+    private static long heldMillis(long waitedMillis, int calls) {
+        var time = new HoldTime();
+        time.asked(-waitedMillis * MILLI);
+        time.granted(0);
+        long millis = 0;
+        for (; time.remaining(millis * MILLI).isPositive(); millis++) {
+            if (millis < calls) {
+                time.used(millis * MILLI);
+            }
+        }
+        return millis;
+    }
+
+    @Test
+    void two_busy_mounts_soon_spend_most_of_the_time_working_and_neither_starves() {
+        long handOverMillis = 20;
+        long held = 0;
+        for (int turn = 0; turn < 4; turn++) {
+            held = heldMillis(held + handOverMillis, 10_000);
+        }
+        assertThat(held).isBetween(5 * handOverMillis, 200L);
+        assertThat(heldMillis(60_000, 10_000)).isEqualTo(200);
+    }
+
+    @Test
+    void a_lock_goes_soon_after_its_last_use() {
+        assertThat(heldMillis(15, 1)).isOne();
+        assertThat(heldMillis(60_000, 1)).isEqualTo(5);
+    }
+
+    @Test
+    void a_lock_that_has_cost_no_hand_over_goes_at_once() {
+        assertThat(new HoldTime().remaining(-MILLI)).isZero();
+    }
+}
