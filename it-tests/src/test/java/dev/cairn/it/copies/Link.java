@@ -70,6 +70,8 @@ final class Link implements DeviceAccess {
                 reply.completeExceptionally(failure);
             } else {
                 if (!reply.isDone() && call.operation() instanceof DeviceOperation.Read read) {
+                    // Pooled memory has old bytes between the stamps, and a copy job looks for zeros.
+                    read.into().fill((byte) 0);
                     for (int i = 0; i < stamps.length; i++) {
                         read.into().set(JAVA_INT_UNALIGNED, (long) i * CELL_BYTES, stamps[i]);
                     }
