@@ -11,7 +11,6 @@ import org.apache.ratis.proto.RaftProtos.InstallSnapshotReplyProto;
 import org.apache.ratis.proto.RaftProtos.InstallSnapshotRequestProto;
 import org.apache.ratis.proto.RaftProtos.RequestVoteReplyProto;
 import org.apache.ratis.proto.RaftProtos.RequestVoteRequestProto;
-import org.apache.ratis.proto.RaftProtos.TermIndexProto;
 import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCall.SimpleForwardingServerCall;
 import org.apache.ratis.thirdparty.io.grpc.ForwardingServerCallListener.SimpleForwardingServerCallListener;
 import org.apache.ratis.thirdparty.io.grpc.Metadata;
@@ -203,9 +202,8 @@ final class PeerGate implements ServerInterceptor {
             if (!preVote) {
                 peer.syncTerm();
             }
-            // Ratis ignores the vote of a slot with an empty log. A recovering slot has judged by the surveyed log instead.
-            var last = Survey.position(vote.getLastEntry()).max(core.target());
-            send(vote.toBuilder().setLastEntry(TermIndexProto.newBuilder().setTerm(last.term()).setIndex(last.index())).build());
+            // Ratis ignores a vote that names an empty log, in case the voter has lost its files. SlotCore has judged that already.
+            send(vote.toBuilder().clearLastEntry().build());
         }
 
         private synchronized void send(Object reply) {

@@ -70,11 +70,6 @@ final class SlotCore {
         phase = Phase.RECOVERING;
     }
 
-    /// The end of the best log that the survey found.
-    synchronized LogPosition target() {
-        return target;
-    }
-
     /// A deposed leader must not find a majority in a slot that has forgotten electing its successor.
     ///
     /// @return whether this slot may follow that leader

@@ -89,6 +89,15 @@ class RatisJournalTest {
     }
 
     @Test
+    void a_slot_that_has_never_had_an_entry_counts_for_the_majority() throws Exception {
+        start(0, 2);
+        submit(slots[0], append(claim(slots[0]).getEpoch(), 1, 3, 1000));
+        stopAll();
+        start(0, 1);
+        assertThat(claim(slots[1]).getHighestSequenceNr()).isEqualTo(3);
+    }
+
+    @Test
     void a_poll_confirms_only_the_latest_claim_and_only_with_a_majority() throws Exception {
         start(0, 1);
         var wrong = new AtomicInteger();
