@@ -46,6 +46,8 @@ public final class MountShare {
     private long metadataKept = Long.MAX_VALUE, dataKept = Long.MAX_VALUE;
     /// The next commit returns all short extents, so that its answer brings long ones.
     private boolean exchanging;
+    /// The next commit returns those of these blocks that are still free.
+    private List<Extent> unwanted = List.of();
     private boolean toldLow;
     private long dataInCommit;
     private long dataWanted;
@@ -205,8 +207,11 @@ public final class MountShare {
     /// bounded number of extents. Out of this mount's hands from now on.
     public List<Extent> takeDataSurplus() {
         long surplus = Math.max(0, data.blocks() - dataKept);
-        var taken = exchanging ? takeShorterThan(LONG_BLOCKS)
-                : !terms.dataLow() && data.extents() > EXTENTS_KEPT ? takeShorterThan(FRAGMENT_BLOCKS) : new ArrayList<Extent>();
+        var taken = new ArrayList<Extent>();
+        if (exchanging) takeShorterThan(LONG_BLOCKS, taken);
+        else if (!terms.dataLow() && data.extents() > EXTENTS_KEPT) takeShorterThan(FRAGMENT_BLOCKS, taken);
+        for (var blocks : unwanted) takeSpare(data.within(blocks.start(), blocks.end(), EXTENTS_KEPT), taken);
+        unwanted = List.of();
         exchanging = false;
         dataKept = Long.MAX_VALUE;
         for (var fragment : taken) surplus -= fragment.count();
@@ -216,16 +221,25 @@ public final class MountShare {
     }
 
     /// Fragments would keep the share above its low mark, and large files would be made of them. The server grants them last.
-    private List<Extent> takeShorterThan(int blocks) {
-        var taken = new ArrayList<Extent>();
-        for (var extent : data.toList()) {
+    private void takeShorterThan(int blocks, List<Extent> taken) {
+        takeSpare(data.toList().stream().filter(extent -> extent.count() < blocks).toList(), taken);
+    }
+
+    private void takeSpare(List<Extent> extents, List<Extent> taken) {
+        for (var extent : extents) {
             long spare = data.blocks() - terms.overwriteReserve();
             if (taken.size() == SURPLUS_EXTENTS_MAX / 2 || spare <= 0) break;
-            if (extent.count() >= blocks) continue;
             taken.add(new Extent(extent.start(), Math.min(extent.count(), spare)));
             data.remove(taken.getLast());
         }
-        return taken;
+    }
+
+    List<Extent> someFreeData() {
+        return data.within(0, Long.MAX_VALUE, EXTENTS_KEPT);
+    }
+
+    void exchange(List<Extent> blocks) {
+        unwanted = blocks;
     }
 
     /// A large write or a stream rather waits for long extents than takes fragments: for those that are being discarded, or for a commit

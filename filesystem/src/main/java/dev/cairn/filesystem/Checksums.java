@@ -32,6 +32,9 @@ public final class Checksums {
     public static final long NONE = 0;
 
     private static final int BLOCK = Sizes.BLOCK_BYTES;
+    /// A metadata block holds a few more sums than this.
+    private static final long PREFETCH_STEP_BLOCKS = 112L * GROUP_BLOCKS;
+    private static final int PREFETCH_STEPS = 8;
     private static final int VERSION = 1;
     private static final int FIRST_AT = 1;
     private static final int COUNT_AT = 2;
@@ -73,6 +76,13 @@ public final class Checksums {
             }
         }
         return sums;
+    }
+
+    /// If a stream has to wait for sums, it fetches the following ones too. Each such wait disorders its read-ahead, which costs seeks.
+    public static void prefetch(ReadTx tx, Inode inode, long block) {
+        for (int i = 1; i <= PREFETCH_STEPS && block + i * PREFETCH_STEP_BLOCKS < Extents.blocks(inode.size); i++) {
+            tx.want(Keys.checksums(inode.ino, (block + i * PREFETCH_STEP_BLOCKS) / GROUP_BLOCKS));
+        }
     }
 
     /// Sets the sums of the blocks from `first` on. Call it before the inode counts these blocks.

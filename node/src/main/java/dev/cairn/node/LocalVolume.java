@@ -1,5 +1,6 @@
 package dev.cairn.node;
 
+import dev.cairn.block.Poll;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
 import dev.cairn.link.Keyring;
@@ -20,6 +21,7 @@ import dev.cairn.quorum.journal.JournalException;
 import io.micrometer.core.instrument.MeterRegistry;
 import java.io.IOException;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
@@ -34,6 +36,7 @@ import java.util.function.Consumer;
 /// [VolumeHealth] says how they are, [VolumeOrders] carries out what an operator asks of the whole volume.
 final class LocalVolume {
     private static final int DEFAULT_PART_OF_HEAP = 4;
+    private static final Poll JOINED = new Poll(Duration.ofSeconds(30), Duration.ofMillis(20));
 
     final NodeConfig config;
     private final NodeDevices devices;
@@ -175,6 +178,11 @@ final class LocalVolume {
     RegisteredMount register(String who) throws IOException {
         long cacheBytes = config.cacheBytes() > 0 ? config.cacheBytes() : Runtime.getRuntime().maxMemory() / DEFAULT_PART_OF_HEAP;
         return RegisteredMount.start(who, devices, node.identity, server, cacheBytes, node.meters, mountingCancelled::isDone);
+    }
+
+    /// A mount can serve before its slot has joined the cluster. The node is not ready until then, because it could not take the server over.
+    void awaitJoined() {
+        JOINED.until(() -> mountingCancelled.isDone() || server.slots().map(quorum -> quorum.server().isPresent()).orElse(true));
     }
 
     /// The node is about to end: a [#mount] that waits for the server, now or later, throws a CancellationException.

@@ -81,6 +81,7 @@ final class Node implements AutoCloseable {
             volume.leftOut().thenRunAsync(node::leave, task -> Thread.ofPlatform().name("cairn-stop").start(task));
             try {
                 for (var mount : handover.mounts(config)) node.mount(mount.dir());
+                if (node.wanted != null) volume.awaitJoined();
                 if (volume.devices().servesDisks() && node.wanted != null) node.cluster.awaitDisks();
             } catch (CancellationException stopped) {
                 LOG.info(stopped.getMessage());

@@ -4,6 +4,7 @@ import static dev.cairn.transaction.Errno.EINVAL;
 import static dev.cairn.transaction.Errno.ENOSPC;
 import static dev.cairn.transaction.Errno.ENXIO;
 
+import dev.cairn.block.Disk;
 import dev.cairn.block.Extent;
 import dev.cairn.filesystem.Checksums;
 import dev.cairn.filesystem.Extents;
@@ -39,6 +40,7 @@ public final class FileData {
             if (part.online()) plan.stored.add(part);
         }
         if (plan.stored.isEmpty()) return;
+        if (plan.bytes >= Disk.STREAM_READ_BYTES) Checksums.prefetch(tx, inode, end);
         plan.sums = Checksums.get(tx, ino, first, end);
         plan.pin(tx.pinToRead());
     }

@@ -18,8 +18,9 @@ public record InitNegotiation(int minor, long flags, int maxReadahead) {
     static final int PAGES_MAX = IO_BYTES_MAX / Libc.pageBytes();
     /// Bytes of one READ: a mount option, not a part of INIT. Readahead has two of them under way where it would have one.
     public static final int READ_BYTES_MAX = 512 << 10;
-    /// Requests that the kernel sends without a waiting caller (readahead): two stripes for each of six disks.
-    public static final int BACKGROUND_MAX = 96;
+    /// Requests that the kernel sends without a waiting caller: the read-ahead of eight streams. At this limit the kernel lets the streams
+    /// take turns request by request, and each request costs a seek.
+    public static final int BACKGROUND_MAX = 256;
     /// Never reached. A congested kernel drops read-ahead, and then asks for those pages one by one.
     private static final int BACKGROUND_CONGESTED = 0xffff;
 

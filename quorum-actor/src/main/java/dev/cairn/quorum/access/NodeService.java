@@ -15,6 +15,7 @@ import dev.cairn.proto.NodeRequest;
 import dev.cairn.proto.RefuseMount;
 import dev.cairn.proto.SummariesExchanged;
 import dev.cairn.proto.VolumeDescribed;
+import dev.cairn.quorum.server.ServerStatus;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
@@ -30,10 +31,12 @@ public final class NodeService implements LinkService {
 
     /// @param waitsFor see [ServerAccess#waitsFor]
     /// @param reaches  the other slots that answer this node; empty if it has no slot or does not say
-    public record Description(DeviceLabel label, Optional<String> waitsFor, Optional<Set<Integer>> reaches, String version, int formatMax) {
+    public record Description(DeviceLabel label, Optional<String> waitsFor, Optional<Set<Integer>> reaches, String version, int formatMax,
+            boolean hasServer) {
         /// Of this node.
         public Description(DeviceLabel label, ServerAccess server) {
-            this(label, server.waitsFor(), server.slots().map(quorum -> quorum.reach().answering()), Formats.programVersion(), Formats.NEWEST);
+            this(label, server.waitsFor(), server.slots().map(quorum -> quorum.reach().answering()), Formats.programVersion(), Formats.NEWEST,
+                    server.slots().isPresent() && server.status().phase() == ServerStatus.Phase.SERVING);
         }
     }
 
@@ -58,7 +61,7 @@ public final class NodeService implements LinkService {
                 .thenApply(said -> new Description(DeviceLabel.fromBytes(said.getLabel().toByteArray()),
                         Optional.of(said.getWaitsFor()).filter(why -> !why.isEmpty()),
                         said.hasReaches() ? Optional.of(Set.copyOf(said.getReaches().getSlotsList())) : Optional.empty(),
-                        Formats.versionOfField(said.getVersion()), Formats.ofField(said.getFormatMax())));
+                        Formats.versionOfField(said.getVersion()), Formats.ofField(said.getFormatMax()), said.getHasServer()));
     }
 
     /// Exchanges summaries over each link that is up. That needs no server, because an operator looks most when there is none. A failure
@@ -85,7 +88,7 @@ public final class NodeService implements LinkService {
             case DESCRIBE_VOLUME -> {
                 var said = description.get();
                 var reply = VolumeDescribed.newBuilder().setLabel(ByteString.copyFrom(said.label.forOtherNodes().toBytes())).setWaitsFor(said.waitsFor.orElse(""))
-                        .setVersion(said.version).setFormatMax(said.formatMax);
+                        .setVersion(said.version).setFormatMax(said.formatMax).setHasServer(said.hasServer);
                 said.reaches.ifPresent(slots -> reply.getReachesBuilder().addAllSlots(slots));
                 request.reply(reply.build());
             }

@@ -88,7 +88,7 @@ final class GroupSlot extends QuorumNode {
                 .ifPresent(slot -> cluster.processEnded(slot.nr())));
         watch = new SlotWatch(identity.taking(settings.slot()), () -> journal.join().slots().all(),
                 () -> new LinkSettings(settings.fsid(), settings.labels().keyring(), Map.of()), neighbours,
-                new ServerQuestion(mounts, settings.fsid()), settings.labels()::heard);
+                new ServerQuestion(mounts, settings.fsid()), settings.labels()::heard, route);
         watch.start();
     }
 

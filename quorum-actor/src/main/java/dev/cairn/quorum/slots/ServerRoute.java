@@ -14,10 +14,12 @@ import org.apache.pekko.actor.typed.receptionist.Receptionist;
 final class ServerRoute {
     private final QuorumNode.Settings settings;
     private final ActorSystem<?> mounts;
-    /// The server's actor or the relaying slot. Null while nothing is listed.
+    /// The server's actor, or a slot. Null while nothing is listed.
     private Object target;
     private Runnable withdrawal = () -> {};
     private boolean closed;
+    /// The cluster has not named a server or a relay yet.
+    private boolean joining = true;
 
     ServerRoute(QuorumNode.Settings settings, ActorSystem<?> mounts) {
         this.settings = settings;
@@ -26,6 +28,7 @@ final class ServerRoute {
 
     /// @param relay passes the messages on, unless the server is here
     synchronized void follow(Optional<ActorRef<FromMount>> server, Optional<QuorumSlot> relay) {
+        joining &= server.isEmpty() && relay.isEmpty();
         if (server.isPresent() && server.get().path().address().hasLocalScope()) {
             take(server.get(), () -> listLocal(server.get()));
         } else if (relay.isPresent()) {
@@ -34,8 +37,15 @@ final class ServerRoute {
             // Not from the table of slots, which may not have that slot yet, or any more.
             var at = server.get().path().address();
             take(server.get(), () -> listRemote(new QuorumSlot(0, at.getHost().orElseThrow(), at.getPort().orElseThrow())));
-        } else {
+        } else if (!joining) {
             withdraw();
+        }
+    }
+
+    /// That slot says that it has the server. Joining the cluster takes seconds, for which a restarted mount's programs need not wait.
+    synchronized void hint(QuorumSlot slot) {
+        if (joining) {
+            take(slot, () -> listRemote(slot));
         }
     }
 

@@ -40,6 +40,7 @@ final class SlotWatch implements AutoCloseable {
     private final Neighbours neighbours;
     private final ServerQuestion server;
     private final Consumer<SlotTable> labelled;
+    private final ServerRoute route;
     private final Worker worker = new Worker("slot-watch", ROUND, this::round);
     private final Map<QuorumSlot, Peer> peers = new ConcurrentHashMap<>();
     private final long startedNanos = System.nanoTime();
@@ -56,11 +57,16 @@ final class SlotWatch implements AutoCloseable {
         }
 
         /// Returns the latest answer while the slot counts as reached, and asks again unless a question is still under way.
-        Optional<NodeService.Description> ask() {
+        Optional<NodeService.Description> ask(Runnable ifHasServer) {
             if (question.isDone()) {
                 answer = question.isCompletedExceptionally() ? null : question.join();
                 unansweredRounds = 0;
                 question = client.link().thenCompose(NodeService::describe).toCompletableFuture();
+                var _ = question.thenAccept(said -> {
+                    if (said.hasServer()) {
+                        ifHasServer.run();
+                    }
+                });
             } else {
                 unansweredRounds++;
             }
@@ -71,7 +77,8 @@ final class SlotWatch implements AutoCloseable {
     /// @param slots all slots of the volume as they are at the moment
     /// @param labelled hears which slots the label of each other slot names, because the journal tells a removed slot nothing
     SlotWatch(SlotNode self, Supplier<List<QuorumSlot>> slots, Supplier<LinkSettings> settings, Neighbours neighbours,
-            ServerQuestion server, Consumer<SlotTable> labelled) {
+            ServerQuestion server, Consumer<SlotTable> labelled, ServerRoute route) {
+        this.route = route;
         this.labelled = labelled;
         this.self = self;
         this.slots = slots;
@@ -103,7 +110,7 @@ final class SlotWatch implements AutoCloseable {
         var answers = new HashMap<Integer, Optional<Set<Integer>>>();
         for (var slot : others) {
             peers.computeIfAbsent(slot, _ -> new Peer(LinkClient.start(settings.get(), List.of(slot.link()))))
-                    .ask().ifPresent(said -> {
+                    .ask(() -> route.hint(slot)).ifPresent(said -> {
                         answers.put(slot.nr(), said.reaches());
                         labelled.accept(said.label().slots());
                     });

@@ -6,6 +6,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.allocator.AllocatorEffect;
 import dev.cairn.allocator.MountShare;
+import dev.cairn.allocator.ShareLocality;
+import dev.cairn.allocator.SpaceTerms;
 import dev.cairn.allocator.Stripes;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
@@ -13,8 +15,10 @@ import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.CopyPolicy;
 import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.VolumeDevice.Medium;
+import java.time.Duration;
 import java.util.List;
 import java.util.TreeMap;
+import java.util.stream.Collectors;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.params.ParameterizedTest;
 import org.junit.jupiter.params.provider.ValueSource;
@@ -49,6 +53,31 @@ class AllDisksTest {
 
         assertThat(mibByDevice.values()).hasSize(6).allSatisfy(mib -> assertThat(mib).isBetween(64, 96));
         assertThat(extents).isLessThan(64);
+    }
+
+    @Test
+    void aMountExchangesBlocksWithoutALocalReplicaAndSoonStopsTryingInVain() {
+        var volume = volume(2 * GIB, "b c");
+        var byLocality = volume.map.chunks(Role.DATA).stream().collect(Collectors.partitioningBy(chunk -> chunk.isOn(0)));
+        var remote = byLocality.get(false).getFirst().blocks();
+        var local = byLocality.get(true).getFirst().blocks();
+        var terms = new SpaceTerms(volume.state.report(), false, false, false, SpaceTerms.Shortage.AWAIT_COMMIT, 0, 0, 0, 0, true, 0, 0);
+        var share = new MountShare();
+        share.take(new AllocatorEffect.Supply(List.of(), List.of(local, remote), terms, false));
+        var locality = new ShareLocality(volume.map.device(0).getNodeId(), 0);
+        var withoutDisks = new ShareLocality("witness", 0);
+        int exchanges = 0;
+        for (long nanos = 0; nanos < Duration.ofHours(1).toNanos(); nanos += Duration.ofSeconds(1).toNanos()) {
+            assertThat(withoutDisks.check(share, volume.map, nanos)).isFalse();
+            if (locality.check(share, volume.map, nanos)) {
+                exchanges++;
+                var written = share.reserveData(1, remote.start(), 0, 0);
+                assertThat(share.takeDataSurplus()).containsExactly(new Extent(written.end(), remote.count() - 1));
+                remote = new Extent(written.end(), remote.count() - 1);
+                share.take(new AllocatorEffect.Supply(List.of(), List.of(remote), terms, true));
+            }
+        }
+        assertThat(exchanges).isBetween(2, 8);
     }
 
     private static int addSsd(PlacedVolume volume, long bytes) {

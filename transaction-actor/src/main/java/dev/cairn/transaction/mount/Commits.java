@@ -1,6 +1,7 @@
 package dev.cairn.transaction.mount;
 
 import dev.cairn.allocator.AllocatorEvent;
+import dev.cairn.allocator.ShareLocality;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
 import dev.cairn.proto.CommitLog;
@@ -45,6 +46,7 @@ final class Commits {
     private boolean another;
     private final GroupCommit groupCommit = new GroupCommit();
     private final Quarantine quarantine = new Quarantine();
+    private final ShareLocality locality;
     /// The open transaction's commit waits for others to ask for it.
     private boolean waitingForOthers;
     private List<Extent> runSpace;
@@ -67,6 +69,7 @@ final class Commits {
         this.session = session;
         this.transactions = transactions;
         this.manifests = manifests;
+        locality = new ShareLocality(settings.nodeId(), effects.nowNanos);
         intervalBeganNanos = effects.nowNanos;
     }
 
@@ -77,6 +80,7 @@ final class Commits {
         effects.tell(new AllocatorEvent.Tick(transactions.share.level(), due && !transactions.open.dirty() && transactions.frozen == null));
         if (due && (transactions.open.dirty() || transactions.share.hasSurplus())) soon();
         else if (transactions.frozen == null && quarantine.isDue(effects.nowNanos)) soon();
+        else if (settings.chunkIo().chunks().look(map -> locality.check(transactions.share, map, effects.nowNanos))) soon();
     }
 
     /// No server answers. A commit that only gives space back makes nothing durable, so it holds up neither an fsync nor the unmount.
