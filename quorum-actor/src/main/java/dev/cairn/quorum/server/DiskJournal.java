@@ -101,7 +101,7 @@ final class DiskJournal implements TermJournal {
     @Override
     public Append append(ServerState state, List<ServerEvent> batch, boolean tick) {
         if (batch.isEmpty() && !tick && !syncRequested) {
-            return Append.toSlots(batch, () -> {});
+            return Append.onlyToSlots(batch);
         }
         replicas.values().forEach(replica -> replica.add(batch));
         if (syncRequested || node.slotCount.getAsInt() == 1 || batch.stream().anyMatch(DiskJournal::allowsReuse)) {
@@ -116,7 +116,11 @@ final class DiskJournal implements TermJournal {
         }
         // The replicas flush while the slots do. A new map has to count first, because it says which disks may be written.
         if (mapVersion == state.chunks().version()) {
-            behind().forEach(replica -> catchUp(replica, state));
+            var behind = behind();
+            if (behind.isEmpty() && !tick && !syncRequested && node.nanos.getAsLong() - roundNanos < ROUND.toNanos()) {
+                return Append.onlyToSlots(batch);
+            }
+            behind.forEach(replica -> catchUp(replica, state));
         }
         return Append.toSlots(batch, () -> finish(state, batch, tick));
     }

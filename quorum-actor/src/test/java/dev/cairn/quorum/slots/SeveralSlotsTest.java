@@ -4,15 +4,26 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.awaitility.Awaitility.await;
 
 import dev.cairn.block.QuorumSlot;
+import dev.cairn.block.SlotTable;
 import dev.cairn.block.TestPorts;
+import dev.cairn.proto.CommitLog;
 import dev.cairn.proto.GetMounts;
 import dev.cairn.proto.GetSpaceReport;
 import dev.cairn.proto.RegisterMount;
+import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.TotalCounts;
+import dev.cairn.quorum.journal.MemoryLabels;
+import dev.cairn.quorum.server.TermJournal;
+import dev.cairn.quorum.state.ServerState;
 import java.nio.file.Path;
 import java.time.Duration;
+import java.util.ArrayDeque;
 import java.util.List;
+import java.util.concurrent.Callable;
+import java.util.concurrent.Executors;
 import java.util.concurrent.TimeUnit;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.stream.IntStream;
 import org.apache.pekko.cluster.typed.Cluster;
 import org.apache.pekko.cluster.typed.Down;
@@ -132,5 +143,49 @@ class SeveralSlotsTest {
             mount.tell(mount.request().setGetSpaceReport(GetSpaceReport.getDefaultInstance()).build());
             return mount.heard.poll(500, TimeUnit.MILLISECONDS) == null;
         });
+    }
+
+    @Test
+    void commits_that_are_decided_during_the_last_batch_are_answered_when_durable_and_count_once() throws Exception {
+        var durableCommits = new AtomicLong();
+        var overlaps = new AtomicLong();
+        var journal = new TermJournal() {
+            @Override
+            public ServerState recover(ServerState recovered, int labelledFormat, boolean born) {
+                return recovered;
+            }
+
+            @Override
+            public Append append(ServerState state, List<ServerEvent> events, boolean tick) {
+                long commits = state.report().getInodeCount();
+                return new Append(events, true, () -> events, () -> {
+                    durableCommits.set(commits);
+                    overlaps.addAndGet(state.report().getInodeCount() - commits);
+                }, false);
+            }
+        };
+        for (int slot = 0; slot < 3; slot++)
+            nodes[slot] = new TestNode(temporary.resolve("slot" + slot), false, new MemoryLabels(SlotTable.of(slots)), slot, "", _ -> (_, _) -> journal);
+        int first = server(0, 1, 2), other = (first + 1) % 3;
+        // Together they write enough for a snapshot.
+        var writers = IntStream.rangeClosed(1, 20).<Callable<Void>>mapToObj(rid -> () -> {
+            var mount = nodes[first].mount(rid);
+            var registered = mount.ask(mount.request().setRegisterMount(RegisterMount.newBuilder().setNodeId("node" + rid)).build()).getRegistered();
+            var seqs = new ArrayDeque<>(List.of(registered.getFirstSeq(), registered.getSecondSeq()));
+            for (int i = 0; i < 800; i++) {
+                var committed = mount.ask(mount.request().setCommitLog(CommitLog.newBuilder().setTransactionSeq(seqs.remove())
+                        .addTotals(TotalCounts.newBuilder().setKind(TotalCounts.Kind.USER).addCounts(1))).build()).getCommitted();
+                assertThat(committed.getInodeCount()).isBetween(1L, durableCommits.get());
+                seqs.add(committed.getNextSeq());
+            }
+            return null;
+        }).toList();
+        try (var threads = Executors.newCachedThreadPool()) {
+            for (var writer : threads.invokeAll(writers)) writer.get();
+        }
+        assertThat(overlaps).hasPositiveValue();
+        kill(first);
+        await().atMost(Duration.ofSeconds(60)).until(() -> nodes[other].node.quorum().term() >= 2);
+        assertThat(report(nodes[other].mount(99)).getSpaceReport().getInodeCount()).isEqualTo(16_000);
     }
 }

@@ -20,6 +20,7 @@ import dev.cairn.quorum.access.ServerService;
 import dev.cairn.quorum.journal.MemoryLabels;
 import dev.cairn.quorum.server.DeviceSizes;
 import dev.cairn.quorum.server.JournalDevices;
+import dev.cairn.quorum.server.JournalStore;
 import dev.cairn.quorum.server.ServerEntity;
 import dev.cairn.quorum.server.ServerStatus;
 import dev.cairn.transaction.ServerProtocol;
@@ -36,6 +37,7 @@ import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.LinkedBlockingQueue;
 import java.util.concurrent.TimeUnit;
 import java.util.concurrent.atomic.AtomicInteger;
+import java.util.function.UnaryOperator;
 import org.apache.pekko.actor.typed.ActorRef;
 import org.apache.pekko.actor.typed.Props;
 import org.apache.pekko.actor.typed.javadsl.Behaviors;
@@ -68,12 +70,16 @@ final class TestNode implements AutoCloseable {
     }
 
     TestNode(Path directory, boolean journalBorn, MemoryLabels labels, int self, String overrides) {
+        this(directory, journalBorn, labels, self, overrides, UnaryOperator.identity());
+    }
+
+    TestNode(Path directory, boolean journalBorn, MemoryLabels labels, int self, String overrides, UnaryOperator<JournalStore> store) {
         var devices = new JournalDevices(role -> {
             var device = SimulatedDevice.create(role.word(), role.blockBytes(), GEOMETRY.getMetadataBlocks());
             if (role == DeviceLabel.Role.METADATA) metadata = device;
             return device;
         }, () -> 1);
-        var server = new ServerEntity.Settings(GEOMETRY, new FixedDevices(), devices, self, journalBorn, markedBorn::incrementAndGet,
+        var server = new ServerEntity.Settings(GEOMETRY, new FixedDevices(), store.apply(devices), self, journalBorn, markedBorn::incrementAndGet,
                 _ -> CompletableFuture.completedFuture(null));
         var config = ConfigFactory.parseString(overrides);
         node = QuorumNode.start(new QuorumNode.Settings(server, labels.read(), labels, directory, config), QuorumNode.startMounts(config));
