@@ -32,9 +32,10 @@ public final class Checksums {
     public static final long NONE = 0;
 
     private static final int BLOCK = Sizes.BLOCK_BYTES;
-    /// A metadata block holds a few more sums than this.
-    private static final long PREFETCH_STEP_BLOCKS = 112L * GROUP_BLOCKS;
-    private static final int PREFETCH_STEPS = 8;
+    /// Every 16 MiB a stream looks 40 MiB ahead, which is beyond its read-ahead, and then fetches the sums of 256 MiB.
+    private static final long PREFETCH_STEP_BLOCKS = 4 << 10;
+    private static final long PREFETCH_LEAD_BLOCKS = 10 << 10;
+    private static final long PREFETCH_BLOCKS = 64 << 10;
     private static final int VERSION = 1;
     private static final int FIRST_AT = 1;
     private static final int COUNT_AT = 2;
@@ -78,10 +79,20 @@ public final class Checksums {
         return sums;
     }
 
-    /// If a stream has to wait for sums, it fetches the following ones too. Each such wait disorders its read-ahead, which costs seeks.
-    public static void prefetch(ReadTx tx, Inode inode, long block) {
-        for (int i = 1; i <= PREFETCH_STEPS && block + i * PREFETCH_STEP_BLOCKS < Extents.blocks(inode.size); i++) {
-            tx.want(Keys.checksums(inode.ino, (block + i * PREFETCH_STEP_BLOCKS) / GROUP_BLOCKS));
+    /// Lets one read of a stream now and then fetch the sums of later ones. If the whole read-ahead waited for them, its requests would
+    /// go on in any order, with a seek for each.
+    public static void prefetch(ReadTx tx, Inode inode, long first, long end) {
+        long fileEnd = Extents.blocks(inode.size);
+        if (first / PREFETCH_STEP_BLOCKS == end / PREFETCH_STEP_BLOCKS || end + PREFETCH_LEAD_BLOCKS >= fileEnd) {
+            return;
+        }
+        for (long block = end; block < Math.min(fileEnd, end + PREFETCH_BLOCKS); block += PREFETCH_STEP_BLOCKS) {
+            tx.want(Keys.checksums(inode.ino, block / GROUP_BLOCKS));
+        }
+        try {
+            tx.get(Keys.checksums(inode.ino, (end + PREFETCH_LEAD_BLOCKS) / GROUP_BLOCKS));
+        } catch (Errno.Failure _) {
+            // The read that needs these sums reports their loss.
         }
     }
 

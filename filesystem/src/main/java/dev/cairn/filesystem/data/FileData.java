@@ -40,7 +40,7 @@ public final class FileData {
             if (part.online()) plan.stored.add(part);
         }
         if (plan.stored.isEmpty()) return;
-        if (plan.bytes >= Disk.STREAM_READ_BYTES) Checksums.prefetch(tx, inode, end);
+        if (plan.bytes >= Disk.STREAM_READ_BYTES) Checksums.prefetch(tx, inode, first, end);
         plan.sums = Checksums.get(tx, ino, first, end);
         plan.pin(tx.pinToRead());
     }

@@ -41,6 +41,8 @@ public final class Reclaimer {
     /// What is not in the cache a batch would fetch block by block, beginning again after each.
     private static final int BATCH_ATTEMPTS_MAX = 4;
     private static final Duration GATHER = Duration.ofMillis(2);
+    /// The least time between two small batches that other machines have seen. Each may take a lock from them, which costs a commit.
+    private static final Duration GATHER_SHARED = Duration.ofMillis(200);
     /// Of one kind of work. Each operation under way holds the blocks that it has fetched.
     private static final int THREADS_MAX = 8;
     /// Looking for too many removed names takes a look at each: when this mount has removed so large a part of those that are kept.
@@ -69,6 +71,7 @@ public final class Reclaimer {
     // Guarded by this.
     private final LongArrayList gathered = new LongArrayList();
     private boolean gathering, allPrivate;
+    private long nextSharedNanos = System.nanoTime();
     private int active;
     /// Those of the active tasks that free the blocks of files.
     private int freeing;
@@ -94,7 +97,8 @@ public final class Reclaimer {
         if (gathered.size() == BATCH) startBatch();
         else if (!gathering) {
             gathering = true;
-            start(CompletableFuture.delayedExecutor(GATHER.toNanos(), TimeUnit.NANOSECONDS, Runnable::run), this::endGathering);
+            long nanos = Math.max(GATHER.toNanos(), isPrivate ? 0 : nextSharedNanos - System.nanoTime());
+            start(CompletableFuture.delayedExecutor(nanos, TimeUnit.NANOSECONDS, Runnable::run), this::endGathering);
         }
     }
 
@@ -106,6 +110,7 @@ public final class Reclaimer {
     private void startBatch() {
         long[] batch = gathered.toLongArray();
         gathered.clear();
+        if (!allPrivate) nextSharedNanos = System.nanoTime() + GATHER_SHARED.toNanos();
         start(small, allPrivate ? () -> deleteSmall(batch) : () -> deleteSmall(unused(batch)));
     }
 

@@ -228,12 +228,19 @@ final class DiskKeeper {
     /// The state directory may come back from a backup, and only the disks can show that.
     private void followMark(Opening open) throws DeviceException {
         var mark = node.mark.get();
-        if (mark.isPresent() && !mark.equals(open.mark)) {
+        if (mark.isPresent() && !mark.equals(open.mark) && (open.mark.isEmpty() || hasTurn())) {
             // A mark on an emptied disk would keep it from being taken as a blank one.
             open.disk.advanceGeneration(open.generation, open.generation);
             mark.get().write(open.disk.device(), node.fsid, node.slot.orElseThrow());
             open.mark = mark;
         }
+    }
+
+    /// A mark costs a busy disk two seeks, and the furthest one counts. So the node's disks take turns.
+    private boolean hasTurn() {
+        var paths = node.paths.get();
+        int place = paths.indexOf(path);
+        return place < 0 || place == Math.floorMod(System.nanoTime() / LOOK_AGAIN.toNanos(), paths.size());
     }
 
     private void shut(Opening open) {
