@@ -250,7 +250,7 @@ public final class ChunkMap {
 
     /// The chunk of a data block, if other chunks can lie on other disks. Otherwise null.
     public Chunk stripedChunkAt(long block) {
-        var chunk = hasOwnedDevices() ? chunkAt(Role.DATA, block) : null;
+        var chunk = chunkAt(Role.DATA, block);
         int diskCount = devices.size() - (devices.containsKey(METADATA_DEVICE) && devices.containsKey(DATA_DEVICE) ? 1 : 0);
         return chunk != null && chunk.copies().size() < diskCount ? chunk : null;
     }

@@ -39,7 +39,7 @@ final class ChunkReader {
 
     /// The targets in the order in which they are asked.
     List<Target> preferred(Route route) {
-        if (route.targets().size() < 2 || !ChunkMap.isOwned(route.targets().getFirst().device())) {
+        if (route.targets().size() < 2 || !ChunkedDevice.hasAlternatives(route.targets())) {
             return route.targets();
         }
         var targets = new ArrayList<>(route.targets());

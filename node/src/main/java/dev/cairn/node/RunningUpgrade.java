@@ -23,7 +23,7 @@ final class RunningUpgrade {
     private RunningUpgrade() {}
 
     static FormatRaised run(DeviceLabel label, Keyring keyring, ServerQuestion server) throws IOException {
-        if (label.format() < Formats.NEWEST && label.slots().isShared()) {
+        if (label.format() < Formats.NEWEST) {
             for (var slot : label.slots().all()) requireNew(label, keyring, slot);
         }
         try {
