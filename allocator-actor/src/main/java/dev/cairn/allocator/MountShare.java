@@ -341,6 +341,12 @@ public final class MountShare {
         long inHand = dataBlocks() + dataReturning + terms.discardingBlocks(), forOverwrites = Math.min(inHand, terms.overwriteReserve());
         space.setUsed(space.getUsed() + used).setFree(space.getFree() + inHand - forOverwrites)
                 .setReserved(space.getReserved() + forOverwrites).setHeld(Math.max(0, space.getHeld() - used - inHand));
+        if (report.getDataSurplus() > 0) {
+            // Other mounts may take hours to discard what they have freed, but give it back when it is needed.
+            long ownSurplus = Math.max(0, used + inHand - new ReservePolicy(1, space.getTotal()).dataTarget());
+            long recallable = Math.clamp(report.getDataSurplus() - ownSurplus, 0, space.getHeld());
+            space.setFree(space.getFree() + recallable).setHeld(space.getHeld() - recallable);
+        }
         if (!terms.metadataLow()) {
             space = report.getMetadataBuilder();
             long unused = metadata.blocks() + metadataReturning;

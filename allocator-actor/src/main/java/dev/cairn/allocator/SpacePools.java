@@ -411,7 +411,9 @@ public final class SpacePools {
     /// What an operator sees: total = used + free + reserved + held, exactly; the labels are among the used, the journal among the reserved.
     public SpaceReport report(int mounts, long inodes) {
         long metadataHeld = -unplaced(Role.METADATA).blocks(), dataHeld = -unplaced(Role.DATA).blocks();
+        long dataSurplus = -surplus(unplaced(Role.DATA));
         for (var share : shares.values()) {
+            dataSurplus += surplus(share.data);
             metadataHeld += share.metadata.blocks();
             dataHeld += share.data.blocks();
         }
@@ -424,8 +426,12 @@ public final class SpacePools {
                 .setData(Space.newBuilder().setBlockBytes(DATA_BLOCK_BYTES)
                         .setTotal(policy.dataBlocks()).setUsed(dataUsed + dataFirst).setSnapshots(dataSnapshots.kept().blocks())
                         .setFree(dataFree.blocks() - dataReserved()).setReserved(dataReserved()).setHeld(dataHeld))
-                .setInodeCount(inodes).setSnapshotCount(dataSnapshots.count())
+                .setInodeCount(inodes).setSnapshotCount(dataSnapshots.count()).setDataSurplus(dataSurplus)
                 .build();
+    }
+
+    private long surplus(ExtentSet data) {
+        return Math.max(0, data.blocks() - policy.dataTarget());
     }
 
     /// Checks that no block stands in two places and that the counts add up. Slow: for tests, and once at start.

@@ -4,6 +4,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.block.Extent;
+import dev.cairn.proto.Space;
+import dev.cairn.proto.SpaceReport;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.SplittableRandom;
@@ -168,5 +170,16 @@ class MountShareTest {
         assertThat(takeAllData(share)).isEqualTo(pools.dataShare(holder).toList());
         assertThat(share.takeMetadata(share.metadataBlocks() + 1)).isNull();
         assertThat(new ExtentSet(share.takeMetadata(share.metadataBlocks()))).isEqualTo(pools.metadataShare(holder));
+    }
+
+    @Test
+    void df_counts_what_another_mount_has_freed_beyond_its_target_and_its_own_blocks_once() {
+        // The target is 1000. This mount holds 3000 blocks, and another one 9000.
+        var report = SpaceReport.newBuilder().setDataSurplus(10_000).setData(Space.newBuilder().setTotal(16_000).setFree(4000).setHeld(12_000));
+        var share = new MountShare();
+        share.take(new AllocatorEffect.Supply(List.of(), List.of(new Extent(100, 3000)),
+                new SpaceTerms(report.build(), false, false, false, SpaceTerms.Shortage.AWAIT_COMMIT, 0, 0, 0, 0, true, 0, 0), false));
+        assertThat(share.report().getData().getFree()).isEqualTo(15_000);
+        assertThat(share.report().getData().getHeld()).isEqualTo(1000);
     }
 }

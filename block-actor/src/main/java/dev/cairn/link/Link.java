@@ -165,6 +165,12 @@ public final class Link {
 
     /// @param freed runs when the frame has left this process, or never will
     void send(Supplier<ByteBuf> frame, Runnable freed) {
+        // The channel's thread may have ended too, and would never tell the listener.
+        if (ended.isDone()) {
+            freed.run();
+            frame.get().release();
+            return;
+        }
         var sent = channel.newPromise().addListener(done -> {
             freed.run();
             if (!done.isSuccess()) end(Wire.reason(done.cause()));

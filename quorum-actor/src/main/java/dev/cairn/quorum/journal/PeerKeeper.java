@@ -224,7 +224,13 @@ final class PeerKeeper {
             others = List.copyOf(found);
             write(next.with(own().filter(_ -> !worker.isClosed()).map(SlotTrouble::health).orElse(Health.SOUND)));
         } catch (IOException | RuntimeException e) {
-            warnOnce("slot %d cannot note its progress on the metadata device: %s".formatted(settings.self(), RatisJournal.reason(e)));
+            var why = "slot %d cannot note its progress on the metadata device: %s".formatted(settings.self(), RatisJournal.reason(e));
+            // A restart closes the devices without waiting for the last mark.
+            if (worker.isClosed()) {
+                LOG.info(why);
+            } else {
+                warnOnce(why);
+            }
         }
     }
 
