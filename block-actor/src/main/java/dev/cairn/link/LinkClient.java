@@ -180,7 +180,8 @@ public final class LinkClient implements AutoCloseable {
             refused = null;
         }
         threads.schedule(this::connect, waitMillis, TimeUnit.MILLISECONDS);
-        waitMillis = Math.min(2 * waitMillis, WAIT_MAX.toMillis());
+        // A restarted node is back within seconds, and writers then wait for its disks. A refusal costs a handshake, and lasts.
+        waitMillis = Math.min(waitMillis + (wasRefused ? waitMillis : waitMillis / 16), WAIT_MAX.toMillis());
     }
 
     @Override
