@@ -3,9 +3,11 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.typesafe.config.ConfigFactory;
+import dev.cairn.block.QuorumSlot;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.Advice;
 import java.io.IOException;
+import java.net.ServerSocket;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.time.Duration;
@@ -91,6 +93,18 @@ class FollowedAdviceTest {
         scratch.file("data", 256 << 20);
         typed(Advice.commandsIn(status()).getLast()).orFail();
         Scratch.await(LIMIT, "the end of the condition", () -> status().contains("health     ok"));
+    }
+
+    @Test
+    void aVolumeLeavesAPortThatAnotherProgramHasTaken() throws IOException {
+        int port = Scratch.freePort();
+        cairn("quorum", "move", "0,127.0.0.1," + port, meta, data).orFail();
+        try (var _ = new ServerSocket(QuorumSlot.linkPort(port))) {
+            var refused = cairn("mount", "-o", "quorum_slot_nr=0,metadev_path=%s,state=%s".formatted(meta, state), data, dir);
+            Scratch.refused(refused, "Address already in use");
+            typed(Advice.commandsIn(refused.err()).getFirst().replace("PORT", "" + Scratch.freePort())).orFail();
+            cairn("up", "--state", state, dir).orFail();
+        }
     }
 
     @Test

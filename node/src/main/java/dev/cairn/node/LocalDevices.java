@@ -104,8 +104,16 @@ final class LocalDevices extends PairDevices implements DeviceSizes, SlotLabels 
 
     @Override
     Optional<SlotDoor> listen(ServerAccess server, LinkSettings links) throws IOException {
-        return slot().isEmpty() ? Optional.empty()
-                : Optional.of(SlotDoor.open(label(), slot().get().nr(), server, metadata(), data(), links, node.neighbours, node.identity));
+        if (slot().isEmpty()) {
+            return Optional.empty();
+        }
+        var own = slot().get();
+        try {
+            return Optional.of(SlotDoor.open(label(), own.nr(), server, metadata(), data(), links, node.neighbours, node.identity));
+        } catch (IOException e) {
+            throw new IOException(("%s. Stop what uses the port, or give the stopped volume another one: "
+                    + "'cairn quorum move --state STATE %d,%s,PORT'").formatted(e.getMessage(), own.nr(), own.address()), e);
+        }
     }
 
     /// Only the slots' nodes keep a fenced mount from writing, so no other node may serve the devices.

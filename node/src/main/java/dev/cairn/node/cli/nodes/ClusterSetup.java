@@ -125,7 +125,7 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
         requireOwn(listen.orElseThrow());
         stopNode();
         requireFree(listen.get());
-        Relocation.settle(state.config(), up.progress());
+        Relocation.settle(state.config(), up);
         var founding = new Founding(state);
         founding.convert(pair, listen.get());
         founding.addDisks(more, up.acceptLoss);

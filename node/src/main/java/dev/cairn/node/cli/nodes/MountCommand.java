@@ -67,7 +67,7 @@ final class MountCommand extends Cairn.Subcommand {
         var state = named != null ? named : new StateDirectory(defaultState(fsid, parsed.slot(), dir));
         state.create();
         if (state.nodeAlive()) throw new CommandFailure("a node runs with the state in " + state.dir() + " already: 'cairn status --state " + Advice.quote(state.dir()) + "' says what it does");
-        if (parsed.slot().isPresent()) Relocation.beforeMount(state, parsed.volume().pair(), progress());
+        if (parsed.slot().isPresent()) Relocation.beforeMount(state, parsed.volume().pair(), this);
         var config = parsed.withState(state.dir());
         state.configure(config);
         state.setOrigin(Optional.empty());

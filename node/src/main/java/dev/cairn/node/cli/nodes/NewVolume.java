@@ -3,7 +3,6 @@ package dev.cairn.node.cli.nodes;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.FormatRequest;
 import dev.cairn.block.Formats;
-import dev.cairn.block.HostPort;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeFormat;
 import dev.cairn.node.NodeConfig;
@@ -20,7 +19,6 @@ import java.nio.file.StandardCopyOption;
 import java.nio.file.attribute.PosixFilePermissions;
 import java.util.List;
 import java.util.OptionalLong;
-import java.util.random.RandomGenerator;
 
 /// Makes the volume of a state directory on two sparse files.
 ///
@@ -29,8 +27,6 @@ import java.util.random.RandomGenerator;
 /// formatted again, and anything less is rubbish of an interrupted attempt.
 record NewVolume(Environment environment, StateDirectory state) {
     static final String LOOPBACK = "127.0.0.1";
-    // Below the ports that outgoing connections take, so that nobody sits on it by chance at a later start.
-    private static final int PORT_MIN = 20_000, PORT_MAX = 30_000, PORT_TRIES = 200;
     private static final int METADATA_COPIES = 2;
     private static final long GIB = 1L << 30, META_BYTES_MAX = 64 * GIB, META_BYTES_MIN = 256L << 20, DATA_BYTES_MIN = 256L << 20;
 
@@ -68,13 +64,14 @@ record NewVolume(Environment environment, StateDirectory state) {
         long free = state.dir().toFile().getUsableSpace();
         long metaBytes = metaSize == null ? Math.clamp(roundDown(free / 8 / METADATA_COPIES), META_BYTES_MIN, META_BYTES_MAX) : parse("--meta-size", metaSize);
         long dataBytes = dataSize == null ? Math.max(roundDown(free / 4 * 3), DATA_BYTES_MIN) : parse("--data-size", dataSize);
+        var slot = new QuorumSlot(0, LOOPBACK, LoopbackPorts.of(environment).next());
         var meta = state.dir().resolve("meta.img.new");
         var data = state.dir().resolve("data.img.new");
         sparse(meta, METADATA_COPIES * (metaBytes - metaBytes % DeviceLabel.METADATA_BLOCK_BYTES));
         sparse(data, dataBytes);
         try {
             VolumeFormat.format(new FormatRequest(meta, data, OptionalLong.empty(), OptionalLong.empty(),
-                    List.of(new QuorumSlot(0, LOOPBACK, freePort())), 0, 0, 0, true, true, true, compliance, Formats.NEWEST, METADATA_COPIES));
+                    List.of(slot), 0, 0, 0, true, true, true, compliance, Formats.NEWEST, METADATA_COPIES));
         } catch (IOException e) {
             Files.deleteIfExists(meta);
             Files.deleteIfExists(data);
@@ -101,16 +98,6 @@ record NewVolume(Environment environment, StateDirectory state) {
         } catch (IOException e) {
             throw new CommandFailure("cannot make " + file + " with " + Bytes.human(bytes) + " (" + e.getMessage() + "): choose a smaller size or another --state", e);
         }
-    }
-
-    /// A random one, because another volume that is not running just now must keep its own.
-    static int freePort() throws IOException {
-        var random = RandomGenerator.getDefault();
-        for (int i = 0; i < PORT_TRIES; i++) {
-            int port = random.nextInt(PORT_MIN, PORT_MAX);
-            if (new QuorumSlot(0, LOOPBACK, port).ports().stream().allMatch(each -> HostPort.bindFailure(LOOPBACK, each).isEmpty())) return port;
-        }
-        throw new CommandFailure("found no free port between " + PORT_MIN + " and " + PORT_MAX + " on " + LOOPBACK);
     }
 
     private static long roundDown(long bytes) {

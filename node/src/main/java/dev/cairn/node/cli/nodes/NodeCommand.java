@@ -20,7 +20,7 @@ final class NodeCommand extends Cairn.Subcommand {
     @Override
     public void run() throws IOException {
         TrustedPath.require(environment().absolute(config));
-        var settings = Relocation.settle(environment().absolute(config), progress());
+        var settings = Relocation.settle(environment().absolute(config), this);
         var state = new StateDirectory(settings.state());
         StaleMounts.release(environment(), state, settings.mounts(), progress());
         // A node.conf that is no copy may be the given file, or a part of it.

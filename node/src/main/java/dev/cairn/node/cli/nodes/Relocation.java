@@ -10,8 +10,8 @@ import dev.cairn.node.NodeConfig;
 import dev.cairn.node.PairNames;
 import dev.cairn.node.StateDirectory;
 import dev.cairn.node.StoppedVolume;
+import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
-import dev.cairn.node.cli.Progress;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -45,7 +45,7 @@ final class Relocation {
     }
 
     /// Before a node starts. The configuration is written last, so the next start repeats an interrupted attempt.
-    static NodeConfig settle(Path configFile, Progress progress) throws IOException {
+    static NodeConfig settle(Path configFile, Cairn.Subcommand caller) throws IOException {
         var written = NodeConfig.asWritten(configFile);
         var config = forWriting(configFile);
         var state = new StateDirectory(config.state());
@@ -53,14 +53,15 @@ final class Relocation {
         if (config.state().equals(written.state())) {
             if (!config.volume().equals(written.volume())) {
                 if (configFile.equals(state.config())) state.configure(config);
-                progress.warn("the volume's devices are named %s now"
+                caller.progress().warn("the volume's devices are named %s now"
                         .formatted(String.join(" and ", config.volume().paths().stream().map(Path::toString).toList())));
             }
             return config;
         }
         boolean copy = isCopy(configFile);
         if (!NodeConfig.load(configFile).volume().paths().equals(written.volume().paths())) {
-            separatePorts(config.volume().pair(), copy ? Optional.of(written.volume().pair()) : Optional.empty(), state);
+            separatePorts(config.volume().pair(), copy ? Optional.of(written.volume().pair()) : Optional.empty(), state,
+                    LoopbackPorts.of(caller.environment()));
         }
         state.withdraw();
         if (copy) {
@@ -71,20 +72,20 @@ final class Relocation {
             config = config.withHttp(new NodeConfig.Http(config.http().address(), 0));
         }
         state.configure(config);
-        progress.warn("%s was %s from %s; its node.conf names the new place now"
+        caller.progress().warn("%s was %s from %s; its node.conf names the new place now"
                 .formatted(state.dir(), copy ? "copied" : "moved", written.state()));
         return config;
     }
 
     /// Copied devices have the original's fsid and secret. Only the slots' addresses keep the two volumes apart.
-    private static void separatePorts(NodeConfig.Devices own, Optional<NodeConfig.Devices> original, StateDirectory state)
-            throws IOException {
+    private static void separatePorts(NodeConfig.Devices own, Optional<NodeConfig.Devices> original, StateDirectory state,
+            LoopbackPorts ports) throws IOException {
         var slots = StoppedVolume.label(own).slots();
         var first = slots.all().getFirst();
         if (!slots.isShared()) {
             // Two directories that were unpacked from one archive both look moved.
             if (original.isPresent() || first.isLoopback()) {
-                StoppedVolume.move(own, List.of(new QuorumSlot(first.nr(), first.address(), NewVolume.freePort())));
+                StoppedVolume.move(own, List.of(new QuorumSlot(first.nr(), first.address(), ports.next())));
             }
         } else if (original.isPresent() && !Collections.disjoint(slots.all(), StoppedVolume.label(original.get()).slots().all())) {
             throw new CommandFailure("this copy would join the original's cluster; first give all its slots other addresses: "
@@ -93,7 +94,7 @@ final class Relocation {
     }
 
     /// Before `cairn mount` replaces the configuration in a slot's state directory.
-    static void beforeMount(StateDirectory state, NodeConfig.Devices given, Progress progress) throws IOException {
+    static void beforeMount(StateDirectory state, NodeConfig.Devices given, Cairn.Subcommand caller) throws IOException {
         if (!state.exists()) return;
         var label = StoppedVolume.label(given);
         NodeConfig config;
@@ -105,7 +106,7 @@ final class Relocation {
         if (!(config.volume() instanceof NodeConfig.Devices last)) return;
         if (Disk.areSame(given.meta(), last.meta())) {
             // Several slots find out by themselves that a journal is out of date.
-            if (!label.slots().isShared()) settle(state.config(), progress);
+            if (!label.slots().isShared()) settle(state.config(), caller);
         } else if (config.state().equals(NodeConfig.asWritten(state.config()).state()) && Files.isRegularFile(given.meta())
                 && Files.isRegularFile(last.meta()) && isVolume(last, label.fsid())) {
             throw new CommandFailure("the journal in %s belongs to %s, of which %s is a copy; copy that directory too and name it with "

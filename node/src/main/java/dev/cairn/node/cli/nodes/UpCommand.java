@@ -178,7 +178,8 @@ final class UpCommand extends StateCommand {
         var file = new MemberFile(state);
         if (file.exists()) return MemberFile.address(file.read()).hostAndPort();
         var label = label(state);
-        return label.isPresent() ? label.get().slots().all().getFirst().hostAndPort() : NewVolume.LOOPBACK + ":" + NewVolume.freePort();
+        return label.isPresent() ? label.get().slots().all().getFirst().hostAndPort()
+                : NewVolume.LOOPBACK + ":" + LoopbackPorts.of(environment()).next();
     }
 
     private void reportCluster(StateDirectory state, Path dir) throws IOException {
@@ -209,7 +210,7 @@ final class UpCommand extends StateCommand {
     private void bringUp(StateDirectory state, Path dir) throws IOException {
         var process = new NodeProcess(environment(), state, progress());
         boolean copy = Relocation.isCopy(state.config());
-        var config = Relocation.settle(state.config(), progress());
+        var config = Relocation.settle(state.config(), this);
         StaleMounts.release(environment(), progress());
         if (!state.nodeAlive()) {
             state.howToStartService().ifPresent(how -> {

@@ -76,7 +76,7 @@ final class UpgradeCommand extends StateCommand.Printing {
     private FormatRaised stopped() throws Exception {
         LogSetup.level(NodeConfig.LogLevel.ERROR);
         var volume = volume(where);
-        if (where.isEmpty()) Relocation.settle(state().config(), progress());
+        if (where.isEmpty()) Relocation.settle(state().config(), this);
         var state = stateOption != null || where.isEmpty() ? state() : stateOf(volume.label(state()));
         return progress().during(() -> Format1Conversion.progress().orElse("opening the volume"),
                 () -> volume.upgrade(state));
