@@ -171,14 +171,23 @@ public final class Disk implements AutoCloseable {
     }
 
     private List<Long> generations() {
-        return GENERATIONS.stream().map(note -> {
-            try {
-                return note.read(file, fsid).map(ByteBuffer::getLong).orElse(0L);
-            } catch (DeviceException e) {
-                LOG.warn("a copy of a disk's generation cannot be read: {}", e.getMessage());
-                return UNREADABLE;
-            }
-        }).toList();
+        return GENERATIONS.stream().map(this::generationIn).toList();
+    }
+
+    private long generationIn(LabelNote note) {
+        try {
+            return note.read(file, fsid).map(ByteBuffer::getLong).orElse(0L);
+        } catch (DeviceException e) {
+            LOG.warn("a copy of a disk's generation cannot be read: {}", e.getMessage());
+            return UNREADABLE;
+        }
+    }
+
+    /// The check of [#advanceGeneration], with one read on a sound disk.
+    public void requireGeneration(long stored) throws DeviceException {
+        if (generationIn(LabelNote.GENERATION) != stored) {
+            advanceGeneration(stored, stored);
+        }
     }
 
     /// Checks that the disk still has the generation `stored`, and then makes both notes say `next`.

@@ -10,13 +10,14 @@ import dev.cairn.transaction.ReadTx;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.Set;
+import java.util.concurrent.atomic.AtomicLong;
 import java.util.function.Consumer;
 import java.util.function.Function;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
 
 /// Whether reading moves access times, as the mount is now: `mount -o remount` makes it read-only, or noatime, and the kernel
-/// tells nobody. So one looks when it matters, at most once a second.
+/// tells nobody. So one looks when it matters, and trusts the result for a second.
 final class AccessTimes {
     private static final Logger log = LoggerFactory.getLogger(AccessTimes.class);
     private static final long VALID_NANOS = Duration.ofSeconds(1).toNanos();
@@ -25,6 +26,8 @@ final class AccessTimes {
     private final Calls.Mounted mounted;
     private volatile boolean ofFiles, ofDirectories;
     private volatile long lookedAt = System.nanoTime() - VALID_NANOS - 1;
+    /// The time of the latest look whose renewal has begun.
+    private final AtomicLong renewed = new AtomicLong(lookedAt);
 
     /// @param options that it is being mounted with
     AccessTimes(String mount, Set<String> options, Calls.Mounted mounted) {
@@ -70,9 +73,14 @@ final class AccessTimes {
         boolean hasFlags = (listing || buffer.opcode() == READ) && buffer.has(IO_BYTES);
         if (hasFlags && ((buffer.argU32(IO_OPEN_FLAGS) & O_NOATIME) != 0 || listing && buffer.argU64(IO_OFFSET) != 0)) return false;
         if (request.isInSnapshot()) return false;
-        if (System.nanoTime() - lookedAt > VALID_NANOS) {
+        long last = lookedAt;
+        long ageNanos = System.nanoTime() - last;
+        if (ageNanos > VALID_NANOS) {
             request.mayWait();
             look();
+        } else if (ageNanos > VALID_NANOS / 2 && renewed.getAndSet(last) != last) {
+            // If a stream's read-ahead waited for the look, its requests would go on in any order, with a seek for each.
+            request.calls.away(this::look);
         }
         return listing ? ofDirectories : ofFiles;
     }

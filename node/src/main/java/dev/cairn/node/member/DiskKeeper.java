@@ -230,7 +230,7 @@ final class DiskKeeper {
         var mark = node.mark.get();
         if (mark.isPresent() && !mark.equals(open.mark) && (open.mark.isEmpty() || hasTurn())) {
             // A mark on an emptied disk would keep it from being taken as a blank one.
-            open.disk.advanceGeneration(open.generation, open.generation);
+            open.disk.requireGeneration(open.generation);
             mark.get().write(open.disk.device(), node.fsid, node.slot.orElseThrow());
             open.mark = mark;
         }
