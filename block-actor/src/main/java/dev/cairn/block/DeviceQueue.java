@@ -127,7 +127,10 @@ final class DeviceQueue {
         }
         for (var entry : waiting) {
             var operation = entry.call().operation();
-            if (!operation.changes() || !dirty.isReached()) {
+            // A flush would wait for the write-back's pages anyway, and two passes over the cache make the disk seek between them.
+            boolean waits = operation.flushes() ? running.stream().anyMatch(DeviceQueue::isWriteBack)
+                    : operation.changes() && dirty.isReached();
+            if (!waits) {
                 return runningBytes == 0 || runningBytes + operation.bytes() <= runningBytesMax ? entry : null;
             }
         }
@@ -166,7 +169,8 @@ final class DeviceQueue {
     /// Whether the device should begin to write its cache back. A flush that had to write gigabytes of one program's stream would
     /// keep another program's fsync waiting for seconds.
     boolean wantsWriteBack() {
-        return (dirty.windowBytes() >= WRITE_BACK_BYTES || dirty.isReached()) && calls().noneMatch(DeviceQueue::isWriteBack);
+        return (dirty.windowBytes() >= WRITE_BACK_BYTES || dirty.isReached()) && calls().noneMatch(DeviceQueue::isWriteBack)
+                && running.stream().noneMatch(entry -> entry.call().operation().flushes());
     }
 
     /// Fails the calls that are past their deadlines.

@@ -90,6 +90,30 @@ class DeviceQueueTest {
         assertThat(queue.wantsWriteBack()).isTrue();
     }
 
+    @Test
+    void flushes_and_write_backs_take_turns_and_a_stream_cannot_starve_a_flush() {
+        for (var flushing : List.of(new DeviceOperation.Flush(), new DeviceOperation.Write(0, MEMORY, true))) {
+            queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE, true);
+            var writeBack = new Call(0, new DeviceOperation.StartWriteBack(), 0).submit();
+            fillWindow();
+            var flush = new Call(1, flushing, 0).submit();
+            assertThat(flush.started).isFalse();
+            writeBack.end();
+            assertThat(flush.started).isTrue();
+
+            fillWindow();
+            assertThat(queue.wantsWriteBack()).isFalse();
+            flush.end();
+            assertThat(queue.wantsWriteBack()).isTrue();
+        }
+    }
+
+    private void fillWindow() {
+        for (int i = 0; i < 1000 && new Call(2, write(BYTES_MAX), 0).submit().started; i++) {
+            running.getLast().end();
+        }
+    }
+
     /// Writes as fast as the queue allows, to a disk that needs `nanosEach` for a write. Returns the time of each write-back.
     private List<Long> writeBackNanos(int bytes, long strideBytes, long nanosEach) {
         var memory = MemorySegment.ofArray(new byte[bytes]);
@@ -131,9 +155,7 @@ class DeviceQueueTest {
     @Test
     void a_read_passes_a_write_that_waits_for_the_write_back_and_a_fence_ends_that_write() {
         queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE, true);
-        for (int i = 0; i < 1000 && new Call(2, write(BYTES_MAX), 0).submit().started; i++) {
-            running.getLast().end();
-        }
+        fillWindow();
         var held = new Call(1, write(10), 0).submit();
         assertThat(new Call(1, new DeviceOperation.Read(0, MEMORY, false), 0).submit().started).isTrue();
         queue.fence(1, 1, () -> {});
