@@ -31,12 +31,12 @@ def cairn(*words):
 
 
 class Cluster:
-    def __init__(self, cleanup, machines):
+    def __init__(self, cleanup, machines, disks=DISKS):
         self.cleanup = cleanup
         self.work = Path(tempfile.mkdtemp())
         cleanup.callback(run, "rm", "-rf", "--one-file-system", self.work)
         run("gcc", "-O2", "-o", self.work / "harddisk", HERE / "harddisk.c", *run("pkg-config", "--cflags", "--libs", "fuse3").split())
-        self.loops = loops = [self.disk(nr) for nr in range(DISKS)]
+        self.loops = loops = [self.disk(nr) for nr in range(disks)]
         self.mounts = [self.work / f"mnt{nr}" for nr in range(machines)]
         for nr, mount in enumerate(self.mounts):
             mount.mkdir()
@@ -69,7 +69,7 @@ class Cluster:
 
     def counts(self):
         """Seeks, bytes that the nodes have sent to each other, and the MiB read of each disk."""
-        disks = [(self.work / f"disk{nr}/counts").read_text().split() for nr in range(DISKS)]
+        disks = [(self.work / f"disk{nr}/counts").read_text().split() for nr in range(len(self.loops))]
         sent = re.findall(r"bytes_sent:(\d+)", run("ss", "-tin", "src 127.0.57.0/24 or dst 127.0.57.0/24"))
         return [sum(int(disk[5]) for disk in disks), sum(map(int, sent)), *(int(disk[9]) for disk in disks)]
 

@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Measures large streams with two copies on one machine, on the modelled disks of scrub.py. It needs a quiet machine.
 
-Exits with 1 if the median of a figure misses its target."""
+Then it counts the seeks of a reader on one disk. Exits with 1 if the median of a figure misses its target."""
 import contextlib
 import statistics
 import sys
@@ -11,6 +11,7 @@ from concurrent.futures import ThreadPoolExecutor
 from scrub import DISK_MBPS, MIB, Cluster, run, write
 
 TOTAL_MIB, ROUNDS = 512, 5
+SEEKS_MAX = 80
 
 
 def read(path, _):
@@ -35,13 +36,28 @@ def measure(cluster, job, streams, target):
     return median >= target
 
 
-def main():
+def reads_in_order():
+    with contextlib.ExitStack() as cleanup:
+        cluster = Cluster(cleanup, 1, disks=1)
+        file = cluster.mounts[0] / "stream"
+        write(file, TOTAL_MIB)
+        seeks = []
+        for _ in range(ROUNDS):
+            cluster.drop_caches()
+            before = cluster.counts()[0]
+            read(file, TOTAL_MIB)
+            seeks.append(cluster.counts()[0] - before)
+        print(f"read on one disk: {seeks} seeks (target {SEEKS_MAX})", flush=True)
+        return statistics.median(seeks) <= SEEKS_MAX
+
+
+def uses_all_disks():
     with contextlib.ExitStack() as cleanup:
         cluster = Cluster(cleanup, 1)
         for job in write, read:
             job(cluster.mounts[0] / "warm-up", 1024)
-        return not all([measure(cluster, *case) for case in ((write, 1, 2), (write, 4, 2.3), (read, 1, 2), (read, 4, 3.5))])
+        return all([measure(cluster, *case) for case in ((write, 1, 2), (write, 4, 2.3), (read, 1, 2), (read, 4, 3.5))])
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    sys.exit(not all([uses_all_disks(), reads_in_order()]))
