@@ -108,6 +108,20 @@ class FollowedAdviceTest {
     }
 
     @Test
+    void aNodeWithItsOwnDisksLeavesSuchAPortToo() throws IOException {
+        int port = Scratch.freePort();
+        cairn("up", "--state", state, "--listen", "127.0.0.1:" + port, "--device", scratch.file("disk", 1 << 30), dir).orFail();
+        var precious = Files.writeString(dir.resolve("precious"), "the only copy");
+        cairn("down", "--state", state).orFail();
+        try (var _ = new ServerSocket(QuorumSlot.linkPort(port))) {
+            var refused = cairn("up", "--state", state, dir);
+            Scratch.refused(refused, "Address already in use");
+            typed(Advice.commandsIn(refused.err()).getFirst().replace("ADDR:PORT", "127.0.0.1:" + Scratch.freePort())).orFail();
+        }
+        assertThat(precious).hasContent("the only copy");
+    }
+
+    @Test
     void aVolumeForOneMountNeverAdvisesASecondOne() throws IOException {
         int port = Scratch.freePort();
         cairn("mkfs", "-f", "-A", "--exclusive", "-Q", "0,127.0.0.1," + port, meta, data).orFail();

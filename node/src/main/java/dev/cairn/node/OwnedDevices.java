@@ -64,6 +64,7 @@ final class OwnedDevices extends NodeDevices implements DeviceSizes, SlotLabels 
         file.requireAddress();
         member = file.read();
         slot = MemberFile.slot(member, read());
+        MemberFile.requireFreePorts(member, slot);
         disks = OwnDisks.open(file, label(), node.identity, node.system(), gate -> watch(gate.name(), gate));
         remote = new RemoteDisks(node.system(), label().fsid(), keyring());
     }

@@ -12,6 +12,7 @@ import java.net.InetSocketAddress;
 import java.nio.ByteBuffer;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
 import java.util.Optional;
 import java.util.UUID;
 
@@ -44,6 +45,18 @@ public record MemberFile(StateDirectory state) {
             throw new IOException(("this machine does not have its address %s (%s); bring up its network, or give it another address "
                     + "with 'cairn up --state STATE --listen ADDR DIR', and add --join with a new token if the cluster has other machines")
                     .formatted(address, failure.get()));
+        }
+    }
+
+    /// A node without a slot listens only for links.
+    public static void requireFreePorts(Member member, Optional<QuorumSlot> slot) throws IOException {
+        for (int port : slot.map(QuorumSlot::ports).orElse(List.of(link(member).getPort()))) {
+            var failure = HostPort.bindFailure(member.getAddress(), port);
+            if (failure.isPresent()) {
+                throw new IOException(("port %d of %s cannot be used (%s); stop what uses it, or give the node another one with 'cairn up "
+                        + "--state STATE --listen ADDR:PORT DIR', and add --join with a new token if the cluster has other machines")
+                        .formatted(port, member.getAddress(), failure.get()));
+            }
         }
     }
 

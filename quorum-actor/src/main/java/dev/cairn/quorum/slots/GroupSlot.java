@@ -161,7 +161,8 @@ final class GroupSlot extends QuorumNode {
     private static void checkPort(String address, int port, String whose) {
         HostPort.bindFailure(address, port).ifPresent(why -> {
             throw new QuorumException(("port %d of %s, which the volume's label gives to %s of this slot, cannot be used: %s. "
-                    + "Stop what uses it, or choose another port").formatted(port, address, whose, why));
+                    + "Stop what uses it, or stop all nodes and give the slot another port: 'cairn quorum --help' says how")
+                    .formatted(port, address, whose, why));
         });
     }
 

@@ -134,12 +134,14 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
     }
 
     private void awaitUsable(Process process) {
-        boolean usable;
-        // Other machines and operators may come whenever they like, and a conversion takes as long as the volume is large.
-        do usable = awaitUsableOnce(process); while (!usable && (waitsForOthers().isPresent() || whyNotReady().contains(Format1Conversion.CONVERTING)
-                || whyNotReady().contains(RescueDevices.PREPARING) || whyNotReady().equals(READY)));
-        if (!usable) throw new CommandFailure("the node is not usable after " + USABLE_WITHIN.toSeconds() + " s: " + whyNotReady()
-                + advice().complete("; 'cairn status --state STATE' says more, 'cairn down --state STATE' stops it"));
+        while (!awaitUsableOnce(process)) {
+            // Other machines and operators may come whenever they like, and a conversion takes as long as the volume is large.
+            if (waitsForOthers().isPresent()) continue;
+            var why = whyNotReady();
+            if (!why.contains(Format1Conversion.CONVERTING) && !why.contains(RescueDevices.PREPARING) && !why.equals(READY))
+                throw new CommandFailure("the node is not usable after " + USABLE_WITHIN.toSeconds() + " s: " + why
+                        + advice().complete("; 'cairn status --state STATE' says more, 'cairn down --state STATE' stops it"));
+        }
     }
 
     private boolean awaitUsableOnce(Process process) {
