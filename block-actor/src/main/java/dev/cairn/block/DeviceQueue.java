@@ -120,16 +120,19 @@ final class DeviceQueue {
         }
     }
 
-    /// Null if no call may start. Reads and flushes pass the changes that wait for the write-back.
+    /// Null if no call may start. Reads and flushes pass the changes that wait for the write-back. No change passes a flush,
+    /// which would then have more to write.
     private Entry nextToStart() {
         if (waiting.isEmpty() || running.size() >= RUNNING_MAX) {
             return null;
         }
+        boolean flushWaits = false;
         for (var entry : waiting) {
             var operation = entry.call().operation();
             // A flush would wait for the write-back's pages anyway, and two passes over the cache make the disk seek between them.
             boolean waits = operation.flushes() ? running.stream().anyMatch(DeviceQueue::isWriteBack)
-                    : operation.changes() && dirty.isReached();
+                    : operation.changes() && (flushWaits || dirty.isReached());
+            flushWaits |= operation.flushes();
             if (!waits) {
                 return runningBytes == 0 || runningBytes + operation.bytes() <= runningBytesMax ? entry : null;
             }

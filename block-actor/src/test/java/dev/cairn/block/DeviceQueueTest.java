@@ -108,6 +108,18 @@ class DeviceQueueTest {
         }
     }
 
+    @Test
+    void a_waiting_flush_holds_later_writes_back_but_no_reads() {
+        queue = new DeviceQueue("disk", 4096, Long.MAX_VALUE, true);
+        var writeBack = new Call(0, new DeviceOperation.StartWriteBack(), 0).submit();
+        new Call(1, new DeviceOperation.Flush(), 0).submit();
+        var later = new Call(2, write(10), 0).submit();
+        assertThat(later.started).isFalse();
+        assertThat(new Call(2, new DeviceOperation.Read(0, MEMORY, false), 0).submit().started).isTrue();
+        writeBack.end();
+        assertThat(later.started).isTrue();
+    }
+
     private void fillWindow() {
         for (int i = 0; i < 1000 && new Call(2, write(BYTES_MAX), 0).submit().started; i++) {
             running.getLast().end();
