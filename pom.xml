@@ -5,7 +5,7 @@
   <modelVersion>4.0.0</modelVersion>
   <groupId>dev.cairn</groupId>
   <artifactId>cairn-parent</artifactId>
-  <version>0.4.0</version>
+  <version>0.5.0</version>
   <packaging>pom</packaging>
   <name>Cairn</name>
   <description>A clustered archival POSIX file system in Java.</description>
@@ -20,6 +20,7 @@
     <module>fuse-bridge</module>
     <module>quorum-actor</module>
     <module>tier</module>
+    <module>maintenance</module>
     <module>node</module>
     <module>it-tests</module>
   </modules>
@@ -48,6 +49,7 @@
     <tink.version>1.24.0</tink.version>
     <zstd.version>1.6.0-2</zstd.version>
     <h2.version>2.5.252</h2.version>
+    <jspecify.version>1.0.1</jspecify.version>
     <slf4j.version>2.0.20</slf4j.version>
     <logback.version>1.6.8</logback.version>
     <junit.version>5.14.4</junit.version>
@@ -75,6 +77,7 @@
       <dependency><groupId>dev.cairn</groupId><artifactId>fuse-bridge</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.cairn</groupId><artifactId>quorum-actor</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.cairn</groupId><artifactId>tier</artifactId><version>${project.version}</version></dependency>
+      <dependency><groupId>dev.cairn</groupId><artifactId>maintenance</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>dev.cairn</groupId><artifactId>node</artifactId><version>${project.version}</version></dependency>
       <dependency><groupId>com.google.protobuf</groupId><artifactId>protobuf-java</artifactId><version>${protobuf.version}</version></dependency>
       <dependency><groupId>com.google.protobuf</groupId><artifactId>protobuf-java-util</artifactId><version>${protobuf.version}</version></dependency>
@@ -118,6 +121,7 @@
   </dependencyManagement>
 
   <dependencies>
+    <dependency><groupId>org.jspecify</groupId><artifactId>jspecify</artifactId><version>${jspecify.version}</version></dependency>
     <dependency><groupId>org.junit.jupiter</groupId><artifactId>junit-jupiter</artifactId><scope>test</scope></dependency>
     <dependency><groupId>org.junit.platform</groupId><artifactId>junit-platform-launcher</artifactId><scope>test</scope></dependency>
     <dependency><groupId>net.jqwik</groupId><artifactId>jqwik</artifactId><scope>test</scope></dependency>

@@ -1,4 +1,4 @@
-import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.Commands;
 import java.io.File;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -14,7 +14,7 @@ final class Manuals {
     private Manuals() {}
 
     public static void main(String[] args) throws IOException {
-        var commands = Cairn.allCommands();
+        var commands = Commands.all();
         Files.writeString(Path.of(args[1]), AutoComplete.bash("cairn", commands));
         keepTables(commands);
         System.exit(ManPageGenerator.generateManPage(new File(args[0]), null, new boolean[0], false, commands.getCommandSpec()));

@@ -11,6 +11,7 @@
   <dependencies>
     <dependency><groupId>com.google.errorprone</groupId><artifactId>error_prone_core</artifactId><version>2.42.0</version></dependency>
     <dependency><groupId>com.puppycrawl.tools</groupId><artifactId>checkstyle</artifactId><version>12.3.1</version></dependency>
+    <dependency><groupId>com.uber.nullaway</groupId><artifactId>nullaway</artifactId><version>0.14.4</version></dependency>
     <!-- deploy/Manuals.java is compiled against it. -->
     <dependency><groupId>info.picocli</groupId><artifactId>picocli-codegen</artifactId><version>4.7.7</version></dependency>
   </dependencies>

@@ -234,11 +234,11 @@ public final class MountShare {
         }
     }
 
-    List<Extent> someFreeData() {
+    public List<Extent> someFreeData() {
         return data.within(0, Long.MAX_VALUE, EXTENTS_KEPT);
     }
 
-    void exchange(List<Extent> blocks) {
+    public void exchange(List<Extent> blocks) {
         unwanted = blocks;
     }
 

@@ -1,10 +1,10 @@
 package dev.cairn.allocator;
 
-import dev.cairn.chunks.Chunk;
-import dev.cairn.chunks.Copy;
+import dev.cairn.block.Extent;
 import java.util.HashMap;
 import java.util.Map;
 import java.util.function.LongFunction;
+import java.util.stream.IntStream;
 
 /// Chooses where the streams of a mount go on, so that they use all disks in turn. A stripe is an ordinary extent.
 public final class Stripes {
@@ -12,13 +12,20 @@ public final class Stripes {
     public static final int BLOCKS = 1024;
     private static final int CANDIDATES_MAX = 128;
 
-    private final LongFunction<Chunk> chunks;
+    /// A range of data blocks that lies on one set of devices.
+    public interface Region {
+        Extent blocks();
+
+        IntStream deviceNumbers();
+    }
+
+    private final LongFunction<Region> chunks;
     /// By device, the number of its last stripe.
     private final Map<Integer, Long> lastStripe = new HashMap<>();
     private long stripeCount;
 
     /// @param chunks gives the chunk of a data block; null when the block has none, or the volume has no further disks
-    public Stripes(LongFunction<Chunk> chunks) {
+    public Stripes(LongFunction<Region> chunks) {
         this.chunks = chunks;
     }
 
@@ -28,27 +35,29 @@ public final class Stripes {
 
     /// The first block of a free stripe on the devices that have had none for the longest time; 0 when there is none.
     long next(ExtentSet free) {
-        Chunk best = null;
+        Region best = null;
+        long start = 0;
         double leastLoad = Double.MAX_VALUE;
         var place = free.firstFit(BLOCKS, 0);
         for (int i = 0; place != null && i < CANDIDATES_MAX; i++) {
             var chunk = chunks.apply(place.start());
             if (chunk != null && load(chunk) < leastLoad) {
                 leastLoad = load(chunk);
-                best = chunk.part(place.start(), chunk.blocks().end());
+                best = chunk;
+                start = place.start();
             }
             place = free.firstFit(BLOCKS, chunk == null ? place.end() : chunk.blocks().end());
         }
         if (best == null) {
             return 0;
         }
-        best.copies().forEach(copy -> lastStripe.put(copy.device(), stripeCount));
+        best.deviceNumbers().forEach(nr -> lastStripe.put(nr, stripeCount));
         stripeCount++;
-        return best.blocks().start();
+        return start;
     }
 
-    private double load(Chunk chunk) {
-        return chunk.copies().stream().map(Copy::device).filter(lastStripe::containsKey)
+    private double load(Region chunk) {
+        return chunk.deviceNumbers().filter(lastStripe::containsKey)
                 .mapToDouble(nr -> 1.0 / (stripeCount - lastStripe.get(nr))).sum();
     }
 }

@@ -1,14 +1,16 @@
 package dev.cairn.chunks;
 
+import dev.cairn.allocator.Stripes;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Extent;
 import dev.cairn.proto.ChunkCopies;
 import java.util.List;
+import java.util.stream.IntStream;
 
 /// Consecutive blocks of one address space, and their copies.
 ///
 /// @param leaving those of the copies that are dropped when the others are complete
-public record Chunk(Role space, Extent blocks, List<Copy> copies, List<Copy> leaving) {
+public record Chunk(Role space, Extent blocks, List<Copy> copies, List<Copy> leaving) implements Stripes.Region {
     public Chunk {
         copies = List.copyOf(copies);
         leaving = List.copyOf(leaving);
@@ -43,5 +45,10 @@ public record Chunk(Role space, Extent blocks, List<Copy> copies, List<Copy> lea
     public ChunkCopies toMessage() {
         return ChunkCopies.newBuilder().setSpace(Copy.message(space)).setBlocks(blocks.toMessage()).addAllCopies(Copy.messages(copies))
                 .addAllLeaving(Copy.messages(leaving)).build();
+    }
+
+    @Override
+    public IntStream deviceNumbers() {
+        return copies.stream().mapToInt(Copy::device);
     }
 }

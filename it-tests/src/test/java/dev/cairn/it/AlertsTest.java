@@ -2,8 +2,8 @@ package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.node.Condition.Name;
-import dev.cairn.node.Condition.Severity;
+import dev.cairn.node.status.Condition.Name;
+import dev.cairn.node.status.Condition.Severity;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

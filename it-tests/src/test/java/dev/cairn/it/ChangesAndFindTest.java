@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigFactory;
 import dev.cairn.fuse.admin.AdminIoctl;
-import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.Commands;
 import dev.cairn.node.cli.Environment;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -77,7 +77,7 @@ class ChangesAndFindTest extends OnTwoMounts {
     @Test
     void a_follower_hears_what_comes_and_an_idle_volume_stays_idle() throws Exception {
         var out = new ByteArrayOutputStream();
-        var follower = Thread.ofPlatform().start(() -> Cairn.run(new Environment(new PrintStream(out, true, StandardCharsets.UTF_8), new PrintStream(OutputStream.nullOutputStream()), Map.of(), b, AdminIoctl::call),
+        var follower = Thread.ofPlatform().start(() -> Commands.run(new Environment(new PrintStream(out, true, StandardCharsets.UTF_8), new PrintStream(OutputStream.nullOutputStream()), Map.of(), b, AdminIoctl::call),
                 "changes", "--follow"));
         for (var name : List.of("first", "second")) {
             Files.createFile(a.resolve(name));

@@ -3,7 +3,7 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.it.OwnedCluster.Machine;
-import dev.cairn.node.scrub.Scrubber;
+import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ScrubReport;
 import dev.cairn.text.Json;

@@ -3,7 +3,7 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.tuple;
 
-import dev.cairn.node.Advice;
+import dev.cairn.node.config.Advice;
 import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ClusterMount;
 import dev.cairn.proto.ClusterReport;

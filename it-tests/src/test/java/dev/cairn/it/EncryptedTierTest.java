@@ -3,7 +3,7 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import dev.cairn.node.ThisUser;
+import dev.cairn.node.config.ThisUser;
 import java.time.Duration;
 import java.util.HashMap;
 import org.junit.jupiter.api.Tag;

@@ -5,7 +5,7 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
 import com.typesafe.config.Config;
 import com.typesafe.config.ConfigFactory;
-import dev.cairn.node.ThisUser;
+import dev.cairn.node.config.ThisUser;
 import java.io.IOException;
 import java.io.InputStream;
 import java.net.URI;

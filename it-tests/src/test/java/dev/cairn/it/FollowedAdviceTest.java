@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.typesafe.config.ConfigFactory;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.linux.MountTable;
-import dev.cairn.node.Advice;
+import dev.cairn.node.config.Advice;
 import java.io.IOException;
 import java.net.ServerSocket;
 import java.nio.file.Files;

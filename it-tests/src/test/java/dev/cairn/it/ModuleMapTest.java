@@ -30,7 +30,9 @@ class ModuleMapTest {
                 .layer("quorum").definedBy("dev.cairn.quorum..")
                 .layer("text").definedBy("dev.cairn.text..")
                 .layer("tier").definedBy("dev.cairn.tier..")
+                .layer("maintenance").definedBy("dev.cairn.maintenance..")
                 .layer("node").definedBy("dev.cairn.node..")
+                .whereLayer("node").mayNotBeAccessedByAnyLayer()
                 .whereLayer("linux").mayNotAccessAnyLayer()
                 .whereLayer("block").mayOnlyAccessLayers("proto", "linux")
                 .whereLayer("link").mayOnlyAccessLayers("proto", "block")
@@ -50,7 +52,7 @@ class ModuleMapTest {
                 .layer("journal").definedBy("dev.cairn.quorum.journal")
                 .layer("shared").definedBy("dev.cairn.quorum")
                 .layer("state").definedBy("dev.cairn.quorum.state")
-                .layer("server").definedBy("dev.cairn.quorum.server")
+                .layer("server").definedBy("dev.cairn.quorum.server..")
                 .layer("access").definedBy("dev.cairn.quorum.access")
                 .layer("slots").definedBy("dev.cairn.quorum.slots")
                 .whereLayer("journal").mayNotAccessAnyLayer()
@@ -79,9 +81,9 @@ class ModuleMapTest {
     }
 
     @Test
-    void the_three_groups_of_commands_are_independent_and_only_the_root_command_knows_them() {
+    void the_three_groups_of_commands_are_independent_and_only_the_wiring_knows_them() {
         SlicesRuleDefinition.slices().matching("dev.cairn.node.cli.(*)").should().notDependOnEachOther().check(classes);
-        ArchRuleDefinition.noClasses().that().resideOutsideOfPackage("dev.cairn.node.cli.*").and().doNotHaveSimpleName("Cairn")
+        ArchRuleDefinition.noClasses().that().resideOutsideOfPackage("dev.cairn.node.cli.*").and().doNotHaveSimpleName("Commands")
                 .should().dependOnClassesThat().resideInAPackage("dev.cairn.node.cli.*").check(classes);
     }
 
@@ -127,7 +129,7 @@ class ModuleMapTest {
 
     @Test
     void the_scrub_uses_the_volume_without_the_bridge() {
-        ArchRuleDefinition.noClasses().that().resideInAPackage("dev.cairn.node.scrub").should().dependOnClassesThat()
+        ArchRuleDefinition.noClasses().that().resideInAPackage("dev.cairn.maintenance.scrub").should().dependOnClassesThat()
                 .resideInAPackage("dev.cairn.fuse..").check(classes);
     }
 
@@ -139,8 +141,13 @@ class ModuleMapTest {
     }
 
     @Test
-    void the_scrub_does_not_know_the_node() {
-        ArchRuleDefinition.noClasses().that().resideInAPackage("dev.cairn.node.scrub").should().dependOnClassesThat()
-                .resideInAnyPackage("dev.cairn.node", "dev.cairn.node.cli..").check(classes);
+    void no_packages_form_a_cycle() {
+        SlicesRuleDefinition.slices().matching("dev.cairn.(**)").should().beFreeOfCycles().check(classes);
+    }
+
+    @Test
+    void configuration_opens_no_volumes() {
+        ArchRuleDefinition.noClasses().that().resideInAPackage("dev.cairn.node.config").should().dependOnClassesThat()
+                .haveNameMatching("dev\\.cairn\\.(node\\.(?!config\\.).*|block\\.(VolumeDevices|LocalDevice|Disk))").check(classes);
     }
 }

@@ -1,7 +1,7 @@
 package dev.cairn.it;
 
 import dev.cairn.linux.MountCalls;
-import dev.cairn.node.StateDirectory;
+import dev.cairn.node.config.StateDirectory;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -10,7 +10,7 @@ import dev.cairn.block.VolumeDevices;
 import dev.cairn.node.ManyFiles;
 import dev.cairn.proto.Manifest;
 import dev.cairn.proto.RunRef;
-import dev.cairn.quorum.server.RecordedState;
+import dev.cairn.quorum.server.persistence.RecordedState;
 import dev.cairn.quorum.state.Runs;
 import dev.cairn.quorum.state.ServerState;
 import java.io.IOException;

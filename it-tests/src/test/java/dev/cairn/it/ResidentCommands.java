@@ -6,7 +6,7 @@ import static java.nio.charset.StandardCharsets.UTF_8;
 import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.it.TestVolume.Ran;
 import dev.cairn.linux.FileNames;
-import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.Commands;
 import dev.cairn.node.cli.Environment;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;
@@ -89,7 +89,7 @@ final class ResidentCommands {
         var out = new ByteArrayOutputStream();
         var err = new ByteArrayOutputStream();
         var environment = new Environment(new PrintStream(out, true, UTF_8), new PrintStream(err, true, UTF_8), all, cwd, AdminIoctl::call);
-        int code = Cairn.run(environment, words.toArray(String[]::new));
+        int code = Commands.run(environment, words.toArray(String[]::new));
         return new Ran(code, out.toString(output), err.toString(output));
     }
 

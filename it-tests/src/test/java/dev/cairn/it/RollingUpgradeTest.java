@@ -2,7 +2,7 @@ package dev.cairn.it;
 
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
-import dev.cairn.node.ThisUser;
+import dev.cairn.node.config.ThisUser;
 import java.io.IOException;
 import org.junit.jupiter.api.BeforeEach;
 import org.junit.jupiter.api.Tag;

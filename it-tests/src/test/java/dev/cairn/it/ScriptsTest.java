@@ -1,6 +1,6 @@
 package dev.cairn.it;
 
-import dev.cairn.node.ThisUser;
+import dev.cairn.node.config.ThisUser;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.util.List;

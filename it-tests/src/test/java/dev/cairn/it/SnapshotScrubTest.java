@@ -2,7 +2,7 @@ package dev.cairn.it;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.node.scrub.SteppedScrub;
+import dev.cairn.maintenance.scrub.SteppedScrub;
 import dev.cairn.proto.Farewell;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.transaction.mount.MountEvent;

@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.cairn.block.MetadataBlock;
 import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.it.OwnedCluster.Machine;
-import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.Commands;
 import dev.cairn.node.cli.Environment;
 import dev.cairn.node.member.Founding;
 import dev.cairn.node.member.MemberFile;
@@ -68,7 +68,7 @@ class StoppedClusterTest {
         var printed = new ByteArrayOutputStream();
         var environment = new Environment(new PrintStream(printed), System.err, Map.of(), machine.home, AdminIoctl::call);
         var words = Stream.concat(Stream.of(RecoveryPage.words("cairn check --serve")), Stream.of("--state=" + machine.state.dir()));
-        var command = Thread.ofPlatform().daemon().start(() -> Cairn.run(environment, words.toArray(String[]::new)));
+        var command = Thread.ofPlatform().daemon().start(() -> Commands.run(environment, words.toArray(String[]::new)));
         Scratch.await(Duration.ofMinutes(1), "served disks", () -> printed.toString(StandardCharsets.UTF_8).contains("serving"));
         return () -> {
             command.interrupt();

@@ -3,7 +3,7 @@ package dev.cairn.it;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.block.DeviceException;
-import dev.cairn.node.scrub.SteppedScrub;
+import dev.cairn.maintenance.scrub.SteppedScrub;
 import java.time.Duration;
 import java.util.List;
 import org.junit.jupiter.api.Tag;

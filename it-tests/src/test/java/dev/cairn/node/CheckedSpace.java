@@ -1,7 +1,8 @@
 package dev.cairn.node;
 
 import dev.cairn.block.BlockDevice;
-import dev.cairn.node.repair.ServerAccount;
+import dev.cairn.maintenance.repair.ServerAccount;
+import dev.cairn.node.stopped.CheckedVolume;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.quorum.state.ServerState;
 import java.util.Optional;

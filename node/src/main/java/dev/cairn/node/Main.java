@@ -3,6 +3,9 @@ package dev.cairn.node;
 import dev.cairn.linux.Architecture;
 import dev.cairn.linux.ServiceCalls;
 import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.restart.Successor;
 import java.nio.file.Path;
 import java.util.List;
 
@@ -28,11 +31,11 @@ public final class Main {
                     default -> NodeRunner.run(NodeConfig.load(Path.of(args[1])), System.getenv());
                 };
                 case "up", "mount", "restart" -> {
-                    int mounted = Cairn.run(args);
+                    int mounted = Commands.run(args);
                     if (mounted == Cairn.OK) Training.startInBackgroundIfWanted();
                     yield mounted;
                 }
-                default -> Cairn.run(args);
+                default -> Commands.run(args);
             };
         } catch (Throwable e) {
             // Nothing may leave a half-dead process behind that nobody restarts.

@@ -3,7 +3,26 @@ package dev.cairn.node;
 import dev.cairn.block.Formats;
 import dev.cairn.block.Threads;
 import dev.cairn.block.Worker;
+import dev.cairn.node.admin.AdminHttp;
+import dev.cairn.node.admin.CopyOrders;
+import dev.cairn.node.admin.ManagedNode;
 import dev.cairn.node.cluster.CopiesView;
+import dev.cairn.node.config.Advice;
+import dev.cairn.node.config.MountPoints;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.heartbeat.ClusterWatch;
+import dev.cairn.node.heartbeat.VolumeHealth;
+import dev.cairn.node.layout.RescueDevices;
+import dev.cairn.node.restart.Handover;
+import dev.cairn.node.restart.Restart;
+import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.HistoryRecorder;
+import dev.cairn.node.status.NodeStatus;
+import dev.cairn.node.stopped.Format1Conversion;
+import dev.cairn.node.systemd.TierAgents;
+import dev.cairn.node.volume.LocalMount;
+import dev.cairn.node.volume.LocalVolume;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.text.Reason;
 import dev.cairn.text.Redaction;
@@ -26,7 +45,7 @@ import org.slf4j.LoggerFactory;
 /// One node while it runs. Its parts start in this order, so that whoever finds the HTTP address finds a node that can say
 /// how far it is: HTTP, volume (devices, quorum slot), mounts. They stop in the reverse one, so that nothing is lost:
 /// mounts (which commits), quorum slot, devices, HTTP. The slot and the devices stay for the other nodes' mounts: see [Departure].
-final class Node implements AutoCloseable {
+final class Node implements ManagedNode, AutoCloseable {
     private static final Logger LOG = LoggerFactory.getLogger(Node.class);
 
     private static final Duration CANCELLED_WITHIN = Duration.ofSeconds(30);
@@ -109,7 +128,8 @@ final class Node implements AutoCloseable {
 
     // ---- orders that change what the node does. A refusal is an IOException or IllegalStateException with a message for the operator.
 
-    void mount(Path dir) throws IOException {
+    @Override
+    public void mount(Path dir) throws IOException {
         synchronized (this) {
             if (stopped || unmounting.isWriteLocked() || handover.isOrdered()) throw new IllegalStateException("the node is stopping");
             // A lost mount is still wanted, which is why it is reported as missing; this one takes its place.
@@ -136,7 +156,8 @@ final class Node implements AutoCloseable {
     }
 
     /// @return what has become of changes that could not be committed, if there were any
-    Optional<String> unmount(Path dir, boolean lazy) throws IOException {
+    @Override
+    public Optional<String> unmount(Path dir, boolean lazy) throws IOException {
         if (!dir.equals(wanted)) throw new IllegalStateException(dir + " is not mounted by this node");
         var uncommitted = takeAway(dir, lazy);
         if (config.stopWhenUnmounted()) endWith(0);
@@ -144,7 +165,8 @@ final class Node implements AutoCloseable {
     }
 
     /// As [#unmount]; the process ends afterwards.
-    Optional<String> stop(boolean lazy) throws IOException {
+    @Override
+    public Optional<String> stop(boolean lazy) throws IOException {
         if (lazy) handover.cancel();
         else if (unmounting.isWriteLocked() || handover.isOrdered()) throw new IllegalStateException(RESTARTING);
         if (!started.isDone() && volume != null) {
@@ -161,7 +183,8 @@ final class Node implements AutoCloseable {
     /// Ends the node, but not its mount; the installed program then takes over.
     ///
     /// @return what has to happen first; empty when the restart has begun
-    Optional<String> restart(boolean force) throws IOException {
+    @Override
+    public Optional<String> restart(boolean force) throws IOException {
         if (!started.isDone()) return Optional.of("the node is still starting");
         if (!unmounting.writeLock().tryLock()) throw new IllegalStateException("the node is restarting or unmounting already");
         try {
@@ -233,7 +256,8 @@ final class Node implements AutoCloseable {
         end.completeAsync(() -> code, CompletableFuture.delayedExecutor(50, TimeUnit.MILLISECONDS));
     }
 
-    LocalVolume volume() {
+    @Override
+    public LocalVolume volume() {
         var open = volume;
         if (open == null) throw new IllegalStateException("the node is still opening its devices and journal");
         return open;
@@ -241,7 +265,8 @@ final class Node implements AutoCloseable {
 
     // ---- what it says about itself
 
-    NodeStatus status() {
+    @Override
+    public NodeStatus status() {
         var report = NodeReport.newBuilder().setPid((int) ProcessHandle.current().pid()).setVersion(Formats.programVersion())
                 .setState(state.dir().toString()).setHttp(http == null ? "" : http.address())
                 .setUptimeSeconds((int) Duration.ofNanos(System.nanoTime() - startedNanos).toSeconds());
@@ -275,24 +300,38 @@ final class Node implements AutoCloseable {
     }
 
     /// Returns when the node has started, or the time is over.
-    void awaitStart(Duration within) {
+    @Override
+    public void awaitStart(Duration within) {
         Threads.await(started, within);
     }
 
     /// The [#status], and what slots, server and other nodes say of the whole volume.
-    NodeReport report() {
+    @Override
+    public NodeReport report() {
         var watching = cluster;
         return watching == null ? status().report() : watching.look().build();
     }
 
-    CopyOrders copyOrders() {
+    @Override
+    public CopyOrders copyOrders() {
         var watching = cluster;
         if (watching == null) throw new IllegalStateException("the node is still opening its devices and journal");
         return new CopyOrders(volume(), watching::describe);
     }
 
+    @Override
+    public PrometheusMeterRegistry meters() {
+        return meters;
+    }
+
+    @Override
+    public HistoryRecorder history() {
+        return history;
+    }
+
     /// Completes the commands in what this node says.
-    Advice advice() {
+    @Override
+    public Advice advice() {
         var advice = Advice.NONE.of(config);
         var dir = lastDir;
         return dir == null ? advice : advice.withDir(dir);

@@ -2,6 +2,8 @@ package dev.cairn.node;
 
 import com.sun.management.ThreadMXBean;
 import dev.cairn.node.cluster.ClusterMetrics;
+import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.NodeStatus;
 import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.Space;
 import dev.cairn.proto.SpaceReport;

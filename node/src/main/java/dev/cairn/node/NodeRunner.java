@@ -2,6 +2,17 @@ package dev.cairn.node;
 
 import com.typesafe.config.ConfigFactory;
 import dev.cairn.linux.TrustedPath;
+import dev.cairn.node.config.Advice;
+import dev.cairn.node.config.LogSetup;
+import dev.cairn.node.config.MountPoints;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.RunningNodes;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.layout.VolumeFiles;
+import dev.cairn.node.restart.Handover;
+import dev.cairn.node.restart.Successor;
+import dev.cairn.node.systemd.ServiceManager;
+import dev.cairn.node.systemd.Shutdown;
 import dev.cairn.quorum.slots.QuorumNode;
 import java.io.IOException;
 import java.lang.management.ManagementFactory;
@@ -53,7 +64,7 @@ public final class NodeRunner {
             var config = new Handover(state).read();
             state.create();
             requireTrusted(config);
-            config.volume().requireFiles(state);
+            VolumeFiles.require(config.volume(), state);
             QuorumNode.startMounts(ConfigFactory.empty()).terminate();
             System.out.println(Successor.AGREED);
             return 0;

@@ -8,9 +8,14 @@ import dev.cairn.filesystem.values.Creator;
 import dev.cairn.filesystem.values.Time;
 import dev.cairn.linux.MountTable;
 import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.config.ThisUser;
+import dev.cairn.node.layout.OwnedDevices;
 import dev.cairn.node.member.Founding;
 import dev.cairn.node.member.JoinToken;
 import dev.cairn.node.member.Joining;
+import dev.cairn.node.volume.LocalVolume;
 import dev.cairn.quorum.journal.FileTree;
 import dev.cairn.text.Bytes;
 import dev.cairn.transaction.Tx;
@@ -200,7 +205,7 @@ final class Training {
     }
 
     private static boolean cairn(String... command) {
-        return Cairn.run(command) == Cairn.OK;
+        return Commands.run(command) == Cairn.OK;
     }
 
     private void useFiles() throws IOException {

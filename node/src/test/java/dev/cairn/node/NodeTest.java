@@ -5,8 +5,13 @@ import dev.cairn.block.ImpatientWorkers;
 import dev.cairn.block.TestPorts;
 import dev.cairn.block.Worker;
 import dev.cairn.linux.MountTable;
-import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.Environment;
+import dev.cairn.node.config.MountPoints;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.config.ThisUser;
+import dev.cairn.node.restart.Handover;
+import dev.cairn.node.status.NodeStatus;
 import dev.cairn.proto.NodeReport;
 import java.io.IOException;
 import java.io.RandomAccessFile;
@@ -56,7 +61,7 @@ class NodeTest {
         }
         var slot = "0,127.0.0.1," + TestPorts.reserve();
         var environment = new Environment(System.out, System.err, Map.of(), dir, (_, _) -> null);
-        assertThat(Cairn.run(environment, "mkfs", "-A", "--exclusive", "-Q", slot, state.metaImage().toString(), state.dataImage().toString())).isZero();
+        assertThat(Commands.run(environment, "mkfs", "-A", "--exclusive", "-Q", slot, state.metaImage().toString(), state.dataImage().toString())).isZero();
     }
 
     private void start(boolean stopWhenUnmounted) throws Exception {

@@ -4,6 +4,7 @@ import static java.nio.charset.StandardCharsets.ISO_8859_1;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.cairn.node.config.NodeConfig;
 import dev.cairn.text.ConfigText;
 import dev.cairn.tier.Policy;
 import java.io.IOException;

@@ -3,6 +3,8 @@ package dev.cairn.node;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import com.google.protobuf.ByteString;
+import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.NodeStatus;
 import dev.cairn.proto.AgentReport;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.proto.Damage;

@@ -7,6 +7,8 @@ import static org.junit.jupiter.api.Assumptions.assumeTrue;
 import dev.cairn.linux.TrustRules;
 import dev.cairn.linux.TrustedPath;
 import dev.cairn.node.cli.CommandRun;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.config.ThisUser;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.LinkOption;

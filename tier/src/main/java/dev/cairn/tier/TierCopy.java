@@ -2,6 +2,7 @@ package dev.cairn.tier;
 
 import dev.cairn.filesystem.CopyNote;
 import dev.cairn.proto.CatalogueInode;
+import dev.cairn.tier.store.ObjectKeys;
 import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.List;

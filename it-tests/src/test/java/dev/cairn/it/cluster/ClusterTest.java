@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.VolumeCheck;
 import dev.cairn.filesystem.names.DeletedFiles;
-import dev.cairn.node.repair.ServerAccount;
+import dev.cairn.maintenance.repair.ServerAccount;
 import dev.cairn.proto.ListDeleted;
 import dev.cairn.proto.ListDeletedReply;
 import dev.cairn.transaction.CommittedItems;

@@ -31,7 +31,7 @@ import dev.cairn.filesystem.values.Time;
 import dev.cairn.link.Link;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerRequest;
-import dev.cairn.quorum.server.Incarnations;
+import dev.cairn.quorum.server.decision.Incarnations;
 import dev.cairn.transaction.CommittedItems;
 import dev.cairn.transaction.DataPin;
 import dev.cairn.transaction.Errno;

@@ -5,8 +5,8 @@ import dev.cairn.proto.Farewell;
 import dev.cairn.proto.RegisterMount;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerRequest;
-import dev.cairn.quorum.server.Incarnations;
-import dev.cairn.quorum.server.ServerCore;
+import dev.cairn.quorum.server.core.ServerCore;
+import dev.cairn.quorum.server.decision.Incarnations;
 
 /// A node that starts from a copy of a machine's state directory. It ends when it is refused, and unmounts when it is let in.
 final class Twin extends Cluster.Process {

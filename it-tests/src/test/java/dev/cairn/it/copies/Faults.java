@@ -9,7 +9,7 @@ import dev.cairn.chunks.Copy;
 import dev.cairn.it.copies.History.Flavour;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.ManageCopies;
-import dev.cairn.quorum.server.Incarnations;
+import dev.cairn.quorum.server.decision.Incarnations;
 import java.util.List;
 import java.util.function.IntConsumer;
 

@@ -7,7 +7,7 @@ import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.GatesWanted;
 import dev.cairn.proto.ProcessEnded;
 import dev.cairn.proto.ServerRequest;
-import dev.cairn.quorum.server.Incarnations;
+import dev.cairn.quorum.server.decision.Incarnations;
 import java.util.ArrayList;
 import java.util.List;
 

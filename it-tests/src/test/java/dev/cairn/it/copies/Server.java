@@ -6,9 +6,9 @@ import dev.cairn.proto.FollowMap;
 import dev.cairn.proto.Refused;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.WriteReport;
-import dev.cairn.quorum.server.Decision;
-import dev.cairn.quorum.server.ServerCore;
-import dev.cairn.quorum.server.ServerSettings;
+import dev.cairn.quorum.server.core.ServerCore;
+import dev.cairn.quorum.server.decision.Decision;
+import dev.cairn.quorum.server.decision.ServerSettings;
 import dev.cairn.quorum.state.ServerState;
 
 /// One term of the real server. It begins with a replay of the journal, and each decision is journalled before its messages leave.

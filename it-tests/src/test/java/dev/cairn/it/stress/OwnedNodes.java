@@ -4,7 +4,7 @@ import dev.cairn.fuse.admin.AdminIoctl;
 import dev.cairn.it.OwnedCluster;
 import dev.cairn.it.OwnedCluster.Machine;
 import dev.cairn.it.Scratch;
-import dev.cairn.node.StateDirectory;
+import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;

@@ -7,7 +7,7 @@ import static dev.cairn.it.posix.Posix.SELF;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.fuse.admin.AdminIoctl;
-import dev.cairn.node.scrub.Scrubber;
+import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.MapExtents;
 import dev.cairn.proto.MapExtentsReply;

@@ -3,10 +3,8 @@ package dev.cairn.node.cli;
 import com.google.protobuf.MessageOrBuilder;
 import dev.cairn.block.Formats;
 import dev.cairn.linux.FileNames;
-import dev.cairn.node.Advice;
-import dev.cairn.node.cli.archive.ArchiveCommands;
-import dev.cairn.node.cli.files.FileCommands;
-import dev.cairn.node.cli.nodes.NodeCommands;
+import dev.cairn.node.config.Advice;
+import dev.cairn.node.config.NodeConfig;
 import dev.cairn.text.Bytes;
 import dev.cairn.text.Json;
 import dev.cairn.text.Numbers;
@@ -23,7 +21,6 @@ import java.util.OptionalLong;
 import java.util.concurrent.Callable;
 import java.util.function.Supplier;
 import java.util.function.UnaryOperator;
-import java.util.stream.Stream;
 import picocli.CommandLine;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Model.CommandSpec;
@@ -38,9 +35,7 @@ import picocli.CommandLine.Spec;
 public final class Cairn implements Callable<Integer> {
     public static final int OK = 0, FAILED = 1, USAGE = 2, NOT_RUNNING = 3;
 
-    private static final List<Class<? extends Subcommand>> SUBCOMMANDS =
-            Stream.of(NodeCommands.ALL, FileCommands.ALL, ArchiveCommands.ALL).flatMap(List::stream).toList();
-
+    private final CommandSet commands;
     final Environment environment;
 
     @CommandLine.Option(names = {"-h", "--help"}, usageHelp = true, description = "Show this help and exit.")
@@ -52,7 +47,8 @@ public final class Cairn implements Callable<Integer> {
     @Spec
     CommandSpec spec;
 
-    Cairn(Environment environment) {
+    Cairn(CommandSet commands, Environment environment) {
+        this.commands = commands;
         this.environment = environment;
     }
 
@@ -63,17 +59,17 @@ public final class Cairn implements Callable<Integer> {
     }
 
     /// Runs one command line in the environment of this process; returns its exit code.
-    public static int run(String... args) {
+    public static int run(CommandSet commands, String... args) {
         // Buffered: a walk may print a billion lines.
         var out = new PrintStream(new BufferedOutputStream(new FileOutputStream(FileDescriptor.out), 1 << 16), false);
-        return run(new Environment(Terminal.ifAt(1, out), Terminal.ifAt(2, System.err), System.getenv(), RawArguments.workingDirectory(),
+        return run(commands, new Environment(Terminal.ifAt(1, out), Terminal.ifAt(2, System.err), System.getenv(), RawArguments.workingDirectory(),
                 dev.cairn.fuse.admin.AdminIoctl::call), RawArguments.of(args));
     }
 
-    public static int run(Environment environment, String... args) {
+    public static int run(CommandSet commands, Environment environment, String... args) {
         var out = new java.io.PrintWriter(environment.out(), true);
         var err = new java.io.PrintWriter(environment.err(), true);
-        int code = commandLine(environment, args)
+        int code = commandLine(commands, environment, args)
                 .registerConverter(Path.class, FileNames::path)
                 .registerConverter(long.class, Cairn::number)
                 .registerConverter(Long.class, Cairn::number)
@@ -105,17 +101,17 @@ public final class Cairn implements Callable<Integer> {
     }
 
     /// For the generators of man pages and completion; it cannot run a command.
-    public static CommandLine allCommands() {
-        return commandLine(null);
+    public static CommandLine allCommands(CommandSet commands) {
+        return commandLine(commands, null);
     }
 
     /// Knows the subcommand that is called, or all of them where none is: finding out what all of them look like takes
     /// longer than most of them do.
-    private static CommandLine commandLine(Environment environment, String... args) {
-        var line = new CommandLine(new Cairn(environment));
+    private static CommandLine commandLine(CommandSet commands, Environment environment, String... args) {
+        var line = new CommandLine(new Cairn(commands, environment));
         line.getCommandSpec().version("cairn " + Formats.programVersion());
-        var called = SUBCOMMANDS.stream().filter(type -> args.length > 0 && name(type).equals(args[0])).toList();
-        for (var type : called.isEmpty() ? SUBCOMMANDS : called) line.addSubcommand(type);
+        var called = commands.subcommands().stream().filter(type -> args.length > 0 && name(type).equals(args[0])).toList();
+        for (var type : called.isEmpty() ? commands.subcommands() : called) line.addSubcommand(type);
         for (var subcommand : line.getSubcommands().values()) {
             subcommand.<Subcommand>getCommand().configure(subcommand);
             describe(subcommand);
@@ -164,7 +160,7 @@ public final class Cairn implements Callable<Integer> {
     private static String describe(Exception e) {
         return switch (e) {
             case CommandFailure failure -> failure.getMessage();
-            case dev.cairn.node.NodeConfig.Invalid invalid -> invalid.getMessage();
+            case dev.cairn.node.config.NodeConfig.Invalid invalid -> invalid.getMessage();
             case dev.cairn.quorum.journal.JournalException journal -> journal.getMessage();
             case java.io.IOException io when io.getMessage() != null -> Reason.of(io);
             case java.io.UncheckedIOException io -> io.getMessage() + ": " + io.getCause().getMessage();
@@ -219,6 +215,11 @@ public final class Cairn implements Callable<Integer> {
 
         public Environment environment() {
             return ((Cairn) spec.root().userObject()).environment;
+        }
+
+        /// Runs a node in this process until the node ends, and takes its exit code.
+        public void runNode(NodeConfig config) {
+            exitWith(((Cairn) spec.root().userObject()).commands.node().applyAsInt(config, environment().variables()));
         }
 
         /// Prints one line. On a terminal, control characters in the arguments are escaped: see [Terminal].

@@ -1,9 +1,9 @@
 package dev.cairn.node.cli;
 
-import dev.cairn.node.Advice;
-import dev.cairn.node.NodeConfig;
-import dev.cairn.node.StateDirectory;
-import dev.cairn.node.ThisUser;
+import dev.cairn.node.config.Advice;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.config.ThisUser;
 import java.io.IOException;
 import java.io.PrintStream;
 import java.nio.file.Files;

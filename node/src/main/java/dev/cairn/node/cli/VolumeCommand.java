@@ -6,7 +6,7 @@ import dev.cairn.fuse.admin.Pages;
 import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
-import dev.cairn.node.Advice;
+import dev.cairn.node.config.Advice;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.AdminRequest;
 import dev.cairn.proto.GetSnapshots;

@@ -1,8 +1,8 @@
 package dev.cairn.node.cluster;
 
-import dev.cairn.node.Advice;
-import dev.cairn.node.Condition;
-import dev.cairn.node.Condition.Name;
+import dev.cairn.node.config.Advice;
+import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.Condition.Name;
 import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ConditionReport;
 import dev.cairn.proto.NodeReport;

@@ -1,7 +1,7 @@
 package dev.cairn.node.cluster;
 
 import dev.cairn.block.QuorumSlot;
-import dev.cairn.node.Condition.Name;
+import dev.cairn.node.status.Condition.Name;
 import dev.cairn.proto.ClusterCondition;
 import dev.cairn.proto.ClusterMount;
 import dev.cairn.proto.ClusterNode;

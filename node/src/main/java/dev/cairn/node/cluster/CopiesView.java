@@ -2,8 +2,8 @@ package dev.cairn.node.cluster;
 
 import dev.cairn.chunks.ChunkMap;
 import dev.cairn.chunks.Spread;
-import dev.cairn.node.Condition;
-import dev.cairn.node.Condition.Name;
+import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.Condition.Name;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;
 import dev.cairn.proto.CopiesReport;

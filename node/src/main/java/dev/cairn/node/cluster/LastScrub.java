@@ -2,7 +2,7 @@ package dev.cairn.node.cluster;
 
 import static java.nio.charset.StandardCharsets.UTF_8;
 
-import dev.cairn.node.scrub.Scrubber;
+import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.proto.ScrubReport;
 import dev.cairn.proto.ScrubSummary;
 import dev.cairn.quorum.journal.FileTree;

@@ -1,7 +1,7 @@
 package dev.cairn.node.cluster;
 
-import dev.cairn.node.Condition;
-import dev.cairn.node.Condition.Name;
+import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.Condition.Name;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;
 import dev.cairn.proto.CopiesReport;

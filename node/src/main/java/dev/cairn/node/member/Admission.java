@@ -18,7 +18,7 @@ import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.SlotChange;
 import dev.cairn.quorum.access.NodeSummaries;
 import dev.cairn.quorum.access.ServerQuestion;
-import dev.cairn.quorum.server.StoredReplica;
+import dev.cairn.quorum.server.persistence.StoredReplica;
 import dev.cairn.quorum.slots.QuorumNode;
 import dev.cairn.quorum.state.SlotId;
 import java.io.IOException;

@@ -3,25 +3,24 @@ package dev.cairn.node.member;
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.DeviceLabel.Role;
 import dev.cairn.block.Disk;
-import dev.cairn.block.Formats;
 import dev.cairn.block.LabelFile;
 import dev.cairn.block.LocalDevice;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeDevices;
 import dev.cairn.block.VolumeFormat;
 import dev.cairn.linux.ProcFiles;
-import dev.cairn.node.NodeConfig;
-import dev.cairn.node.StateDirectory;
-import dev.cairn.node.StoppedVolume;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.stopped.StoppedVolume;
 import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.Member;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.access.NodeIdentity;
 import dev.cairn.quorum.journal.JournalArea;
 import dev.cairn.quorum.journal.JournalException;
-import dev.cairn.quorum.server.FirstState;
-import dev.cairn.quorum.server.RecordedState;
-import dev.cairn.quorum.server.StoredReplica;
+import dev.cairn.quorum.server.persistence.FirstState;
+import dev.cairn.quorum.server.persistence.RecordedState;
+import dev.cairn.quorum.server.persistence.StoredReplica;
 import dev.cairn.quorum.state.ServerState;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -95,11 +94,10 @@ public record Founding(StateDirectory state) {
     }
 
     /// Turns the two devices into disks of this node. No block moves. The new label of the metadata device is the point of no return.
+    ///
+    /// @param pair must have the newest format
     public void convert(NodeConfig.Devices pair, QuorumSlot address) throws IOException {
         requireOneSlot(StoppedVolume.label(pair));
-        if (StoppedVolume.label(pair).format() < Formats.NEWEST) {
-            StoppedVolume.upgrade(pair, state);
-        }
         try (var identity = NodeIdentity.take(state.dir());
                 var devices = VolumeDevices.open(pair.meta(), pair.data(), LocalDevice.Mode.READ_WRITE)) {
             var before = devices.label();
@@ -131,7 +129,7 @@ public record Founding(StateDirectory state) {
         }
     }
 
-    private static void requireOneSlot(DeviceLabel label) throws IOException {
+    public static void requireOneSlot(DeviceLabel label) throws IOException {
         requireOneSlot(label.slots().all().size());
     }
 

@@ -10,7 +10,7 @@ import dev.cairn.block.LocalDevice;
 import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.Member;
 import dev.cairn.quorum.journal.JournalArea;
-import dev.cairn.quorum.server.StoredReplica;
+import dev.cairn.quorum.server.persistence.StoredReplica;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.ArrayList;

@@ -8,7 +8,7 @@ import dev.cairn.link.Keyring;
 import dev.cairn.link.LinkRequest;
 import dev.cairn.link.LinkSettings;
 import dev.cairn.link.Secret;
-import dev.cairn.node.StateDirectory;
+import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.Invitations;
 import dev.cairn.proto.Invitations.Invitation;
 import dev.cairn.proto.Invited;

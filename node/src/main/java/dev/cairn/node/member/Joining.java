@@ -13,7 +13,7 @@ import dev.cairn.link.Link;
 import dev.cairn.link.LinkClient;
 import dev.cairn.link.LinkRefusedException;
 import dev.cairn.link.LinkSettings;
-import dev.cairn.node.StateDirectory;
+import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.JoinGranted;
 import dev.cairn.proto.JoinRequest;
 import dev.cairn.proto.JournalPoint;

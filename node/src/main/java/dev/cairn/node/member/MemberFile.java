@@ -4,7 +4,7 @@ import com.google.protobuf.ByteString;
 import dev.cairn.block.HostPort;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
-import dev.cairn.node.StateDirectory;
+import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.Member;
 import dev.cairn.text.Json;
 import java.io.IOException;

@@ -21,7 +21,7 @@ import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.access.NodeIdentity;
 import dev.cairn.quorum.access.ServerQuestion;
 import dev.cairn.quorum.journal.JournalArea;
-import dev.cairn.quorum.server.StoredReplica;
+import dev.cairn.quorum.server.persistence.StoredReplica;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;

@@ -1,5 +1,6 @@
 package dev.cairn.node.cli;
 
+import dev.cairn.node.Commands;
 import java.io.ByteArrayOutputStream;
 import java.io.PrintStream;
 import java.nio.charset.StandardCharsets;
@@ -11,7 +12,7 @@ public record CommandRun(int code, String out, String err) {
     public static CommandRun of(Path cwd, Map<String, String> variables, AdminChannel port, String... args) {
         var out = new ByteArrayOutputStream();
         var err = new ByteArrayOutputStream();
-        int code = Cairn.run(new Environment(new PrintStream(out, true, StandardCharsets.UTF_8),
+        int code = Commands.run(new Environment(new PrintStream(out, true, StandardCharsets.UTF_8),
                 new PrintStream(err, true, StandardCharsets.UTF_8), variables, cwd, port), args);
         return new CommandRun(code, out.toString(StandardCharsets.UTF_8), err.toString(StandardCharsets.UTF_8));
     }

@@ -2,12 +2,13 @@ package dev.cairn.node.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.node.Commands;
 import java.util.List;
 import org.junit.jupiter.api.Test;
 import picocli.CommandLine;
 
 class HelpTest {
-    private final CommandLine cairn = Cairn.allCommands();
+    private final CommandLine cairn = Commands.all();
 
     private static List<String> help(CommandLine command) {
         return command.getUsageMessage(CommandLine.Help.Ansi.OFF).lines().toList();

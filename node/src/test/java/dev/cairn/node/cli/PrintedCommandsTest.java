@@ -2,6 +2,7 @@ package dev.cairn.node.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
+import dev.cairn.node.Commands;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -35,7 +36,7 @@ class PrintedCommandsTest {
 
     /// Placeholders such as INO stand where numbers belong.
     private static CommandLine lenient() {
-        return Cairn.allCommands().registerConverter(long.class, _ -> 1L).registerConverter(Long.class, _ -> 1L)
+        return Commands.all().registerConverter(long.class, _ -> 1L).registerConverter(Long.class, _ -> 1L)
                 .registerConverter(int.class, _ -> 1).registerConverter(Integer.class, _ -> 1);
     }
 

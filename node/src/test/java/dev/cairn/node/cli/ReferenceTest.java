@@ -2,7 +2,8 @@ package dev.cairn.node.cli;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.node.Condition;
+import dev.cairn.node.Commands;
+import dev.cairn.node.status.Condition;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -19,7 +20,7 @@ class ReferenceTest {
 
     @Test
     void everyCommandIsInTheManual() throws IOException {
-        var commands = Cairn.allCommands().getSubcommands();
+        var commands = Commands.all().getSubcommands();
         var text = new StringBuilder();
         for (var section : CommandIndex.SECTIONS) {
             text.append("\n## ").append(section.heading()).append("\n\n| command | what it does |\n| --- | --- |\n");
@@ -41,7 +42,7 @@ class ReferenceTest {
 
     @Test
     void everyConditionIsInTheManualWithItsRemedy() throws IOException {
-        var source = Files.readString(Path.of("src/main/java/dev/cairn/node/Condition.java"));
+        var source = Files.readString(Path.of("src/main/java/dev/cairn/node/status/Condition.java"));
         var text = new StringBuilder();
         addConditions(text, "Critical", Condition.Severity.CRITICAL, source);
         addConditions(text, "Warnings", Condition.Severity.WARNING, source);

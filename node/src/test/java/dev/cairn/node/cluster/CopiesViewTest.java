@@ -2,8 +2,8 @@ package dev.cairn.node.cluster;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.node.Condition;
-import dev.cairn.node.Condition.Name;
+import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.Condition.Name;
 import dev.cairn.proto.CopiesReport;
 import dev.cairn.proto.SlotReport;
 import java.util.List;

@@ -5,7 +5,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import com.typesafe.config.ConfigFactory;
 import dev.cairn.block.Disk;
 import dev.cairn.block.QuorumSlot;
-import dev.cairn.node.StateDirectory;
+import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.GatesWanted;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.slots.QuorumNode;

@@ -6,7 +6,7 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.link.Keyring;
 import dev.cairn.link.Secret;
-import dev.cairn.node.StateDirectory;
+import dev.cairn.node.config.StateDirectory;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

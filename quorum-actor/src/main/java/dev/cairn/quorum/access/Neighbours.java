@@ -4,7 +4,7 @@ import dev.cairn.block.QuorumSlot;
 import dev.cairn.link.Link;
 import dev.cairn.proto.Introduce;
 import dev.cairn.proto.ProcessEnded;
-import dev.cairn.quorum.server.Incarnations;
+import dev.cairn.quorum.server.decision.Incarnations;
 import java.util.ArrayList;
 import java.util.LinkedHashMap;
 import java.util.List;

@@ -4,7 +4,7 @@ import dev.cairn.block.QuorumSlot;
 import dev.cairn.proto.SlotNode;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.journal.FileTree;
-import dev.cairn.quorum.server.Incarnations;
+import dev.cairn.quorum.server.decision.Incarnations;
 import dev.cairn.quorum.state.SlotId;
 import java.io.IOException;
 import java.nio.ByteBuffer;

@@ -28,7 +28,7 @@ import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.proto.SlotsHeard;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.quorum.QuorumException;
-import dev.cairn.quorum.server.ServerCore;
+import dev.cairn.quorum.server.core.ServerCore;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.Total;
 import java.security.SecureRandom;

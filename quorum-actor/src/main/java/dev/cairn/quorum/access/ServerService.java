@@ -9,7 +9,7 @@ import dev.cairn.link.LinkService;
 import dev.cairn.proto.ProcessEnded;
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerRequest;
-import dev.cairn.quorum.server.ServerCore;
+import dev.cairn.quorum.server.core.ServerCore;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.ServerProtocol.FromMount;
 import dev.cairn.transaction.ServerProtocol.ToMount;

@@ -1,6 +1,8 @@
 package dev.cairn.quorum.server;
 
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.quorum.server.core.ServerCore;
+import dev.cairn.quorum.server.decision.Decision;
 import java.util.ArrayDeque;
 import java.util.Queue;
 

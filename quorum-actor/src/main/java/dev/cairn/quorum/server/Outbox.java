@@ -2,6 +2,8 @@ package dev.cairn.quorum.server;
 
 import dev.cairn.proto.ServerMessage;
 import dev.cairn.proto.ServerRequest;
+import dev.cairn.quorum.server.core.ServerCore;
+import dev.cairn.quorum.server.persistence.AnswerLease;
 import java.time.Duration;
 import java.util.ArrayDeque;
 import java.util.HashMap;

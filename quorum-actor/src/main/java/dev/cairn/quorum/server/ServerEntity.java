@@ -4,6 +4,10 @@ import dev.cairn.proto.VolumeGeometry;
 import dev.cairn.quorum.QuorumException;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.server.ServerStatus.Phase;
+import dev.cairn.quorum.server.decision.Fencing;
+import dev.cairn.quorum.server.decision.ServerSettings;
+import dev.cairn.quorum.server.persistence.AnswerLease;
+import dev.cairn.quorum.server.persistence.JournalStore;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.ServerProtocol.FromMount;
 import java.time.Duration;
@@ -102,11 +106,6 @@ public final class ServerEntity extends AbstractBehavior<ServerEntity.Command> {
     private boolean tickDue;
     private Duration pause = PAUSE_MIN;
     private int terms;
-
-    /// The name of the server's stream in the journal.
-    public static String persistenceId(long fsid) {
-        return "server-%016x".formatted(fsid);
-    }
 
     /// The actor that this makes only passes on: sharding knows no dispatcher for the server, which has to run on the commits' threads.
     ///

@@ -1,6 +1,7 @@
 package dev.cairn.quorum.server;
 
 import dev.cairn.proto.SpaceReport;
+import dev.cairn.quorum.server.core.ArchiveStatus;
 import java.time.Instant;
 import java.util.List;
 import java.util.Optional;

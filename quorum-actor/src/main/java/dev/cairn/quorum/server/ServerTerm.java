@@ -8,6 +8,13 @@ import dev.cairn.proto.ServerSnapshot;
 import dev.cairn.quorum.MessageParts;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.server.ServerStatus.Phase;
+import dev.cairn.quorum.server.core.ServerCore;
+import dev.cairn.quorum.server.decision.Decision;
+import dev.cairn.quorum.server.decision.Fencing;
+import dev.cairn.quorum.server.decision.ServerSettings;
+import dev.cairn.quorum.server.persistence.AnswerLease;
+import dev.cairn.quorum.server.persistence.RecordedState;
+import dev.cairn.quorum.server.persistence.TermJournal;
 import dev.cairn.quorum.state.ServerState;
 import dev.cairn.transaction.ServerProtocol.FromMount;
 import dev.cairn.transaction.ServerProtocol.ToMount;
@@ -131,7 +138,7 @@ final class ServerTerm extends EventSourcedBehavior<ServerTerm.Command, ServerEv
 
     private ServerTerm(ActorContext<Command> context, ServerEntity.Settings settings, boolean journalBorn,
             AnswerLease lease, Outbox outbox, ActorRef<ServerEntity.Command> front) {
-        super(PersistenceId.ofUniqueId(ServerEntity.persistenceId(settings.fsid())));
+        super(PersistenceId.ofUniqueId(RecordedState.persistenceId(settings.fsid())));
         this.context = context;
         this.settings = settings;
         this.journalBorn = journalBorn;

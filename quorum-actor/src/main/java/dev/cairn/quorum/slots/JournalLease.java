@@ -1,8 +1,8 @@
 package dev.cairn.quorum.slots;
 
 import dev.cairn.quorum.journal.Journal;
-import dev.cairn.quorum.server.AnswerLease;
-import dev.cairn.quorum.server.ServerEntity;
+import dev.cairn.quorum.server.persistence.AnswerLease;
+import dev.cairn.quorum.server.persistence.RecordedState;
 import java.time.Duration;
 import java.util.concurrent.CompletableFuture;
 import java.util.concurrent.atomic.AtomicBoolean;
@@ -23,7 +23,7 @@ final class JournalLease implements AnswerLease {
     JournalLease(CompletableFuture<Journal> journal, long fsid, BooleanSupplier hadServer) {
         this.journal = journal;
         this.hadServer = hadServer;
-        this.persistenceId = ServerEntity.persistenceId(fsid);
+        this.persistenceId = RecordedState.persistenceId(fsid);
     }
 
     @Override

@@ -6,7 +6,7 @@ import dev.cairn.proto.SlotsChanged;
 import dev.cairn.quorum.SlotChange;
 import dev.cairn.quorum.journal.Journal;
 import dev.cairn.quorum.journal.JournalExtension;
-import dev.cairn.quorum.server.AnswerLease;
+import dev.cairn.quorum.server.persistence.AnswerLease;
 import java.time.Duration;
 import java.util.List;
 import java.util.Optional;

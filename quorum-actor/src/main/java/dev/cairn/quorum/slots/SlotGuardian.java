@@ -7,8 +7,8 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.quorum.QuorumStatus;
 import dev.cairn.quorum.SlotReach;
 import dev.cairn.quorum.journal.Journal;
-import dev.cairn.quorum.server.ServerCore;
-import dev.cairn.quorum.server.ServerEntity;
+import dev.cairn.quorum.server.core.ServerCore;
+import dev.cairn.quorum.server.persistence.RecordedState;
 import dev.cairn.transaction.ServerProtocol;
 import dev.cairn.transaction.ServerProtocol.FromMount;
 import dev.cairn.transaction.ServerProtocol.ToMount;
@@ -207,7 +207,7 @@ final class SlotGuardian extends AbstractBehavior<SlotGuardian.Command> {
         if (lost().isEmpty()) joining.confirmed(Set.of());
         else if (!asking) {
             asking = true;
-            getContext().pipeToSelf(journal.join().confirm(ServerEntity.persistenceId(settings.fsid())),
+            getContext().pipeToSelf(journal.join().confirm(RecordedState.persistenceId(settings.fsid())),
                     (_, failure) -> new Asked(failure == null));
         }
         return publish();

@@ -4,7 +4,7 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.block.QuorumSlot;
-import dev.cairn.quorum.server.Fencing;
+import dev.cairn.quorum.server.decision.Fencing;
 import dev.cairn.quorum.state.SlotId;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -2,7 +2,7 @@ package dev.cairn.quorum.access;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.quorum.server.Incarnations;
+import dev.cairn.quorum.server.decision.Incarnations;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -14,7 +14,7 @@ import dev.cairn.proto.ServerEvent;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.TotalCounts;
 import dev.cairn.quorum.journal.MemoryLabels;
-import dev.cairn.quorum.server.TermJournal;
+import dev.cairn.quorum.server.persistence.TermJournal;
 import dev.cairn.quorum.state.ServerState;
 import java.nio.file.Path;
 import java.time.Duration;

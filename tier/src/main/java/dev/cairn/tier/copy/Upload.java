@@ -1,9 +1,9 @@
 package dev.cairn.tier.copy;
 
 import dev.cairn.filesystem.values.Sizes;
-import dev.cairn.tier.ObjectKeys;
 import dev.cairn.tier.PartSums;
 import dev.cairn.tier.TierFile;
+import dev.cairn.tier.store.ObjectKeys;
 import java.util.ArrayList;
 import java.util.List;
 import java.util.TreeMap;

@@ -2,11 +2,11 @@ package dev.cairn.tier.stage;
 
 import dev.cairn.proto.ContentsWait;
 import dev.cairn.tier.Core;
-import dev.cairn.tier.ObjectKeys;
 import dev.cairn.tier.PartSums;
 import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.stage.StagePlan.FileVersion;
 import dev.cairn.tier.stage.StagePlan.Part;
+import dev.cairn.tier.store.ObjectKeys;
 import dev.cairn.tier.store.RecentMap;
 import java.time.Duration;
 import java.util.ArrayDeque;

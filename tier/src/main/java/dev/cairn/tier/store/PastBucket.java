@@ -1,6 +1,5 @@
 package dev.cairn.tier.store;
 
-import dev.cairn.tier.ObjectKeys;
 import dev.cairn.tier.store.S3Versions.Version;
 import java.lang.foreign.MemorySegment;
 import java.time.Instant;

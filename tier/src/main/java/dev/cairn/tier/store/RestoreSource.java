@@ -1,6 +1,5 @@
 package dev.cairn.tier.store;
 
-import dev.cairn.tier.ObjectKeys;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Instant;

@@ -4,7 +4,6 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.proto.CatalogueInode;
-import dev.cairn.tier.ObjectKeys;
 import dev.cairn.tier.PartSums;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierContext;
@@ -12,6 +11,7 @@ import dev.cairn.tier.TierCopy;
 import dev.cairn.tier.reclaim.HistorySweep;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.HistoryPolicy;
+import dev.cairn.tier.store.ObjectKeys;
 import dev.cairn.tier.store.ObjectStore;
 import java.io.IOException;
 import java.lang.foreign.MemorySegment;

@@ -2,12 +2,12 @@ package dev.cairn.tier.history;
 
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.tier.ObjectKeys;
 import dev.cairn.tier.Tier;
 import dev.cairn.tier.TierContext;
 import dev.cairn.tier.reclaim.BucketSweep;
 import dev.cairn.tier.store.Catalogue;
 import dev.cairn.tier.store.CatalogueTree;
+import dev.cairn.tier.store.ObjectKeys;
 import dev.cairn.tier.store.ObjectStore;
 import java.io.ByteArrayOutputStream;
 import java.io.IOException;

@@ -1,9 +1,9 @@
 package dev.cairn.transaction.mount;
 
 import dev.cairn.allocator.AllocatorEvent;
-import dev.cairn.allocator.ShareLocality;
 import dev.cairn.block.Extent;
 import dev.cairn.block.Formats;
+import dev.cairn.chunks.ShareLocality;
 import dev.cairn.proto.CommitLog;
 import dev.cairn.proto.ExchangeSeqs;
 import dev.cairn.proto.LogCommitted;

@@ -1,6 +1,6 @@
 package dev.cairn.node.cli.nodes;
 
-import dev.cairn.node.StateDirectory;
+import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.OrderReply;
 import dev.cairn.proto.ScrubReport;
 import java.io.IOException;

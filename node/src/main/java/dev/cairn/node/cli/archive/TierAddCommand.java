@@ -2,10 +2,10 @@ package dev.cairn.node.cli.archive;
 
 import dev.cairn.block.Formats;
 import dev.cairn.linux.MountTable;
-import dev.cairn.node.BootUnit;
-import dev.cairn.node.MountPoints;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
+import dev.cairn.node.config.MountPoints;
+import dev.cairn.node.systemd.BootUnit;
 import dev.cairn.text.Reason;
 import dev.cairn.tier.BucketUsers;
 import dev.cairn.tier.Tier;

@@ -1,8 +1,8 @@
 package dev.cairn.node.cli.archive;
 
 import dev.cairn.block.Formats;
-import dev.cairn.node.LogSetup;
-import dev.cairn.node.NodeConfig;
+import dev.cairn.node.config.LogSetup;
+import dev.cairn.node.config.NodeConfig;
 import dev.cairn.tier.PolicyAdvice;
 import dev.cairn.tier.agent.Agent;
 import dev.cairn.tier.store.Stores;

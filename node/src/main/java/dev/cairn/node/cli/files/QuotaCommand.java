@@ -1,7 +1,7 @@
 package dev.cairn.node.cli.files;
 
-import dev.cairn.node.Advice;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.config.Advice;
 import dev.cairn.proto.Limits;
 import dev.cairn.proto.SetLimits;
 import dev.cairn.proto.TotalCounts;

@@ -2,10 +2,10 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.linux.MountTable;
 import dev.cairn.linux.TrustedPath;
-import dev.cairn.node.BootUnit;
-import dev.cairn.node.NodeConfig;
-import dev.cairn.node.ThisUser;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.ThisUser;
+import dev.cairn.node.systemd.BootUnit;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.time.Duration;

@@ -2,14 +2,15 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.LocalDevice;
 import dev.cairn.block.VolumeDevices;
-import dev.cairn.node.Advice;
-import dev.cairn.node.CheckedVolume;
-import dev.cairn.node.LogSetup;
-import dev.cairn.node.NodeConfig;
-import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.config.Advice;
+import dev.cairn.node.config.LogSetup;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.layout.VolumeFiles;
 import dev.cairn.node.member.DiskServer;
 import dev.cairn.node.member.MemberFile;
+import dev.cairn.node.stopped.CheckedVolume;
 import dev.cairn.proto.CheckReport;
 import java.io.IOException;
 import java.nio.file.Path;
@@ -72,7 +73,7 @@ final class CheckCommand extends StateCommand.Printing {
         var found = switch (where.size()) {
             case 0 -> state().nodeAlive() ? online(running(state())) : offline(devicesToRead(), List.of(state().journal()));
             case 1 -> online(nodeOf(environment().absolute(where.getFirst())));
-            default -> offline(volume(where), journals(volume(where).fsid(state())));
+            default -> offline(volume(where), journals(VolumeFiles.fsid(volume(where), state())));
         };
         if (json) json(found);
         else print(found);
@@ -124,7 +125,7 @@ final class CheckCommand extends StateCommand.Printing {
     private CheckReport offline(NodeConfig.Volume volume, List<Path> journals) throws IOException {
         // A damaged block is a line of what is printed; the parts below would warn of it as well.
         LogSetup.level(NodeConfig.LogLevel.ERROR);
-        try (var disks = volume.openStopped(journals, LocalDevice.Mode.READ_ONLY, VolumeDevices.NO_PROOF)) {
+        try (var disks = VolumeFiles.openStopped(volume, journals, LocalDevice.Mode.READ_ONLY, VolumeDevices.NO_PROOF)) {
             return CheckedVolume.offline(disks);
         }
     }

@@ -1,19 +1,21 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.Disk;
+import dev.cairn.block.Formats;
 import dev.cairn.block.HostPort;
 import dev.cairn.block.QuorumSlot;
-import dev.cairn.node.Advice;
-import dev.cairn.node.LogSetup;
-import dev.cairn.node.NodeConfig;
-import dev.cairn.node.PairNames;
-import dev.cairn.node.StateDirectory;
-import dev.cairn.node.StoppedVolume;
+import dev.cairn.node.admin.StoppedUpgrade;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.config.Advice;
+import dev.cairn.node.config.LogSetup;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.layout.PairNames;
 import dev.cairn.node.member.Founding;
 import dev.cairn.node.member.JoinToken;
 import dev.cairn.node.member.Joining;
 import dev.cairn.node.member.MemberFile;
+import dev.cairn.node.stopped.StoppedVolume;
 import dev.cairn.proto.Member;
 import java.io.IOException;
 import java.net.InetAddress;
@@ -126,6 +128,11 @@ record ClusterSetup(UpCommand up, StateDirectory state, Optional<QuorumSlot> lis
         stopNode();
         requireFree(listen.get());
         Relocation.settle(state.config(), up);
+        var label = StoppedVolume.label(pair);
+        Founding.requireOneSlot(label);
+        if (label.format() < Formats.NEWEST) {
+            StoppedUpgrade.run(pair, state);
+        }
         var founding = new Founding(state);
         founding.convert(pair, listen.get());
         founding.addDisks(more, up.acceptLoss);

@@ -1,11 +1,11 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.Disk;
-import dev.cairn.node.Advice;
-import dev.cairn.node.NodeConfig;
-import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.config.Advice;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;
 import dev.cairn.proto.VolumeDevice;

@@ -1,12 +1,12 @@
 package dev.cairn.node.cli.nodes;
 
-import dev.cairn.node.BootUnit;
-import dev.cairn.node.Condition;
-import dev.cairn.node.NodeConfig;
-import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Progress;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.status.Condition;
+import dev.cairn.node.systemd.BootUnit;
 import java.io.IOException;
 import java.net.SocketTimeoutException;
 import java.time.Duration;

@@ -1,8 +1,8 @@
 package dev.cairn.node.cli.nodes;
 
-import dev.cairn.node.RunningNodes;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.config.RunningNodes;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.OrderReply;
 import java.io.IOException;

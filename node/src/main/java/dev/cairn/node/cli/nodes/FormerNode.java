@@ -1,10 +1,10 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.linux.MountTable;
-import dev.cairn.node.MountPoints;
-import dev.cairn.node.NodeConfig;
-import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.config.MountPoints;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
 import dev.cairn.node.member.MemberFile;
 import java.io.IOException;
 import java.nio.file.Files;

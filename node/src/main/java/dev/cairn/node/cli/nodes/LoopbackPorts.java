@@ -2,9 +2,9 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.HostPort;
 import dev.cairn.block.QuorumSlot;
-import dev.cairn.node.MountPoints;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Environment;
+import dev.cairn.node.config.MountPoints;
 import java.io.IOException;
 import java.io.RandomAccessFile;
 import java.nio.file.Files;

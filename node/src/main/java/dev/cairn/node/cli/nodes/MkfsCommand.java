@@ -9,7 +9,7 @@ import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.VolumeFormat;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.proto.MadeVolume;
-import dev.cairn.quorum.server.Fencing;
+import dev.cairn.quorum.server.decision.Fencing;
 import dev.cairn.text.Bytes;
 import java.io.IOException;
 import java.nio.file.Path;

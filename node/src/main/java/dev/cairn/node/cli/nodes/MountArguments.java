@@ -2,9 +2,9 @@ package dev.cairn.node.cli.nodes;
 
 import com.typesafe.config.ConfigFactory;
 import dev.cairn.fuse.mount.MountFlag;
-import dev.cairn.node.NodeConfig;
-import dev.cairn.node.Setting;
 import dev.cairn.node.cli.Environment;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.Setting;
 import java.nio.file.Path;
 import java.util.HashMap;
 import java.util.HashSet;

@@ -1,13 +1,13 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.linux.MountTable;
-import dev.cairn.node.Advice;
-import dev.cairn.node.NodeConfig;
-import dev.cairn.node.NodeRunner;
-import dev.cairn.node.StateDirectory;
-import dev.cairn.node.StoppedVolume;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.config.Advice;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.layout.VolumeFiles;
+import dev.cairn.node.stopped.StoppedVolume;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -58,12 +58,12 @@ final class MountCommand extends Cairn.Subcommand {
         if (parsed.volume() instanceof NodeConfig.Rescue(var devices, var _)) {
             var fsid = StoppedVolume.label(devices.pair()).fsidText();
             var config = RescueMount.configure(this, parsed, new NodeConfig.Rescue(devices, StateCommand.journals(environment(), named, fsid)), fsid, dir);
-            if (foreground) exitWith(NodeRunner.run(config, environment().variables()));
+            if (foreground) runNode(config);
             else RescueMount.start(this, config);
             return;
         }
         // Looked at here although the node opens them again: what is wrong with a device belongs on this terminal.
-        var fsid = parsed.volume().fsid(new StateDirectory(parsed.state()));
+        var fsid = VolumeFiles.fsid(parsed.volume(), new StateDirectory(parsed.state()));
         var state = named != null ? named : new StateDirectory(defaultState(fsid, parsed.slot(), dir));
         state.create();
         if (state.nodeAlive()) throw new CommandFailure("a node runs with the state in " + state.dir() + " already: 'cairn status --state " + Advice.quote(state.dir()) + "' says what it does");
@@ -71,7 +71,7 @@ final class MountCommand extends Cairn.Subcommand {
         var config = parsed.withState(state.dir());
         state.configure(config);
         state.setOrigin(Optional.empty());
-        if (foreground) exitWith(NodeRunner.run(config, environment().variables()));
+        if (foreground) runNode(config);
         else new NodeProcess(environment(), state, progress()).start();
     }
 

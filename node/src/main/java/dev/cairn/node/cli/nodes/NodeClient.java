@@ -2,11 +2,11 @@ package dev.cairn.node.cli.nodes;
 
 import com.google.protobuf.Message;
 import dev.cairn.linux.MountTable;
-import dev.cairn.node.NodeStatus;
-import dev.cairn.node.RunningNodes;
-import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Environment;
+import dev.cairn.node.config.RunningNodes;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.status.NodeStatus;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.OrderReply;

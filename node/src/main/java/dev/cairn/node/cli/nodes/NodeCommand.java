@@ -1,9 +1,8 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.linux.TrustedPath;
-import dev.cairn.node.NodeRunner;
-import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.config.StateDirectory;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.Optional;
@@ -29,6 +28,6 @@ final class NodeCommand extends Cairn.Subcommand {
             state.setOrigin(Optional.of(environment().absolute(config)).filter(file -> !file.equals(state.config())));
             state.configure(settings);
         }
-        exitWith(NodeRunner.run(settings, environment().variables()));
+        runNode(settings);
     }
 }

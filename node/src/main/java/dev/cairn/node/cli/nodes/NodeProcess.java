@@ -2,18 +2,19 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.Poll;
 import dev.cairn.linux.ServiceCalls;
-import dev.cairn.node.Advice;
-import dev.cairn.node.BootUnit;
-import dev.cairn.node.Condition;
-import dev.cairn.node.Format1Conversion;
-import dev.cairn.node.NodeConfig;
-import dev.cairn.node.NodeStatus;
-import dev.cairn.node.RescueDevices;
-import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Environment;
 import dev.cairn.node.cli.Progress;
+import dev.cairn.node.config.Advice;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.layout.RescueDevices;
+import dev.cairn.node.restart.Successor;
+import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.NodeStatus;
+import dev.cairn.node.stopped.Format1Conversion;
+import dev.cairn.node.systemd.BootUnit;
 import dev.cairn.proto.MountsSeen;
 import java.io.File;
 import java.io.IOException;
@@ -220,7 +221,7 @@ record NodeProcess(Environment environment, StateDirectory state, Progress progr
             command.add("--sun-misc-unsafe-memory-access=allow");
             command.add("-cp");
             command.add(System.getProperty("java.class.path"));
-            command.add("dev.cairn.node.Main");
+            command.add(Successor.MAIN_CLASS);
         }
         command.addAll(List.of("node-in-background", state.config().toString()));
         return command;

@@ -1,11 +1,11 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.QuorumSlot;
-import dev.cairn.node.Advice;
-import dev.cairn.node.NodeConfig;
-import dev.cairn.node.StateDirectory;
-import dev.cairn.node.StoppedVolume;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.config.Advice;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.stopped.StoppedVolume;
 import dev.cairn.proto.SlotsChanged;
 import dev.cairn.quorum.SlotChange;
 import java.io.IOException;

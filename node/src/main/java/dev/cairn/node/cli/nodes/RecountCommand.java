@@ -1,9 +1,9 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.filesystem.VolumeCheck;
-import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.CheckReport;
 import java.io.IOException;
 import java.nio.file.Path;

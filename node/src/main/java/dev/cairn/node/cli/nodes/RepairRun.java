@@ -5,16 +5,17 @@ import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
 import dev.cairn.block.LocalDevice;
 import dev.cairn.block.VolumeDevices;
-import dev.cairn.node.DiskSet;
-import dev.cairn.node.LogSetup;
-import dev.cairn.node.NodeConfig;
-import dev.cairn.node.StateDirectory;
-import dev.cairn.node.ThisUser;
+import dev.cairn.maintenance.repair.VolumeRepair;
+import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Progress;
-import dev.cairn.node.repair.RepairText;
-import dev.cairn.node.repair.VolumeRepair;
-import dev.cairn.node.scrub.Scrubber;
+import dev.cairn.node.config.LogSetup;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.config.ThisUser;
+import dev.cairn.node.layout.VolumeFiles;
+import dev.cairn.node.stopped.DiskSet;
+import dev.cairn.node.stopped.RepairText;
 import dev.cairn.proto.CheckReport;
 import dev.cairn.quorum.journal.JournalException;
 import dev.cairn.quorum.state.ServerState;
@@ -59,9 +60,9 @@ final class RepairRun {
 
     /// @param confirmed what the user has seen and confirmed, or null. The devices were only open for reading then, so this plans again
     private CheckReport run(NodeConfig.Volume volume, boolean applies, CheckReport confirmed) throws IOException {
-        List<Path> journals = command.journals(volume.fsid(command.state()));
+        List<Path> journals = command.journals(VolumeFiles.fsid(volume, command.state()));
         var mode = applies ? LocalDevice.Mode.READ_WRITE : LocalDevice.Mode.READ_ONLY;
-        try (var devices = volume.openStopped(journals, mode, VolumeDevices.NO_PROOF)) {
+        try (var devices = VolumeFiles.openStopped(volume, journals, mode, VolumeDevices.NO_PROOF)) {
             DeviceLabel label = devices.label();
             devices.requireStopped();
             if (devices.lacking().isPresent()) {

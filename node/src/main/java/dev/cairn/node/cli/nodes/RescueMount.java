@@ -1,9 +1,9 @@
 package dev.cairn.node.cli.nodes;
 
-import dev.cairn.node.NodeConfig;
-import dev.cairn.node.RescueDevices;
-import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.layout.RescueDevices;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

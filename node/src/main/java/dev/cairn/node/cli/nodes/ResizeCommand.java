@@ -1,9 +1,9 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.DeviceLabel;
-import dev.cairn.node.Advice;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.config.Advice;
 import dev.cairn.proto.Resized;
 import dev.cairn.text.Bytes;
 import java.io.IOException;

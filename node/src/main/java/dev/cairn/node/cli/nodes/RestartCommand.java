@@ -1,9 +1,9 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.Formats;
-import dev.cairn.node.NodeConfig;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.config.NodeConfig;
 import dev.cairn.proto.RestartReply;
 import java.io.IOException;
 import java.nio.file.Path;

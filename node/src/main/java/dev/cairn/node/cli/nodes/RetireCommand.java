@@ -1,8 +1,8 @@
 package dev.cairn.node.cli.nodes;
 
-import dev.cairn.node.BootUnit;
-import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.systemd.BootUnit;
 import dev.cairn.proto.ClusterCopies;
 import dev.cairn.proto.ClusterDevice;
 import dev.cairn.proto.ClusterSlot;

@@ -1,10 +1,10 @@
 package dev.cairn.node.cli.nodes;
 
-import dev.cairn.node.StateDirectory;
+import dev.cairn.maintenance.scrub.Scrubber;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
-import dev.cairn.node.scrub.Scrubber;
+import dev.cairn.node.config.StateDirectory;
 import dev.cairn.proto.DiskScrub;
 import dev.cairn.proto.ScrubReport;
 import dev.cairn.text.Bytes;

@@ -1,9 +1,10 @@
 package dev.cairn.node.cli.nodes;
 
-import dev.cairn.node.StateDirectory;
-import dev.cairn.node.StoppedVolume;
-import dev.cairn.node.VolumeSecret;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.config.VolumeSecret;
+import dev.cairn.node.layout.VolumeFiles;
+import dev.cairn.node.stopped.StoppedVolume;
 import dev.cairn.proto.SecretChanged;
 import java.io.IOException;
 import java.net.SocketException;
@@ -41,7 +42,7 @@ final class SecretCommand extends StateCommand.Printing {
         if (where.isEmpty() == (stateOption == null)) throw usage("want DIR, or META and DATA, or --state");
         if (!change && (dryRun || json || !without.isEmpty())) throw usage("--without, --dry-run and --json go with --new");
         var node = node();
-        if (!change) print("%s", node.isPresent() ? node.get().secret() : VolumeSecret.of(volume(where).label(state())));
+        if (!change) print("%s", node.isPresent() ? node.get().secret() : VolumeSecret.of(VolumeFiles.label(volume(where), state())));
         else if (node.isPresent()) report(changeAt(node.get()));
         else changeStopped();
     }

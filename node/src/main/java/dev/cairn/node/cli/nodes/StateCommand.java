@@ -1,12 +1,12 @@
 package dev.cairn.node.cli.nodes;
 
-import dev.cairn.node.Advice;
-import dev.cairn.node.NodeConfig;
-import dev.cairn.node.PairNames;
-import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.Environment;
+import dev.cairn.node.config.Advice;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.layout.PairNames;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;

@@ -1,11 +1,11 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.linux.MountTable;
-import dev.cairn.node.Condition;
-import dev.cairn.node.MountPoints;
-import dev.cairn.node.RunningNodes;
-import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
+import dev.cairn.node.config.MountPoints;
+import dev.cairn.node.config.RunningNodes;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.status.Condition;
 import dev.cairn.proto.NodeReport;
 import java.io.IOException;
 import java.time.Instant;

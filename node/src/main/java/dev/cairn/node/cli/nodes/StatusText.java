@@ -10,7 +10,7 @@ import dev.cairn.proto.ClusterSlot;
 import dev.cairn.proto.MountsSeen;
 import dev.cairn.proto.NodeReport;
 import dev.cairn.proto.Space;
-import dev.cairn.quorum.server.Fencing;
+import dev.cairn.quorum.server.decision.Fencing;
 import dev.cairn.text.Ages;
 import dev.cairn.text.Bytes;
 import dev.cairn.transaction.mount.MountStatus;

@@ -2,12 +2,12 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.linux.MountNamespaces;
 import dev.cairn.linux.MountTable;
-import dev.cairn.node.NodeConfig;
-import dev.cairn.node.RunningNodes;
-import dev.cairn.node.StateDirectory;
-import dev.cairn.node.ThisUser;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.RunningNodes;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.config.ThisUser;
 import java.io.IOException;
 import java.net.SocketTimeoutException;
 import java.nio.file.Path;

@@ -4,17 +4,18 @@ import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.DiskSearch;
 import dev.cairn.fuse.transport.Transport;
 import dev.cairn.linux.MountTable;
-import dev.cairn.node.Advice;
-import dev.cairn.node.BootUnit;
-import dev.cairn.node.Condition;
-import dev.cairn.node.MountPoints;
-import dev.cairn.node.NodeConfig;
-import dev.cairn.node.PairNames;
-import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Cairn;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.config.Advice;
+import dev.cairn.node.config.MountPoints;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.layout.PairNames;
+import dev.cairn.node.layout.VolumeFiles;
 import dev.cairn.node.member.JoinToken;
 import dev.cairn.node.member.MemberFile;
+import dev.cairn.node.status.Condition;
+import dev.cairn.node.systemd.BootUnit;
 import dev.cairn.proto.OrderReply;
 import java.io.IOException;
 import java.nio.channels.FileChannel;
@@ -198,7 +199,7 @@ final class UpCommand extends StateCommand {
 
     private void rescue(StateDirectory state, Path dir) throws IOException {
         var devices = devicesToRead();
-        var fsid = devices.label(state).fsidText();
+        var fsid = VolumeFiles.label(devices, state).fsidText();
         prepare(dir);
         var config = RescueMount.configure(this, wanted(NodeConfig.load(state.config()), dir), new NodeConfig.Rescue(devices, List.of(state.journal())), fsid, dir);
         RescueMount.start(this, config);

@@ -2,11 +2,13 @@ package dev.cairn.node.cli.nodes;
 
 import dev.cairn.block.DeviceLabel;
 import dev.cairn.block.Formats;
-import dev.cairn.node.Format1Conversion;
-import dev.cairn.node.LogSetup;
-import dev.cairn.node.NodeConfig;
-import dev.cairn.node.StateDirectory;
+import dev.cairn.node.admin.StoppedUpgrade;
 import dev.cairn.node.cli.CommandFailure;
+import dev.cairn.node.config.LogSetup;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.layout.VolumeFiles;
+import dev.cairn.node.stopped.Format1Conversion;
 import dev.cairn.proto.FormatRaised;
 import java.io.IOException;
 import java.net.SocketException;
@@ -77,9 +79,9 @@ final class UpgradeCommand extends StateCommand.Printing {
         LogSetup.level(NodeConfig.LogLevel.ERROR);
         var volume = volume(where);
         if (where.isEmpty()) Relocation.settle(state().config(), this);
-        var state = stateOption != null || where.isEmpty() ? state() : stateOf(volume.label(state()));
+        var state = stateOption != null || where.isEmpty() ? state() : stateOf(VolumeFiles.label(volume, state()));
         return progress().during(() -> Format1Conversion.progress().orElse("opening the volume"),
-                () -> volume.upgrade(state));
+                () -> StoppedUpgrade.run(volume, state));
     }
 
     /// Where `cairn mount` keeps a slot of this volume.

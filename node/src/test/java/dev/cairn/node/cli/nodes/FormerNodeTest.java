@@ -3,8 +3,8 @@ package dev.cairn.node.cli.nodes;
 import static org.assertj.core.api.Assertions.assertThat;
 
 import dev.cairn.linux.MountTable;
-import dev.cairn.node.MountPoints;
-import dev.cairn.node.StateDirectory;
+import dev.cairn.node.config.MountPoints;
+import dev.cairn.node.config.StateDirectory;
 import java.io.IOException;
 import java.nio.file.Path;
 import java.util.List;

@@ -4,11 +4,11 @@ import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
 import dev.cairn.filesystem.data.Preallocation;
-import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.mount.MountFlag;
+import dev.cairn.fuse.transport.CpuLatency;
 import dev.cairn.fuse.transport.Transport;
-import dev.cairn.node.NodeConfig;
 import dev.cairn.node.cli.Environment;
+import dev.cairn.node.config.NodeConfig;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;

@@ -3,7 +3,7 @@ package dev.cairn.node.cli.nodes;
 import static java.nio.charset.StandardCharsets.UTF_8;
 import static org.assertj.core.api.Assertions.assertThat;
 
-import dev.cairn.node.StateDirectory;
+import dev.cairn.node.config.StateDirectory;
 import java.net.InetAddress;
 import java.net.ServerSocket;
 import java.nio.file.Path;

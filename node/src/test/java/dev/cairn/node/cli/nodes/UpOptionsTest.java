@@ -1,9 +1,9 @@
 package dev.cairn.node.cli.nodes;
 
 import dev.cairn.fuse.mount.MountFlag;
-import dev.cairn.node.NodeConfig;
-import dev.cairn.node.StateDirectory;
 import dev.cairn.node.cli.Environment;
+import dev.cairn.node.config.NodeConfig;
+import dev.cairn.node.config.StateDirectory;
 import java.nio.file.Path;
 import java.util.List;
 import java.util.Map;

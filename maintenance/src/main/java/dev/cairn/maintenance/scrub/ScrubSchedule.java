@@ -1,0 +1,64 @@
+package dev.cairn.maintenance.scrub;
+
+import dev.cairn.proto.CopyPolicy;
+import dev.cairn.proto.NodeSummary;
+import dev.cairn.proto.ScrubReport;
+import java.time.Duration;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.TimeUnit;
+
+/// When a volume scrubs itself, and when a scrub is overdue. No clock; times are seconds since 1970.
+///
+/// @param everyDays       0: never
+/// @param finishedSeconds of the last complete scrub of any node, or 0
+/// @param own             this node's scrub
+public record ScrubSchedule(int everyDays, long finishedSeconds, ScrubReport own, long nowSeconds) {
+    private static final int DEFAULT_DAYS = 30;
+    /// A scrub that yields to programs all the time needs ten days for a large hard disk.
+    private static final Duration GRACE = Duration.ofDays(15);
+    private static final Duration RESUMED_AFTER = Duration.ofHours(1);
+
+    public static int everyDays(CopyPolicy policy) {
+        return policy.hasScrubEveryDays() ? policy.getScrubEveryDays() : DEFAULT_DAYS;
+    }
+
+    private boolean hasPassed(Duration time, long sinceSeconds) {
+        return everyDays > 0 && own.getScheduledSinceSec() > 0 && nowSeconds - sinceSeconds >= time.toSeconds();
+    }
+
+    private long lastSeconds() {
+        return finishedSeconds > 0 ? finishedSeconds : own.getScheduledSinceSec();
+    }
+
+    /// Whether this node begins a scrub now. Of the nodes that could, the first by name does, and a writable mount comes first. One
+    /// that an operator has stopped, or that has skipped a device, is not begun again before its next turn.
+    ///
+    /// @param nodes the current summaries
+    public boolean isDue(String self, List<NodeSummary> nodes) {
+        long begunSeconds = nodes.stream().mapToLong(node -> node.getScrub().getStartedSec()).reduce(own.getStartedSec(), Math::max);
+        return hasPassed(Duration.ofDays(everyDays), Math.max(lastSeconds(), begunSeconds)) && nobodyScrubs(nodes)
+                && nodes.stream().filter(NodeSummary::hasIdle)
+                        .min(Comparator.comparing(NodeSummary::getReadOnly).thenComparing(NodeSummary::getNode))
+                        .filter(first -> first.getNode().equals(self)).isPresent();
+    }
+
+    /// Whether this node resumes its failed scrub now, because nobody may be there to do it.
+    public boolean resumes(List<NodeSummary> nodes) {
+        return own.getState() == ScrubReport.State.FAILED && own.getStartedSec() >= finishedSeconds
+                && hasPassed(RESUMED_AFTER, own.getEndedSec()) && nobodyScrubs(nodes);
+    }
+
+    private boolean nobodyScrubs(List<NodeSummary> nodes) {
+        return own.getState() != ScrubReport.State.RUNNING
+                && nodes.stream().noneMatch(node -> node.getScrub().getState().equals("running"));
+    }
+
+    /// A volume that has just been upgraded gets the time for one scrub.
+    public Optional<String> overdue() {
+        return !hasPassed(GRACE.plusDays(everyDays), lastSeconds()) || !hasPassed(GRACE, own.getScheduledSinceSec()) ? Optional.empty()
+                : Optional.of("no scrub has read the whole volume for %d days, and one is due every %d"
+                        .formatted(TimeUnit.SECONDS.toDays(nowSeconds - lastSeconds()), everyDays));
+    }
+}

@@ -1,0 +1,249 @@
+package dev.cairn.maintenance.scrub;
+
+import com.google.protobuf.ByteString;
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.block.FencedException;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Copy;
+import dev.cairn.chunks.MountChunks;
+import dev.cairn.chunks.Route;
+import dev.cairn.filesystem.OperationKind;
+import dev.cairn.filesystem.client.VolumeClient;
+import dev.cairn.filesystem.client.WriteCaller;
+import dev.cairn.filesystem.data.DataPlan;
+import dev.cairn.filesystem.data.Scrubbing;
+import dev.cairn.filesystem.feed.Indexes;
+import dev.cairn.filesystem.values.Outcome;
+import dev.cairn.proto.Damage;
+import dev.cairn.proto.GetSnapshots;
+import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.transaction.CommittedItems;
+import dev.cairn.transaction.Errno;
+import dev.cairn.transaction.ReadTx;
+import dev.cairn.transaction.SnapshotTx;
+import dev.cairn.transaction.Tx;
+import dev.cairn.transaction.client.MountClient;
+import dev.cairn.transaction.mount.Operation;
+import dev.cairn.transaction.mount.Operation.Hold;
+import dev.cairn.transaction.run.KeySearch;
+import java.lang.foreign.MemorySegment;
+import java.time.Duration;
+import java.util.List;
+import java.util.concurrent.CancellationException;
+import java.util.concurrent.atomic.AtomicBoolean;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.BooleanSupplier;
+import java.util.function.Consumer;
+import java.util.function.Function;
+
+/// What the scrub looks at: the live volume, or one snapshot ([#inOrNull]). `cairn status` shows its waits under the name "scrub".
+final class ScrubView {
+    private static final String NAME = "scrub";
+    private static final Duration LOOK_AGAIN = Duration.ofMillis(10);
+
+    final BooleanSupplier readOnly;
+    /// 0: the live volume.
+    final int snapshotNr;
+    /// Common to all views of a mount.
+    final KeySearch files;
+    private final VolumeClient client;
+    private final MountClient mount;
+    private final AtomicBoolean closed;
+    private final ReadTx snapshot;
+    private final long openedByRid;
+
+    ScrubView(MountClient mount, BooleanSupplier readOnly) {
+        this.mount = mount;
+        this.readOnly = readOnly;
+        closed = new AtomicBoolean();
+        client = new VolumeClient(event -> {
+            if (closed.get() && !(event instanceof Operation operation && operation.pin() != null)) {
+                throw new CancellationException("the mount has ended");
+            }
+            mount.submit(event);
+        });
+        files = Scrubbing.filesWithBlocks();
+        snapshotNr = 0;
+        snapshot = null;
+        openedByRid = 0;
+    }
+
+    private ScrubView(ScrubView live, int nr) {
+        mount = live.mount;
+        readOnly = () -> true;
+        closed = live.closed;
+        client = live.client;
+        files = live.files;
+        snapshotNr = nr;
+        openedByRid = rid();
+        snapshot = client.snapshots.open(nr);
+    }
+
+    /// The numbers of all snapshots, the oldest first.
+    List<Integer> snapshotNrs() {
+        return client.snapshots.all().stream().map(SnapshotInfo::getNr).toList();
+    }
+
+    /// It changes when the mount has been given up and has registered again. Reads that were planned before fail on sound blocks.
+    long rid() {
+        return mount.status().rid();
+    }
+
+    /// Whether this snapshot has to be opened again, because its device belongs to a mount that was given up.
+    boolean isOutdated() {
+        return snapshotNr != 0 && openedByRid != rid();
+    }
+
+    /// A snapshot, or for 0 the live volume. Null when the snapshot has been deleted.
+    ScrubView inOrNull(int nr) {
+        try {
+            return nr == 0 ? this : new ScrubView(this, nr);
+        } catch (Errno.Failure e) {
+            if (e.errno() != Errno.ESTALE) throw e;
+            return null;
+        }
+    }
+
+    /// Whether this is a snapshot that has been deleted. Its blocks are then not damaged, they are another file's.
+    boolean isDeleted() {
+        return snapshotNr != 0 && snapshotName().isEmpty();
+    }
+
+    private String snapshotName() {
+        return snapshotNr == 0 ? "" : client.snapshots.list(GetSnapshots.newBuilder().setNr(snapshotNr)).getSnapshotsList()
+                .stream().map(SnapshotInfo::getName).findFirst().orElse("");
+    }
+
+    /// From now on only a write that has begun may finish. Other operations throw [CancellationException].
+    void close() {
+        closed.set(true);
+    }
+
+    /// Throws unless the mount works. Otherwise an error says nothing about the volume.
+    void requireWorking() {
+        var failure = mount.status().failure();
+        if (failure != null) throw new IllegalStateException(failure);
+    }
+
+    <T> T get(Function<ReadTx, T> body) {
+        try {
+            return snapshot == null ? client.run(NAME, Hold.READ, null, body) : body.apply(snapshot);
+        } catch (CommittedItems.Unreadable e) {
+            // The block cache has logged which block it is.
+            throw Errno.EIO.failure();
+        }
+    }
+
+    /// What is committed, for a long look without locks.
+    ///
+    /// @param newest on all mounts; a block that cannot be read is damaged then, and not freed by a merge
+    ReadTx committed(boolean newest) {
+        return snapshot != null ? snapshot : get(tx -> new SnapshotTx(newest ? tx.committed().salvaging() : tx.committed(),
+                newest ? tx.horizon() : 0, null, tx.space(), 0, tx.format()));
+    }
+
+    MountChunks chunks() {
+        return mount.chunks();
+    }
+
+    /// Looks at the map. A mount that has just registered has none yet, so this may wait.
+    <T> T map(Function<ChunkMap, T> question) {
+        return await(chunks -> chunks.isBehind() ? null : chunks).look(question);
+    }
+
+    Route route(Role space, Extent blocks) {
+        return await(chunks -> chunks.route(space, blocks));
+    }
+
+    private <T> T await(Function<MountChunks, T> answerOrNull) {
+        while (!closed.get()) {
+            var answer = answerOrNull.apply(chunks());
+            if (answer != null) return answer;
+            requireWorking();
+            LockSupport.parkNanos(LOOK_AGAIN.toNanos());
+        }
+        throw new CancellationException("the mount has ended");
+    }
+
+    /// False while the copy's device is out.
+    boolean readCopy(Copy copy, long firstBlock, MemorySegment into) throws DeviceException {
+        return mount.reading().device(copy.space()).readCopy(copy, firstBlock, into);
+    }
+
+    /// Runs an operation on the live volume. False when the file has changed, or the volume is full or read-only.
+    boolean tryChange(Consumer<Tx> body) {
+        if (readOnly.getAsBoolean()) return false;
+        try {
+            return client.run(NAME, Hold.ALLOCATE, null, tx -> {
+                body.accept(tx);
+                return true;
+            });
+        } catch (Errno.Failure e) {
+            return declined(e);
+        }
+    }
+
+    private static boolean declined(Errno.Failure failure) {
+        if (failure.errno() != Errno.ESTALE && failure.errno() != Errno.ENOSPC) throw failure;
+        return false;
+    }
+
+    /// Carries out and releases a read. Returns what is wrong with the blocks, or null.
+    String read(DataPlan plan, MemorySegment into) {
+        try {
+            client.read(plan, into);
+            return null;
+        } catch (FencedException e) {
+            throw new IllegalStateException(e.getMessage(), e);
+        } catch (DeviceException e) {
+            return e.getMessage();
+        }
+    }
+
+    /// Writes `contents` to fresh blocks in place of the range of `read`, if they fit into so many extents.
+    boolean rewrite(DataPlan read, MemorySegment contents, int extentsMax) throws DeviceException {
+        var write = new DataPlan();
+        try {
+            return !readOnly.getAsBoolean() && client.write(OperationKind.REWRITE, write, tx -> Scrubbing.planRewrite(tx, read, write),
+                    null, new Rewrite(client, read.bytes(), contents, extentsMax)) == VolumeClient.Written.DONE;
+        } catch (Errno.Failure e) {
+            return declined(e);
+        }
+    }
+
+    private record Rewrite(VolumeClient client, long bytes, MemorySegment from, int extentsMax) implements WriteCaller {
+        @Override
+        public Outcome run(OperationKind kind, DataPlan plan, Function<Tx, Outcome> attempt) {
+            return client.run(NAME, kind.hold(), plan.pin(), attempt);
+        }
+
+        @Override
+        public boolean accepts(DataPlan plan) {
+            return plan.bytes() >= bytes && plan.segments() <= extentsMax;
+        }
+
+        @Override
+        public MemorySegment contents(DataPlan plan) {
+            return from;
+        }
+    }
+
+    /// Begins the report of damage here. The path is empty when the file has no name, or its directories cannot be read.
+    ///
+    /// @param ino 0: no file in particular
+    Damage.Builder damage(Damage.Kind kind, long ino, String what) {
+        var name = snapshotName();
+        var damage = Damage.newBuilder().setKind(kind).setIno(ino).setWhat(what).setSnapshot(snapshotNr).setSnapshotName(name);
+        try {
+            var below = ino == 0 ? null : get(tx -> Indexes.path(tx, ino, 0, 0));
+            if (below == null) return damage;
+            var path = ByteString.copyFromUtf8(name.isEmpty() ? "" : ".snapshots/" + name + "/").concat(ByteString.copyFrom(below.bytes()));
+            if (!path.isValidUtf8()) damage.setPathBase64(path);
+            return damage.setPath(path.toStringUtf8());
+        } catch (Errno.Failure e) {
+            return damage;
+        }
+    }
+}

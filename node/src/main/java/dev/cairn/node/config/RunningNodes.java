@@ -1,0 +1,79 @@
+package dev.cairn.node.config;
+
+import java.io.IOException;
+import java.nio.file.Files;
+import java.nio.file.LinkOption;
+import java.nio.file.NoSuchFileException;
+import java.nio.file.Path;
+import java.nio.file.attribute.PosixFilePermissions;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Map;
+
+/// The nodes of this user on this machine, so that `umount DIR` finds the one that serves a directory: a directory that
+/// does not outlive the machine's uptime, with one symbolic link to the state directory for each node, named by its pid.
+/// A link proves nothing; [StateDirectory#nodeAlive] does.
+public record RunningNodes(Path dir) {
+    private static final String MEMBERS = "members";
+
+    public static RunningNodes of(Map<String, String> environment) {
+        var runtime = environment.get("XDG_RUNTIME_DIR");
+        if (ThisUser.isRoot()) return new RunningNodes(Path.of("/run/cairn"));
+        if (runtime != null && runtime.startsWith("/")) return new RunningNodes(Path.of(runtime, "cairn"));
+        return new RunningNodes(Path.of("/tmp", "cairn-" + ThisUser.uid()));
+    }
+
+    /// Machines of a cluster are listed apart. Commands of Cairn 0.2 read the configuration of every node that they find, and fail at theirs.
+    public RunningNodes members() {
+        return new RunningNodes(dir.resolve(MEMBERS));
+    }
+
+    public void register(long pid, Path state) throws IOException {
+        if (dir.endsWith(MEMBERS)) new RunningNodes(dir.getParent()).create();
+        create();
+        var link = dir.resolve(Long.toString(pid));
+        // Of an earlier process with this pid, or with this state: only one lives, and who was killed has left its link.
+        try (var links = Files.newDirectoryStream(dir)) {
+            for (var old : links)
+                try {
+                    if (old.equals(link) || Files.isSymbolicLink(old) && Files.readSymbolicLink(old).equals(state)) Files.deleteIfExists(old);
+                } catch (NoSuchFileException endedJustNow) {
+                    // Somebody else has removed it.
+                }
+        }
+        Files.createSymbolicLink(link, state);
+    }
+
+    private void create() throws IOException {
+        if (!Files.isDirectory(dir, LinkOption.NOFOLLOW_LINKS))
+            Files.createDirectories(dir, PosixFilePermissions.asFileAttribute(PosixFilePermissions.fromString("rwx------")));
+        // In /tmp anybody could have made it first.
+        if (!ThisUser.owns(dir)) throw new IOException(dir + " belongs to another user: remove it or set XDG_RUNTIME_DIR");
+    }
+
+    public void deregister(long pid) throws IOException {
+        Files.deleteIfExists(dir.resolve(Long.toString(pid)));
+    }
+
+    /// State directories of nodes that live; links to others are removed.
+    public List<StateDirectory> list() throws IOException {
+        var alive = new ArrayList<StateDirectory>();
+        if (!Files.isDirectory(dir, LinkOption.NOFOLLOW_LINKS) || !ThisUser.owns(dir)) return alive;
+        try (var links = Files.newDirectoryStream(dir)) {
+            for (var link : links) {
+                if (!Files.isSymbolicLink(link)) continue;
+                try {
+                    var state = new StateDirectory(Files.readSymbolicLink(link));
+                    if (Files.isDirectory(state.dir()) && state.nodeAlive()) alive.add(state);
+                    // A node in another mount namespace has a state directory that this process may not see.
+                    else if (Files.isDirectory(state.dir()) || Files.notExists(Path.of("/proc").resolve(link.getFileName())))
+                        Files.deleteIfExists(link);
+                } catch (NoSuchFileException endedJustNow) {
+                    // It has removed its link itself, or another command has.
+                }
+            }
+        }
+        if (!dir.endsWith(MEMBERS)) alive.addAll(members().list());
+        return alive;
+    }
+}

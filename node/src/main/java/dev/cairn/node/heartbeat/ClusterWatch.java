@@ -1,0 +1,340 @@
+package dev.cairn.node.heartbeat;
+
+import dev.cairn.block.Formats;
+import dev.cairn.block.Poll;
+import dev.cairn.block.Threads;
+import dev.cairn.block.Worker;
+import dev.cairn.maintenance.scrub.Scrubber;
+import dev.cairn.node.cluster.ClusterView;
+import dev.cairn.node.cluster.ClusterView.ServerAnswer;
+import dev.cairn.node.cluster.CommittedTiers;
+import dev.cairn.node.cluster.CopiesView;
+import dev.cairn.node.cluster.LastScrub;
+import dev.cairn.node.config.Advice;
+import dev.cairn.node.config.StateDirectory;
+import dev.cairn.node.member.RemoteDisks;
+import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.NodeStatus;
+import dev.cairn.node.volume.LocalVolume;
+import dev.cairn.proto.ClusterCopies;
+import dev.cairn.proto.CopiesReport;
+import dev.cairn.proto.DevicesHeard;
+import dev.cairn.proto.MountWait;
+import dev.cairn.proto.MountsSeen;
+import dev.cairn.proto.NodeReport;
+import dev.cairn.proto.NodeSummary;
+import dev.cairn.proto.ScrubReport;
+import dev.cairn.proto.TierSummary;
+import dev.cairn.proto.TotalCounts;
+import dev.cairn.quorum.access.NodeService;
+import dev.cairn.quorum.access.NodeSummaries;
+import dev.cairn.transaction.Total;
+import dev.cairn.transaction.mount.MountStatus;
+import java.nio.file.Path;
+import java.time.Duration;
+import java.time.Instant;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Locale;
+import java.util.Optional;
+import java.util.OptionalInt;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.ExecutorService;
+import java.util.concurrent.TimeUnit;
+import java.util.function.Supplier;
+import org.slf4j.Logger;
+import org.slf4j.LoggerFactory;
+
+/// Tells the other nodes how this one is, and gathers what a [ClusterView] needs. A look at the cluster waits for a second at most,
+/// and uses the last answer of whoever is slower.
+public final class ClusterWatch implements AutoCloseable {
+    private static final Logger LOG = LoggerFactory.getLogger(ClusterWatch.class);
+    private static final Duration INTERVAL = Duration.ofSeconds(1);
+    /// A node asks everybody this often even if nobody looks, so that it has something to show when the server has gone.
+    private static final Duration REFRESH_INTERVAL = Duration.ofMinutes(1);
+    private static final Duration ANSWER_WITHIN = Duration.ofSeconds(1);
+    /// Behind a slow journal no answer is in time for a look. The server is then asked each second, and an answer counts for so long.
+    private static final Duration SLOW_ANSWER_WITHIN = Duration.ofSeconds(15);
+    private static final Duration DISKS_IN_WITHIN = Duration.ofSeconds(5);
+    private static final Duration LOOK_AGAIN = Duration.ofMillis(100);
+    private static final Duration FAREWELL_WITHIN = Duration.ofMillis(300);
+    /// A cluster asks for its copies every second, and any other volume at each refresh.
+    private static final Duration CLUSTER_COPIES_CURRENT = Duration.ofSeconds(5);
+    /// A busy mount always has shorter waits.
+    private static final Duration WAIT_MIN = Duration.ofSeconds(1);
+
+    private record Copies(CopiesReport report, long atNanos) {}
+
+    private record Heard(MountsSeen seen, long atNanos) {}
+
+    public final Departure departure;
+    private final LocalVolume volume;
+    private final VolumeHealth health;
+    private final Supplier<NodeStatus> status;
+    private final Supplier<Advice> advice;
+    private final String howToStart;
+    private final NodeSummaries summaries;
+    private final DiskReports disks;
+    private final AutomaticScrubs scrubs;
+    private final Worker scheduler = new Worker("scrub-schedule", INTERVAL, this::tendScrubs);
+    private final LastScrub lastScrub;
+    private final Worker heartbeat = new Worker("heartbeat", INTERVAL, this::beat);
+    private final Worker refresher = new Worker("status", REFRESH_INTERVAL, () -> {
+        forgetGoneDisks();
+        var _ = refresh();
+    });
+    /// A disk that hangs must not stop the summaries that say so.
+    private final ExecutorService disk = Threads.pool("cairn-summary-io", 1);
+    private volatile Optional<Heard> server = Optional.empty();
+    private volatile Optional<Copies> copies = Optional.empty();
+    private volatile Optional<NodeSummary.Tiers> tiers = Optional.empty();
+    // Guarded by this.
+    private CompletableFuture<Void> readingTiers = CompletableFuture.completedFuture(null);
+    private boolean closed;
+
+    public ClusterWatch(LocalVolume volume, VolumeHealth health, Supplier<NodeStatus> status, Supplier<Advice> advice) {
+        this.volume = volume;
+        this.health = health;
+        this.status = status;
+        this.advice = advice;
+        departure = new Departure(volume, health);
+        howToStart = new StateDirectory(volume.config.state()).howToStartService()
+                .orElse("'cairn up --state STATE DIR' starts slot " + volume.config.slot().orElse(0));
+        summaries = volume.summaries;
+        lastScrub = new LastScrub(volume.config.state().resolve("last-scrub-" + volume.devices().label().fsidText() + ".json"), disk);
+        scrubs = new AutomaticScrubs(volume, summaries, lastScrub);
+        disks = new DiskReports(volume.devices());
+    }
+
+    public void start() {
+        heartbeat.start();
+        // The programs of a restarting node pause until this node has answered.
+        summaries.onCommitRequest(heartbeat::wake);
+        scheduler.start();
+        refresher.startAfter(REFRESH_INTERVAL);
+    }
+
+    /// A mount can serve a moment before the node's disks are in. The first status must not call their data unreachable.
+    public void awaitDisks() {
+        new Poll(DISKS_IN_WITHIN, LOOK_AGAIN).until(() -> {
+            Threads.await(askCopies(), ANSWER_WITHIN);
+            return copies;
+        }, last -> last.isPresent() && last.get().report.getUnreachableBytes() == 0);
+    }
+
+    /// An exception would keep the node from unmounting.
+    private static void guarded(Runnable task) {
+        try {
+            task.run();
+        } catch (RuntimeException e) {
+            LOG.warn("could not exchange this node's status with the others", e);
+        }
+    }
+
+    /// Sends this node's summary now, and does not wait.
+    public void announce() {
+        guarded(this::beat);
+    }
+
+    private void beat() {
+        if (mayBeCluster()) {
+            var _ = askCopies();
+        }
+        if (isJournalSlow()) {
+            var _ = askMounts();
+        }
+        departure.serveOthers(copies.map(Copies::report).orElse(CopiesReport.getDefaultInstance()),
+                () -> guarded(() -> exchange(false)));
+        exchange(false);
+        volume.devices().remoteDisks().map(RemoteDisks::unreached).filter(nodes -> !nodes.isEmpty()).ifPresent(nodes -> volume.question()
+                .report(DevicesHeard.newBuilder().setNodeId(summaries.nodeId()).addAllUnreached(nodes).build(), ANSWER_WITHIN));
+    }
+
+    private CompletableFuture<Void> exchange(boolean wantsAll) {
+        publish(status.get().report());
+        return send(wantsAll);
+    }
+
+    private CompletableFuture<Void> send(boolean wantsAll) {
+        return NodeService.exchange(volume.server().heartbeatLinks(), summaries, wantsAll || volume.server().slots().isPresent());
+    }
+
+    /// With what the server and the other nodes say now.
+    public RestartRules restartRules() {
+        long currentNanos = System.nanoTime();
+        Threads.await(CompletableFuture.allOf(askCopies(), send(true).completeOnTimeout(null, 1, TimeUnit.SECONDS)), SLOW_ANSWER_WITHIN);
+        var slot = volume.server().slots().isPresent() ? volume.config.slot() : OptionalInt.empty();
+        return new RestartRules(summaries.nodeId(), slot, health.slots(), summaries.all(),
+                copies.filter(last -> last.atNanos - currentNanos >= 0).map(Copies::report));
+    }
+
+    /// See [Departure#awaitOthers].
+    public void awaitOtherMounts() {
+        guarded(() -> departure.awaitOthers(() -> Threads.await(exchange(true), ANSWER_WITHIN)));
+    }
+
+    /// Asks the server, the volume and, from a node without a slot, a slot. A slot has heard from the others within the last second.
+    public CompletableFuture<Void> refresh() {
+        var asked = CompletableFuture.allOf(askCopies(), askMounts());
+        return volume.server().slots().isPresent() ? CompletableFuture.allOf(asked, readTiers())
+                : CompletableFuture.allOf(asked, readTiers(), send(true));
+    }
+
+    private void forgetGoneDisks() {
+        copies.filter(last -> System.nanoTime() - last.atNanos < SLOW_ANSWER_WITHIN.toNanos())
+                .ifPresent(last -> volume.devices().remoteDisks().ifPresent(disks -> disks.sweep(last.report)));
+    }
+
+    private boolean isJournalSlow() {
+        return someNodeHas(Condition.Name.JOURNAL_SLOW);
+    }
+
+    private boolean someNodeHas(Condition.Name name) {
+        return summaries.all().stream().filter(node -> node.getAgeMillis() < SLOW_ANSWER_WITHIN.toMillis())
+                .flatMap(node -> node.getConditionsList().stream())
+                .anyMatch(found -> found.getName().equals(name.text()));
+    }
+
+    private Duration slack() {
+        return isJournalSlow() ? SLOW_ANSWER_WITHIN : Duration.ZERO;
+    }
+
+    private CompletableFuture<Void> askMounts() {
+        return volume.question().mounts(ANSWER_WITHIN.plus(slack())).toCompletableFuture()
+                .thenAccept(seen -> server = Optional.of(new Heard(seen, System.nanoTime())));
+    }
+
+    private void tendScrubs() {
+        volume.mounted().ifPresent(mount -> scrubs.look(copies().map(CopiesView::report), mount.scrubber));
+    }
+
+    public Optional<Condition> scrubOverdue() {
+        return copies.flatMap(last -> scrubs.overdue(last.report));
+    }
+
+    private boolean mayBeCluster() {
+        return copies.map(last -> CopiesView.isCluster(last.report)).orElse(volume.devices().label().format() >= Formats.V4);
+    }
+
+    /// A server of Cairn 0.2 refuses the question.
+    private CompletableFuture<Void> askCopies() {
+        return volume.question().copies(ANSWER_WITHIN.plus(slack())).toCompletableFuture()
+                .thenAccept(report -> copies = Optional.of(new Copies(report, System.nanoTime())));
+    }
+
+    /// Empty when the server has not answered lately.
+    public Optional<CopiesView> copies() {
+        var current = mayBeCluster() ? CLUSTER_COPIES_CURRENT.plus(slack()) : REFRESH_INTERVAL.multipliedBy(2);
+        return copies.filter(last -> System.nanoTime() - last.atNanos < current.toNanos()).map(last -> view(last.report));
+    }
+
+    public ClusterCopies describe(CopiesReport report) {
+        var described = view(report).copies().toBuilder().setScrubEveryDays(scrubs.everyDays(report));
+        disks.addTo(described, report, summaries.all());
+        return described.build();
+    }
+
+    private CopiesView view(CopiesReport report) {
+        var paths = volume.config.volume().paths().stream().map(Path::toString).toList();
+        return CopiesView.of(report, health.slots(), paths, Instant.now().getEpochSecond(),
+                someNodeHas(Condition.Name.DATA_DAMAGED) || someNodeHas(Condition.Name.METADATA_DAMAGED));
+    }
+
+    /// This node's report with all that the slots, the server and the other nodes say.
+    public NodeReport.Builder look() {
+        long currentNanos = System.nanoTime() - slack().toNanos();
+        Threads.await(refresh(), ANSWER_WITHIN);
+        var own = status.get().report();
+        publish(own);
+        var answer = server.map(heard ->
+                new ServerAnswer(heard.seen, Duration.ofNanos(System.nanoTime() - heard.atNanos), heard.atNanos - currentNanos >= 0));
+        var report = own.toBuilder().addAllSlots(health.slots());
+        Worker.all().forEach(worker -> report.addWorkersBuilder().setName(worker.name())
+                .setState(worker.state().name().toLowerCase(Locale.ROOT))
+                .setStateSeconds((int) Duration.ofNanos(System.nanoTime() - worker.sinceNanos()).toSeconds()));
+        answer.filter(ServerAnswer::current).ifPresent(current -> health.describe(report, current.seen()));
+        advice.get().complete(report);
+        var view = new ClusterView(summaries.nodeId(), report.build(), volume.slotTable().all(), summaries.all(), answer);
+        var cluster = view.report().toBuilder();
+        copies().filter(_ -> cluster.getServerAnswers()).map(CopiesView::report).map(this::describe)
+                .ifPresent(found -> cluster.setCopies(found.toBuilder().setImprovement(advice.get().complete(found.getImprovement()))));
+        return report.setCluster(cluster);
+    }
+
+    private synchronized void publish(NodeReport own) {
+        if (!closed) {
+            summaries.publish(summary(own));
+        }
+    }
+
+    private NodeSummary.Builder summary(NodeReport own) {
+        var summary = NodeSummary.newBuilder().setVersion(own.getVersion()).addAllMounts(own.getMountsList())
+                .addAllConditions(own.getConditionsList());
+        if (volume.server().slots().isPresent()) {
+            summary.setSlot(own.getSlot()).addAllSlots(health.slots()).setHowToStart(advice.get().complete(howToStart));
+        }
+        departure.addTo(summary);
+        copies.ifPresent(last -> summary.putAllDisks(disks.own(last.report)));
+        long nowSeconds = Instant.now().getEpochSecond();
+        volume.mounted().ifPresent(mount -> {
+            summary.addAllWaits(waits(mount.status()));
+            mount.scrubber.describeMount(summary);
+            var scrub = mount.scrubber.status();
+            lastScrub.consider(summaries.nodeId(), scrub, nowSeconds);
+            if (scrub.getState() != ScrubReport.State.NEVER_RUN && !Scrubber.isComplete(scrub)) {
+                summary.setScrub(LastScrub.summary(summaries.nodeId(), scrub));
+            }
+            tiers.ifPresent(summary::setTiers);
+        });
+        summaries.all().forEach(other -> lastScrub.consider(other.getLastScrub(), nowSeconds));
+        lastScrub.get().ifPresent(summary::setLastScrub);
+        return summary;
+    }
+
+    private static List<MountWait> waits(MountStatus mount) {
+        return mount.waits().stream().filter(wait -> wait.lasts().compareTo(WAIT_MIN) >= 0)
+                .sorted(Comparator.comparing(MountStatus.Wait::lasts).reversed())
+                .map(wait -> MountWait.newBuilder().setOperation(wait.who()).setWaitsFor(wait.what()).setCount(wait.number())
+                        .setWaitedMillis(wait.lasts().toMillis()).build()).toList();
+    }
+
+    /// Only one reading runs at a time, and only the look that begins it waits for it.
+    private synchronized CompletableFuture<Void> readTiers() {
+        var mount = volume.mounted().filter(mounted -> mounted.status().serving());
+        if (closed || mount.isEmpty() || !readingTiers.isDone()) {
+            return CompletableFuture.completedFuture(null);
+        }
+        var committed = mount.get().committed().copy().orTimeout(REFRESH_INTERVAL.toMillis(), TimeUnit.MILLISECONDS);
+        readingTiers = committed.thenApplyAsync(CommittedTiers::list, disk).thenCompose(listed -> {
+            var counted = listed.stream().map(this::counted).toList();
+            return CompletableFuture.allOf(counted.toArray(CompletableFuture<?>[]::new)).thenRun(() -> tiers = Optional.of(
+                    NodeSummary.Tiers.newBuilder().addAllTiers(counted.stream().map(CompletableFuture::join).toList()).build()));
+        });
+        return readingTiers;
+    }
+
+    private CompletableFuture<TierSummary> counted(CommittedTiers.Listed listed) {
+        var tier = TierSummary.newBuilder().setName(listed.name());
+        if (listed.index().isEmpty()) {
+            return CompletableFuture.completedFuture(tier.build());
+        }
+        var copies = new Total(TotalCounts.Kind.XATTR, listed.index().getAsInt(), 0, 0);
+        return volume.question().total(copies, ANSWER_WITHIN).toCompletableFuture().handle((total, unanswered) -> unanswered != null
+                ? tier.build() : tier.setCopiedFiles(total.map(counts -> counts.getCounts(Total.FILES)).orElse(0L))
+                        .setCopiedBytes(total.map(counts -> counts.getCounts(Total.BYTES)).orElse(0L)).build());
+    }
+
+    /// Tells the others that this node ends, so that they show neither its last conditions nor its silence as trouble.
+    @Override
+    public void close() {
+        heartbeat.close();
+        scheduler.close();
+        refresher.close();
+        synchronized (this) {
+            guarded(() -> summaries.publish(summary(status.get().report()).setStopped(true).clearConditions()));
+            closed = true;
+        }
+        var saved = CompletableFuture.runAsync(disk::shutdown, disk);
+        Threads.await(CompletableFuture.allOf(saved, send(false)), FAREWELL_WITHIN);
+    }
+}

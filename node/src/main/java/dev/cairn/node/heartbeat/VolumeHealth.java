@@ -1,0 +1,192 @@
+package dev.cairn.node.heartbeat;
+
+import dev.cairn.block.Formats;
+import dev.cairn.node.cluster.ClusterConditions;
+import dev.cairn.node.config.Advice;
+import dev.cairn.node.status.Condition;
+import dev.cairn.node.status.Condition.Name;
+import dev.cairn.node.volume.LocalMount;
+import dev.cairn.node.volume.LocalVolume;
+import dev.cairn.proto.AgentReport;
+import dev.cairn.proto.MountsSeen;
+import dev.cairn.proto.NodeReport;
+import dev.cairn.proto.NodeSummary;
+import dev.cairn.proto.SlotReport;
+import dev.cairn.proto.Space;
+import dev.cairn.proto.SpaceReport;
+import dev.cairn.quorum.QuorumStatus;
+import dev.cairn.quorum.server.ServerStatus;
+import dev.cairn.text.Bytes;
+import dev.cairn.text.Redaction;
+import dev.cairn.transaction.mount.MountStatus;
+import io.micrometer.core.instrument.Counter;
+import io.micrometer.core.instrument.MeterRegistry;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Optional;
+import java.util.OptionalInt;
+import java.util.stream.Stream;
+
+/// Looks at the slots, the server, the mount and the devices of an open volume for `status`. It changes nothing.
+public record VolumeHealth(LocalVolume volume, MeterRegistry meters) {
+    /// Longer than any wait on a sound volume.
+    private static final Duration LONG_WAIT = Duration.ofSeconds(10);
+
+    /// Adds what this node knows without asking anybody.
+    public void addFacts(NodeReport.Builder report) {
+        report.setFsid(volume.devices().label().fsidText()).setServer(volume.server().where());
+        report.setLacksFenceCommand(volume.server().slots().isPresent() && volume.devices().lacksFenceCommand());
+        // The mount may have heard of a term before this node has.
+        long term = Math.max(volume.server().status().term(), volume.mounted().map(mount -> mount.status().term()).orElse(0L));
+        if (term > 0) report.setTerm(term);
+        volume.mounted().ifPresent(mount -> report.addMountsBuilder().setDir(mount.dir().toString())
+                .setRid("%016x".formatted(mount.status().rid())).setServing(mount.status().serving())
+                .setTransport(mount.transport().label()));
+        space().ifPresent(report::setSpace);
+    }
+
+    /// The mount's figures come first, because `df` shows them. The server counts the mount's blocks as held, the mount as free.
+    private Optional<SpaceReport> space() {
+        var server = Optional.of(volume.server().status()).filter(status -> status.phase() == ServerStatus.Phase.SERVING);
+        return volume.mounted().map(LocalMount::status).filter(MountStatus::serving).map(MountStatus::space)
+                .filter(SpaceReport::hasMetadata).or(() -> server.map(ServerStatus::space).filter(SpaceReport::hasMetadata));
+    }
+
+    /// The slots as this node sees them or, if it has none, as the slot does that it talks to. Empty when they are unknown.
+    List<SlotReport> slots() {
+        return volume.server().slots().map(quorum -> quorum.slots().stream().map(slot -> {
+            int nr = slot.slot().nr();
+            return SlotReport.newBuilder().setNr(nr).setAddress(slot.slot().hostAndPort()).setUp(slot.up()).setBehind(slot.behind())
+                    .setLeadsJournal(quorum.leader().equals(OptionalInt.of(nr))).setHasServer(quorum.server().equals(OptionalInt.of(nr)))
+                    .setVotes(slot.votes() && !quorum.isOut(nr)).build();
+        }).toList()).or(() -> linkedSlot().map(NodeSummary::getSlotsList)).orElse(List.of());
+    }
+
+    private Optional<NodeSummary> linkedSlot() {
+        return volume.summaries.ofLinkedSlot();
+    }
+
+    /// Adds what the server says of the mounts and agents of the whole volume.
+    void describe(NodeReport.Builder report, MountsSeen seen) {
+        report.addAllAgents(seen.getAgentsList()).addAllVolumeMounts(seen.getMountsList()).setFormat(Formats.ofField(seen.getFormat()));
+        long longestWait = seen.getMountsList().stream().mapToLong(MountsSeen.Mount::getContentsWaitsMillis).max().orElse(0);
+        for (var condition : ofArchive(seen.getAgentsList(), Duration.ofMillis(longestWait))) addOnce(report, condition);
+        seen.getExpulsionsList().forEach(what -> new Condition(Name.SLOTS_CUT, what,
+                "repair the network or the firewall between the two; the expelled node then continues by itself").addTo(report));
+        if (!seen.getAwaitedRestart().isEmpty()) {
+            new Condition(Name.GRACE_PERIOD, "requests for file locks wait for node %s, which restarts".formatted(seen.getAwaitedRestart()))
+                    .addTo(report);
+        }
+        for (var mount : seen.getMountsList()) {
+            if (!mount.getInTheWay().isEmpty()) addOnce(report, new Condition(Name.SERVER_TROUBLE, mount.getInTheWay()));
+        }
+    }
+
+    /// The server's own node has the condition already.
+    private static void addOnce(NodeReport.Builder report, Condition condition) {
+        var what = Advice.beforeCommands(condition.what());
+        if (report.getConditionsList().stream().noneMatch(known -> Advice.beforeCommands(known.getWhat()).equals(what))) {
+            condition.addTo(report);
+        }
+    }
+
+    public List<Condition> conditions() {
+        var found = new ArrayList<Condition>();
+        addOfSlots(found);
+        volume.server().slowJournalDisks().forEach(what -> found.add(new Condition(Name.JOURNAL_SLOW, what)));
+        addOfServer(volume.server().status(), found);
+        volume.mounted().ifPresent(mount -> addOfMount(mount, found));
+        if (meters.find("cairn.metadata.lost.items").gauges().stream().anyMatch(lost -> lost.value() > 0)) {
+            boolean merges = volume.devices().label().format() >= Formats.V4;
+            found.add(new Condition(Name.METADATA_DAMAGED, "a metadata block is damaged, and its files get EIO; the log names the block"
+                    + (merges ? "" : ". Merging cannot pass it before 'cairn upgrade --state STATE'")));
+            // Scripts and alert rules for version 0.2 know the damage only by this name.
+            double damaged = meters.find("cairn.metadata.damaged").counters().stream().mapToDouble(Counter::count).sum();
+            if (damaged > 0) {
+                found.add(new Condition(Name.DEVICE_ERROR, "%.0f metadata blocks could not be trusted since the node started"
+                        .formatted(damaged)));
+            }
+        }
+        // A node that the slots refuse has no link to the devices, and no disk is to blame for that.
+        if (volume.refusedSecret().isEmpty()) {
+            found.addAll(volume.devices().conditions());
+        }
+        return found;
+    }
+
+    private void addOfSlots(List<Condition> found) {
+        var slots = volume.server().slots();
+        volume.server().waitsFor().map(why -> volume.refusedSecret().map(remedy -> new Condition(Name.SECRET_REFUSED, why, remedy))
+                        .orElseGet(() -> new Condition(Name.SLOTS_MISSING, why)))
+                .or(() -> slots.flatMap(this::slotDown)).ifPresent(found::add);
+        slots.flatMap(QuorumStatus::cuts).ifPresent(why -> found.add(new Condition(Name.SLOTS_CUT, why)));
+        slots.ifPresent(quorum -> quorum.troubles().forEach(trouble -> found.add(Condition.of(trouble))));
+        slots.flatMap(QuorumStatus::behind).ifPresent(why -> found.add(new Condition(Name.SLOT_BEHIND, why)));
+        if (slots.isEmpty() && volume.server().waitsFor().isEmpty()) {
+            linkedSlot().map(ClusterConditions::aboutSlots).ifPresent(found::addAll);
+        }
+        volume.lostSlot().ifPresent(lost -> found.add(new Condition(Name.SLOT_REMOVED,
+                "slot %d has been removed from the volume, or replaced".formatted(lost.nr()))));
+    }
+
+    private Optional<Condition> slotDown(QuorumStatus quorum) {
+        var action = Name.SLOT_DOWN.action + ". " + String.join(". ", volume.devices().remedies(quorum.silent()));
+        return quorum.missing().map(why -> new Condition(Name.SLOT_DOWN, why,
+                quorum.silent().isEmpty() ? "wait; if the slot does not join, its node's log says why" : action));
+    }
+
+    private void addOfServer(ServerStatus server, List<Condition> found) {
+        server.problem().ifPresent(problem -> found.add(new Condition(Name.SERVER_TROUBLE, problem)));
+        if (server.metadataLow()) {
+            found.add(new Condition(Name.METADATA_LOW, "the metadata device has only its reserve left"
+                    + heldBySnapshots(server.space().getMetadata())));
+        }
+        if (!server.scheduleTrouble().isEmpty()) found.add(new Condition(Name.SNAPSHOT_MISSED, server.scheduleTrouble()));
+        if (server.dataLow()) {
+            found.add(new Condition(Name.DATA_LOW, "the data device is full" + heldBySnapshots(server.space().getData())
+                    + (server.dataComes() ? "; a tier agent is freeing blocks, and writers wait for them" : "")));
+        }
+        if (!server.exceeded().isEmpty()) {
+            found.add(new Condition(Name.LIMIT_EXCEEDED, server.exceeded().getFirst()
+                    + (server.exceeded().size() == 1 ? "" : ", and %d more".formatted(server.exceeded().size() - 1))));
+        }
+        found.addAll(ofArchive(server.archive().agents(), server.archive().longestWait()));
+    }
+
+    private static String heldBySnapshots(Space space) {
+        return space.getSnapshots() == 0 ? ""
+                : "; only snapshots hold %s of it, and 'cairn snapshot list DIR' shows what deleting each frees"
+                .formatted(Bytes.human(space.getSnapshots() * space.getBlockBytes()));
+    }
+
+    private static void addOfMount(LocalMount mount, List<Condition> found) {
+        var status = mount.status();
+        if (status.failure() != null) found.add(new Condition(Name.MOUNT_FAILED, mount.dir() + ": " + status.failure()));
+        else if (!status.serving()) found.add(new Condition(Name.SERVER_UNREACHABLE, mount.dir() + " waits for the server"));
+        mount.detached().ifPresent(what -> found.add(new Condition(Name.MOUNT_ENDED, what,
+                "wait until that ends, or end it with 'cairn down --lazy --state STATE'; then run 'cairn up --state STATE DIR'")));
+        mount.losses().recent().ifPresent(what -> found.add(new Condition(Name.CHANGES_LOST, mount.dir() + ": " + what)));
+        if (status.commitFailure() != null) found.add(new Condition(Name.COMMIT_FAILED, mount.dir() + ": " + status.commitFailure()));
+        status.waits().stream().filter(wait -> wait.lasts().compareTo(LONG_WAIT) > 0).max(Comparator.comparing(MountStatus.Wait::lasts))
+                .ifPresent(wait -> found.add(new Condition(Name.WAITING, mount.dir() + ": " + wait.text())));
+        if (status.slowDownPercent() > 0) {
+            found.add(new Condition(Name.MERGE_BEHIND, status.slowDownPercent() + " % of allocating operations are delayed"));
+        }
+        mount.failedWriteBack().ifPresent(latest ->
+                found.add(new Condition(Name.WRITE_BACK_FAILED, Redaction.withDetails(latest.text(), latest.path()))));
+        mount.scrubber.trouble().ifPresent(what -> found.add(new Condition(Name.DATA_DAMAGED, what)));
+    }
+
+    private static List<Condition> ofArchive(List<AgentReport> agents, Duration longestWait) {
+        if (agents.isEmpty() && longestWait.compareTo(LONG_WAIT) > 0) {
+            return List.of(new Condition(Name.NO_AGENT, "calls wait for contents from an archive, and no tier agent is running"));
+        }
+        var damaged = agents.stream().filter(agent -> agent.getDamagedFiles() > 0).map(AgentReport::getTier).distinct()
+                .map(tier -> new Condition(Name.COPY_DAMAGED, "files need copies that are missing or damaged in tier " + tier));
+        var troubles = agents.stream().filter(agent -> !agent.getTrouble().isEmpty()).map(agent -> new Condition(Name.TIER_TROUBLE,
+                Redaction.withDetails("tier %s has a problem on %s".formatted(agent.getTier(), agent.getNode()), agent.getTrouble())));
+        return Stream.concat(damaged, troubles).toList();
+    }
+}

@@ -1,2 +1,0 @@
-/// Carries out a repair on a stopped volume's devices, or on overlays of them for a rescue mount. Start at [VolumeRepair].
-package dev.cairn.node.repair;

@@ -1,0 +1,151 @@
+package dev.cairn.node.status;
+
+import dev.cairn.proto.ConditionReport;
+import dev.cairn.proto.NodeReport;
+import dev.cairn.quorum.journal.SlotTrouble;
+
+/// One thing that is wrong with a node: a stable name for alert rules, what was found, and what to do about it.
+///
+/// Both texts write commands as [Advice] describes, and the node completes them when it reports.
+public record Condition(Name name, String what, String action) {
+    public enum Severity { WARNING, CRITICAL }
+
+    /// With the usual action for this name.
+    public Condition(Name name, String what) {
+        this(name, what, name.action);
+    }
+
+    /// Every condition that there is, with its usual action. The names are part of the interface, and the comments go into the manual.
+    public enum Name {
+        /// No node runs with this state directory.
+        NOT_RUNNING(Severity.CRITICAL, "start it with 'cairn up --state STATE DIR'; its node.log says why it stopped"),
+        /// The node's HTTP port does not answer.
+        NOT_ANSWERING(Severity.CRITICAL, "look at its log; you can always stop it safely with 'cairn down --state STATE', or kill -9"),
+        /// The node was told to unmount.
+        NOT_MOUNTED(Severity.CRITICAL, "mount it with 'cairn up --state STATE DIR'"),
+        /// Somebody else unmounted, or the kernel's connection broke.
+        MOUNT_ENDED(Severity.CRITICAL, "the directory was unmounted; mount it again with 'cairn up --state STATE DIR'"),
+        /// Every call on the mount fails.
+        MOUNT_FAILED(Severity.CRITICAL, "the log says why; run 'cairn down --lazy --state STATE', then 'cairn up --state STATE DIR'"),
+        /// The server cannot start, its journal fails, or an unfenced mount blocks others.
+        SERVER_TROUBLE(Severity.CRITICAL, "do what the message says; the log has details"),
+        /// The mount has no server.
+        SERVER_UNREACHABLE(Severity.CRITICAL, "no server answers: look at the log of the quorum slot's node"),
+        /// There is no quorum.
+        SLOTS_MISSING(Severity.CRITICAL, "start the missing nodes, or repair the network to them; the volume then continues by itself"),
+        /// The slots refuse this node's secret.
+        SECRET_REFUSED(Severity.CRITICAL, "give this node the volume's present secret; it then continues by itself"),
+        /// This node's slot was removed or replaced.
+        SLOT_REMOVED(Severity.WARNING, "the mount keeps working; the next start ends this warning, and takes no quorum_slot_nr"),
+        /// Each fsync fails.
+        COMMIT_FAILED(Severity.CRITICAL, "changes are not becoming durable: look at the log for the device or server error"),
+        /// A reader or a scrub has found damage that remains.
+        DATA_DAMAGED(Severity.CRITICAL, "if a device is out, bring it back first: it may have a good copy. Otherwise "
+                + "'cairn scrub status DIR' lists the files: restore or delete them, check the disk, and run 'cairn scrub start DIR'"),
+        /// A bad metadata block has cost files.
+        METADATA_DAMAGED(Severity.CRITICAL, "all other files work; check the disk, then run 'cairn down --state STATE' (on every machine), "
+                + "'cairn check --repair --state STATE' and 'cairn up --state STATE DIR'"),
+        /// Offline files need a missing or damaged object.
+        COPY_DAMAGED(Severity.CRITICAL, "'cairn tier status DIR' names the files: put their objects back, or start an agent of another tier that has them"),
+        /// A device failed within 5 minutes (30 s in a cluster), or lost metadata was met.
+        DEVICE_ERROR(Severity.CRITICAL, "look at the log for the device and block, and at the kernel's log for the disk"),
+        /// A device has finished nothing for 5 s, or one call takes a minute.
+        DEVICE_STALLED(Severity.CRITICAL, "the device does not answer: look at the kernel's log for the disk; nothing is lost, and work continues when it answers"),
+        /// A call or a commit has waited for 10 s.
+        WAITING(Severity.CRITICAL, "the call continues as soon as the named resource is available; if no other condition explains the wait, look at the log"),
+        /// The node is opening its disks, or mounting.
+        STARTING(Severity.WARNING, "wait; if the start takes long, the node's log says why"),
+        /// Requests for file locks wait for a node that restarts.
+        GRACE_PERIOD(Severity.WARNING, "wait; they are answered when that node is back, or after two minutes"),
+        /// Uncommitted changes were lost within the last hour.
+        CHANGES_LOST(Severity.WARNING,
+                "the mount works again, and what was fsynced is safe: write the other changes again; the log lists the inodes"),
+        /// A slot is down, and the others serve.
+        SLOT_DOWN(Severity.WARNING, "start the named node: losing another slot may stop the volume"),
+        /// Two running machines have not reached each other for 6 s.
+        SLOTS_CUT(Severity.WARNING, "repair the network or the firewall between the two, for each slot's port and the next two: "
+                + "losing another slot may stop the volume"),
+        /// A slot cannot write its journal.
+        SLOT_OUT(Severity.WARNING, "free space on that slot's disk, or repair the disk or the named file; the slot then comes back by itself"),
+        /// A slot's journal is missing or outdated.
+        SLOT_RECOVERING(Severity.WARNING, "keep all other slots running; the slot votes again once it has copied their journal"),
+        /// A slot lacks the journal's latest entries.
+        SLOT_BEHIND(Severity.WARNING, "the slot catches up by itself; if the number grows, restart its node: losing another slot may stop the volume"),
+        /// Two of the last four flushes took a second or more.
+        JOURNAL_SLOW(Severity.WARNING, "nothing is lost, but each fsync may wait as long: stop what else keeps that disk busy, "
+                + "look at the kernel's log for it, or stop the node and move the named path to a faster disk"),
+        /// Too few disks have had the journal for 30 s.
+        JOURNAL_UNPROTECTED(Severity.WARNING, "the slots have the journal, so keep their state directories; mend the named disk, "
+                + "or make room: delete files or snapshots, or run 'cairn device add PATH DIR'"),
+        /// A disk or its node does not answer.
+        DEVICE_OUT(Severity.WARNING, "start its node, repair its network, or mend the disk and restart its node; if it is dead, "
+                + "'cairn device replace NR PATH DIR' or 'cairn device remove NR DIR'"),
+        /// Some blocks have too few replicas.
+        TOO_FEW_COPIES(Severity.WARNING, "repair makes the copies by itself; 'cairn device list DIR' shows what it waits for"),
+        /// All replicas of some blocks are out, so readers wait.
+        COPIES_UNREACHABLE(Severity.CRITICAL, "bring back a device that is out; if they are all dead, "
+                + "'cairn device remove --force NR DIR' gives up what they held"),
+        /// A rebuild cannot read the last replica of some blocks.
+        DATA_UNREADABLE(Severity.CRITICAL, "bring back a device that is out, if one has another copy. Otherwise 'cairn scrub status DIR' on "
+                + "the named machine lists the files: restore or delete them, and run 'cairn device replace NR PATH DIR' for the named device"),
+        /// A disk failed within 5 minutes, but not within 30 s.
+        DEVICE_RECOVERED(Severity.WARNING, "the disk has not failed since: look at the kernel's log for it, and replace it if this recurs"),
+        /// A rebuild has failed, or stood still for a minute.
+        REPAIR_STALLED(Severity.WARNING, "repair needs a mount, a device that is in and has the blocks, and a disk that takes writes; give a full one room, "
+                + "or run 'cairn device replace NR PATH DIR' on the machine of one that fails. That one is rebuilt without a command only "
+                + "if other machines have room for its copies"),
+        /// Bad blocks were healed within the last day.
+        BAD_BLOCKS(Severity.WARNING, "nothing is lost: run 'cairn scrub start DIR', and replace the disk if the number grows"),
+        /// Metadata space is used up.
+        METADATA_LOW(Severity.WARNING, "creating files fails with ENOSPC: delete something, add a disk with "
+                + "'cairn device add PATH DIR', or enlarge the device and run 'cairn resize DIR'"),
+        /// Data space is used up.
+        DATA_LOW(Severity.WARNING, "writing new data fails with ENOSPC: delete something, add a disk with "
+                + "'cairn device add PATH DIR', or enlarge the device and run 'cairn resize DIR'"),
+        /// The scheduled scrub is 15 days late.
+        SCRUB_OVERDUE(Severity.WARNING, "bring back devices that are out, and run 'cairn scrub start DIR'; "
+                + "'cairn scrub schedule --days 90 DIR' allows more time"),
+        /// Stores through a mapping were lost within the last day.
+        WRITE_BACK_FAILED(Severity.WARNING, "remove the cause, then check or restore the files; the log names each of them"),
+        /// A soft quota is exceeded.
+        LIMIT_EXCEEDED(Severity.WARNING, "nothing is refused yet: delete something, or raise the limit; 'cairn quota list DIR' shows all limits"),
+        /// A snapshot cannot be made, or waits for a mount.
+        SNAPSHOT_MISSED(Severity.WARNING, "do what the message says; the server keeps trying"),
+        /// An agent cannot copy, release or stage.
+        TIER_TROUBLE(Severity.WARNING, "'cairn tier status DIR' says what is not copied yet, which files cannot be read, and what to do"),
+        /// Readers wait for offline contents, and no agent runs.
+        NO_AGENT(Severity.WARNING, "'cairn tier status DIR' says how to start an agent; 'cairn data-waiting DIR' lists the waiting calls"),
+        /// A background task has failed for a minute.
+        TASK_FAILED(Severity.WARNING, "remove the cause, which the node's log names; the task then continues by itself"),
+        /// Too many commits wait to be merged.
+        MERGE_BEHIND(Severity.WARNING, "writers are slowed down until merging has caught up");
+
+        public final Severity severity;
+        public final String action;
+
+        Name(Severity severity, String action) {
+            this.severity = severity;
+            this.action = action;
+        }
+
+        public String text() {
+            return name().toLowerCase(java.util.Locale.ROOT).replace('_', '-');
+        }
+    }
+
+    public static Condition of(SlotTrouble trouble) {
+        return new Condition(switch (trouble.health()) {
+            case DISK_FAILED -> Name.SLOT_OUT;
+            case FILES_LOST -> Name.SLOT_RECOVERING;
+            case CATCHING_UP, SOUND -> Name.SLOT_BEHIND;
+        }, trouble.what());
+    }
+
+    /// Also lowers the report's health to what this condition allows.
+    public NodeReport.Builder addTo(NodeReport.Builder report) {
+        if (name.severity == Severity.CRITICAL) report.setHealth("failed");
+        else if (report.getHealth().equals("ok")) report.setHealth("warning");
+        return report.addConditions(ConditionReport.newBuilder().setName(name.text())
+                .setSeverity(name.severity.name().toLowerCase(java.util.Locale.ROOT)).setWhat(what).setAction(action));
+    }
+}

@@ -1,0 +1,2 @@
+/// Units, readiness and shutdown under systemd. Start at [BootUnit].
+package dev.cairn.node.systemd;

@@ -1,0 +1,98 @@
+package dev.cairn.quorum.server.core;
+
+import dev.cairn.proto.AskInUse;
+import dev.cairn.proto.FindUsers;
+import dev.cairn.proto.InUseTaken;
+import dev.cairn.proto.ServerMessage;
+import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.UsersFound;
+import dev.cairn.quorum.server.decision.DecisionDraft;
+import dev.cairn.quorum.state.ServerState;
+import java.util.ArrayList;
+import java.util.Collection;
+import java.util.List;
+import java.util.TreeMap;
+import java.util.TreeSet;
+
+/// Finds out whether files without a name are open on other machines before one of them is deleted. Soft state: whoever asks
+/// asks a new server again.
+///
+/// An inode without a name cannot be looked up any more, so who does not use it now never will.
+final class OpenFilesDesk {
+    private static final class Question {
+        final long rid, requestNr;
+        final FindUsers request;
+        final TreeSet<Long> toHear;
+        final TreeSet<Long> used = new TreeSet<>();
+
+        Question(long rid, long requestNr, FindUsers request, Collection<Long> others) {
+            this.rid = rid;
+            this.requestNr = requestNr;
+            this.request = request;
+            this.toHear = new TreeSet<>(others);
+            toHear.remove(rid);
+        }
+    }
+
+    private final ServerState state;
+    private final TreeMap<Long, Question> questions = new TreeMap<>();
+
+    OpenFilesDesk(ServerState state) {
+        this.state = state;
+    }
+
+    void ask(DecisionDraft draft, long rid, long requestNr, FindUsers request) {
+        for (var asked : questions.values()) if (asked.rid == rid && asked.requestNr == requestNr) return;
+        var question = new Question(rid, requestNr, request, state.mounts().keySet());
+        long number = draft.seq();
+        questions.put(number, question);
+        push(draft, number, question);
+        answer(draft, number);
+    }
+
+    void inUse(DecisionDraft draft, ServerRequest request) {
+        heard(draft, request.getRid(), request.getInUse().getQuestion(), request.getInUse().getInosList());
+        draft.reply(request, ServerReply.newBuilder().setInUseTaken(InUseTaken.getDefaultInstance()));
+    }
+
+    private void heard(DecisionDraft draft, long rid, long number, List<Long> used) {
+        var question = questions.get(number);
+        if (question == null || !question.toHear.remove(rid)) return;
+        question.used.addAll(used);
+        answer(draft, number);
+    }
+
+    private void answer(DecisionDraft draft, long number) {
+        var question = questions.get(number);
+        if (!question.toHear.isEmpty()) return;
+        if (question.request.getInosCount() > 0 && state.pausedBeside(state.mounts().get(question.rid).nodeId).isPresent()) return;
+        questions.remove(number);
+        draft.reply(question.rid, question.requestNr,
+                ServerReply.newBuilder().setUsersFound(UsersFound.newBuilder().addAllInos(question.used)));
+    }
+
+    /// A parking has ended. Only now does the successor know its open files, so no earlier answer counts.
+    void askAgain(DecisionDraft draft) {
+        var open = List.copyOf(questions.values());
+        questions.clear();
+        open.forEach(question -> ask(draft, question.rid, question.requestNr, question.request));
+    }
+
+    /// A mount that is gone uses nothing.
+    void drop(DecisionDraft draft, long rid) {
+        questions.values().removeIf(question -> question.rid == rid);
+        for (long number : new ArrayList<>(questions.keySet())) heard(draft, rid, number, List.of());
+    }
+
+    /// Once more to those who have not answered: the first message may have been lost.
+    void push(DecisionDraft draft) {
+        questions.forEach((number, question) -> push(draft, number, question));
+    }
+
+    private static void push(DecisionDraft draft, long number, Question question) {
+        var ask = AskInUse.newBuilder().setQuestion(number).addAllInos(question.request.getInosList());
+        if (question.request.hasGrew()) ask.setGrew(question.request.getGrew());
+        for (long other : question.toHear) draft.send(other, ServerMessage.newBuilder().setAskInUse(ask));
+    }
+}

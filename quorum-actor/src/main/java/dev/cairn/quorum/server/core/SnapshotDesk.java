@@ -1,0 +1,197 @@
+package dev.cairn.quorum.server.core;
+
+import dev.cairn.allocator.SpacePools;
+import dev.cairn.block.Formats;
+import dev.cairn.proto.ChangeSnapshots;
+import dev.cairn.proto.Extent;
+import dev.cairn.proto.GetSnapshots;
+import dev.cairn.proto.ServerEvent;
+import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.proto.SnapshotList;
+import dev.cairn.proto.SnapshotSchedule;
+import dev.cairn.proto.SnapshotsChanged;
+import dev.cairn.quorum.server.decision.DecisionDraft;
+import dev.cairn.quorum.state.ServerState;
+import dev.cairn.quorum.state.SnapshotPeriod;
+import dev.cairn.transaction.SnapshotNodes;
+import dev.cairn.transaction.Total;
+import dev.cairn.transaction.Tx;
+import java.util.List;
+import java.util.Optional;
+import java.util.function.LongSupplier;
+import java.util.regex.Pattern;
+import java.util.stream.IntStream;
+
+/// Decides which snapshots are made and deleted, on request and by the schedule.
+final class SnapshotDesk {
+    /// Each keeps a manifest in the server's memory.
+    static final int SNAPSHOTS_MAX = 256;
+    private static final int SCHEDULED_MAX = 200;
+    /// A page fits the answer to an ioctl.
+    private static final int PAGE_ROWS = 40;
+    private static final String NEEDS_FORMAT = "snapshots need format 3: run 'cairn upgrade DIR' first";
+    private static final Pattern NAME = Pattern.compile("[A-Za-z0-9@_][A-Za-z0-9@_.:+-]{0,63}");
+
+    private final ServerState state;
+    private final LongSupplier horizon;
+    private String trouble = "";
+
+    SnapshotDesk(ServerState state, LongSupplier horizon) {
+        this.state = state;
+        this.horizon = horizon;
+    }
+
+    SnapshotList list(GetSnapshots asked) {
+        var table = state.snapshots();
+        var list = SnapshotList.newBuilder().setSchedule(table.schedule()).setChanges(2L * table.lastNr() - table.count());
+        table.all().filter(info -> selects(asked, info)).limit(PAGE_ROWS)
+                .forEach(info -> list.addSnapshots(asked.getSizes() ? table.withSizes(info) : info));
+        if (asked.getManifest() && list.getSnapshotsCount() > 0) list.setManifest(table.manifest(list.getSnapshots(0).getNr()));
+        return list.build();
+    }
+
+    private static boolean selects(GetSnapshots asked, SnapshotInfo info) {
+        if (!asked.getName().isEmpty()) return info.getName().equals(asked.getName());
+        return asked.getNr() != 0 ? info.getNr() == asked.getNr() : info.getNr() > asked.getAfterNr();
+    }
+
+    /// The parts of the data that a commit has just freed which a snapshot has.
+    List<Extent> kept(List<Extent> freed) {
+        var kept = state.pools().dataSnapshots().kept();
+        return kept.isEmpty() ? List.of() : dev.cairn.block.Extent.messages(dev.cairn.block.Extent.of(freed).stream()
+                .flatMap(extent -> kept.within(extent.start(), extent.end(), Integer.MAX_VALUE).stream()).toList());
+    }
+
+    /// Carries out every change but a creation, which needs a cut: see [CutDesk].
+    SnapshotsChanged change(DecisionDraft draft, ChangeSnapshots change, long nowSeconds) {
+        if (state.format() < Formats.V3) return refused(NEEDS_FORMAT);
+        return switch (change.getBodyCase()) {
+            case DELETE -> deleteNamed(draft, change.getDelete(), nowSeconds);
+            case SCHEDULE -> schedule(draft, change.getSchedule());
+            case CREATE, CUT -> throw new IllegalArgumentException("a snapshot without a cut");
+            case BODY_NOT_SET -> refused("the server does not know this request: upgrade its node");
+        };
+    }
+
+    /// Why no snapshot of this name can be made now.
+    Optional<String> obstacle(String name) {
+        var table = state.snapshots();
+        if (state.format() < Formats.V3) return Optional.of(NEEDS_FORMAT);
+        if (!NAME.matcher(name).matches())
+            return Optional.of("a snapshot's name has up to 64 letters, digits and @_.:+- and begins with a letter, a digit, @ or _");
+        if (table.named(name).isPresent()) return Optional.of("snapshot " + name + " exists already: choose another name");
+        if (table.count() >= SNAPSHOTS_MAX) return Optional.of("the volume has " + SNAPSHOTS_MAX + " snapshots: delete one first");
+        if (table.lastNr() == SnapshotNodes.NR_MAX || state.nextInodeGroup() > SnapshotNodes.INO_MAX / Tx.GROUP_INODES)
+            return Optional.of("the volume has used up the inode numbers for snapshots");
+        if (missingBlocks() <= 0) return Optional.empty();
+        return Optional.of("a snapshot needs %d MiB more free metadata: delete a snapshot, or enlarge the device and run 'cairn resize DIR'"
+                .formatted(Math.ceilDiv(missingBlocks() * SpacePools.METADATA_BLOCK_BYTES, 1 << 20)));
+    }
+
+    private long missingBlocks() {
+        return state.pools().metadataMissingForSnapshot(state.mountCount());
+    }
+
+    SnapshotsChanged create(DecisionDraft draft, ChangeSnapshots.Create create, String caveat, long nowSeconds) {
+        return create(draft, SnapshotInfo.newBuilder().setName(create.getName()).setRetainedUntil(create.getRetainedUntil())
+                .setCaveat(caveat).setCreatedSeconds(nowSeconds));
+    }
+
+    private SnapshotsChanged create(DecisionDraft draft, SnapshotInfo.Builder info) {
+        var obstacle = obstacle(info.getName());
+        if (obstacle.isPresent()) return refused(obstacle.get());
+        info.setNr(state.snapshots().lastNr() + 1).setSeq(horizon.getAsLong()).setFiles(state.totals().inodes())
+                .setOfflineBlocks(state.totals().ofVolume(Total.OFFLINE)).setInoPrefix(freePrefix(info.getName()));
+        draft.emit(ServerEvent.newBuilder().setSnapshotCreated(info));
+        draft.pushGrowth();
+        return SnapshotsChanged.newBuilder().setSnapshot(info).build();
+    }
+
+    private int freePrefix(String name) {
+        return IntStream.rangeClosed(0, SNAPSHOTS_MAX).map(taken -> SnapshotNodes.prefixOfName(name, taken))
+                .filter(prefix -> state.snapshots().all().noneMatch(other -> other.getInoPrefix() == prefix)).findFirst().orElseThrow();
+    }
+
+    private SnapshotsChanged deleteNamed(DecisionDraft draft, ChangeSnapshots.Delete delete, long nowSeconds) {
+        var info = state.snapshots().named(delete.getName()).orElse(null);
+        if (info == null) return refused("there is no snapshot " + delete.getName() + ": 'cairn snapshot list DIR' shows them");
+        boolean compliance = state.geometry().getCompliance();
+        if (info.getRetainedUntil() > nowSeconds && (compliance || !delete.getForce()))
+            return refused("snapshot " + info.getName() + " is retained: "
+                    + (compliance ? "wait for the date that 'cairn snapshot list DIR' shows" : "--force deletes it anyway"));
+        var deleted = state.snapshots().withSizes(info);
+        delete(draft, info);
+        return SnapshotsChanged.newBuilder().setSnapshot(deleted).build();
+    }
+
+    private static void delete(DecisionDraft draft, SnapshotInfo info) {
+        draft.emit(ServerEvent.newBuilder().setSnapshotDeleted(info.getNr()));
+        draft.pushGrowth();
+    }
+
+    private static SnapshotsChanged schedule(DecisionDraft draft, SnapshotSchedule wanted) {
+        var counts = IntStream.of(wanted.getHourly(), wanted.getDaily(), wanted.getMonthly());
+        if (counts.mapToLong(Integer::toUnsignedLong).sum() > SCHEDULED_MAX)
+            return refused("a schedule keeps between 0 and " + SCHEDULED_MAX + " snapshots in all");
+        draft.emit(ServerEvent.newBuilder().setSnapshotsScheduled(wanted));
+        return SnapshotsChanged.getDefaultInstance();
+    }
+
+    static SnapshotsChanged refused(String why) {
+        return SnapshotsChanged.newBuilder().setRefused(why).build();
+    }
+
+    /// Deletes the scheduled snapshots that have expired, and returns whether a new one is due and can be made.
+    boolean tick(DecisionDraft draft, long nowSeconds) {
+        trouble = "";
+        boolean wanted = false;
+        for (var period : SnapshotPeriod.values()) {
+            expire(draft, period);
+            if (!isDue(period, nowSeconds)) continue;
+            makeRoom(draft, period, nowSeconds);
+            var name = period.nameAt(nowSeconds);
+            var obstacle = obstacle(name);
+            obstacle.ifPresent(why -> trouble = "cannot make " + name + ": " + why);
+            wanted |= obstacle.isEmpty();
+        }
+        return wanted;
+    }
+
+    /// Makes the scheduled snapshots that are due. The next [#tick] reports those that are refused.
+    void createScheduled(DecisionDraft draft, String caveat, long nowSeconds) {
+        for (var period : SnapshotPeriod.values()) {
+            if (!isDue(period, nowSeconds)) continue;
+            create(draft, SnapshotInfo.newBuilder().setName(period.nameAt(nowSeconds)).setScheduled(true).setCaveat(caveat)
+                    .setCreatedSeconds(nowSeconds));
+            expire(draft, period);
+        }
+    }
+
+    private boolean isDue(SnapshotPeriod period, long nowSeconds) {
+        return period.kept(state.snapshots().schedule()) > 0 && !state.snapshots().hasServed(period, nowSeconds);
+    }
+
+    /// Snapshots expire by their count and not by their age, so neither downtime nor a jump of the clock empties the list.
+    private void expire(DecisionDraft draft, SnapshotPeriod period) {
+        var made = state.snapshots().scheduled(period);
+        made.stream().limit(Math.max(0, made.size() - period.kept(state.snapshots().schedule()))).forEach(info -> delete(draft, info));
+    }
+
+    /// While there is no room for a new snapshot, those go that a working schedule would have deleted by now. The last one of a kind
+    /// goes only if that makes room.
+    private void makeRoom(DecisionDraft draft, SnapshotPeriod period, long nowSeconds) {
+        var table = state.snapshots();
+        var made = table.scheduled(period);
+        for (var info : made) {
+            boolean hasRoom = missingBlocks() <= 0 && table.count() < SNAPSHOTS_MAX;
+            if (hasRoom || period.between(info.getCreatedSeconds(), nowSeconds) < period.kept(table.schedule())) return;
+            if (info.equals(made.getLast()) && table.withSizes(info).getUniqueMetadataBlocks() < missingBlocks()) return;
+            delete(draft, info);
+        }
+    }
+
+    /// Why the schedule is behind; empty when it is not.
+    String trouble() {
+        return trouble;
+    }
+}

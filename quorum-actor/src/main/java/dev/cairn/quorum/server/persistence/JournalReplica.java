@@ -1,0 +1,162 @@
+package dev.cairn.quorum.server.persistence;
+
+import com.google.protobuf.ByteString;
+import dev.cairn.block.DeviceAccess;
+import dev.cairn.block.DeviceCall;
+import dev.cairn.block.DeviceException;
+import dev.cairn.block.DeviceGate;
+import dev.cairn.block.DeviceLayer;
+import dev.cairn.block.DeviceOperation;
+import dev.cairn.block.DeviceUser;
+import dev.cairn.block.FencedException;
+import dev.cairn.block.UnreachableException;
+import dev.cairn.proto.JournalRecord;
+import dev.cairn.proto.ServerEvent;
+import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.journal.DeviceLog;
+import dev.cairn.quorum.journal.JournalArea;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Optional;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.CompletionException;
+import java.util.concurrent.locks.LockSupport;
+import java.util.function.Supplier;
+
+/// The journal on one opening of one disk. The term's thread calls the methods, and one write at a time runs on another thread.
+final class JournalReplica {
+    /// As long as a mount waits for a disk.
+    private static final Duration SILENCE_MAX = Duration.ofSeconds(5);
+    private static final Duration LOOK_AGAIN = Duration.ofMillis(50);
+    /// Each renewal is an entry for the slots, which are slow already.
+    private static final int LOOKS_PER_RENEWAL = 10;
+    /// Blocks rot unseen while nobody reads them, so even an idle volume writes its journal anew.
+    private static final Duration RENEW_EVERY = Duration.ofDays(1);
+    private static final DeviceUser SERVER = new DeviceUser(-1, 0);
+
+    private interface Write {
+        void run() throws DeviceException;
+    }
+
+    final VolumeDevice device;
+    private final JournalDisks node;
+    private final DiskJournal term;
+    private final DeviceAccess access;
+    private final List<ServerEvent> pending = new ArrayList<>();
+    private CompletableFuture<Void> writing = CompletableFuture.completedFuture(null);
+    private long begunNanos;
+    /// Null before the first generation.
+    private volatile DeviceLog log;
+    private volatile long durableEventNr;
+    private volatile long progressNanos;
+    private volatile boolean closed;
+
+    JournalReplica(VolumeDevice device, JournalDisks node, DiskJournal term) {
+        this.device = device;
+        this.node = node;
+        this.term = term;
+        access = node.directory.access(device);
+    }
+
+    long durableEventNr() {
+        return durableEventNr;
+    }
+
+    void add(List<ServerEvent> events) {
+        pending.addAll(events);
+    }
+
+    /// Begins to write what the disk lacks, unless a write runs or has failed.
+    ///
+    /// @param image of the state at `eventNr`, which has exactly the events that were added
+    /// @param ended runs when the write has ended
+    void catchUp(long eventNr, Supplier<ByteString> image, Runnable ended) {
+        long nowNanos = node.nanos.getAsLong();
+        if (!writing.isDone() || writing.isCompletedExceptionally()) {
+            return;
+        }
+        if (log == null || nowNanos - begunNanos > RENEW_EVERY.toNanos() || !log.hasRoomFor(DeviceJournal.bytesOf(pending))) {
+            begunNanos = nowNanos;
+            var bytes = image.get();
+            start(eventNr, ended, () -> log = JournalArea.of(device).begin(new GuardedDisk(), term.fsid, eventNr, bytes));
+        } else if (!pending.isEmpty()) {
+            var record = JournalRecord.newBuilder().addAllEvents(pending).build();
+            start(eventNr, ended, () -> log.append(eventNr, record.toByteString()));
+        }
+    }
+
+    private void start(long eventNr, Runnable ended, Write write) {
+        pending.clear();
+        progressNanos = node.nanos.getAsLong();
+        node.writing.add(device.getNr());
+        writing = CompletableFuture.runAsync(() -> {
+            try {
+                write.run();
+            } catch (DeviceException e) {
+                throw new CompletionException(e);
+            } finally {
+                node.writing.remove(device.getNr());
+            }
+            durableEventNr = eventNr;
+        }, node.threads);
+        var _ = writing.whenComplete((_, _) -> ended.run());
+    }
+
+    Optional<Throwable> failure() {
+        if (writing.isDone()) {
+            return writing.isCompletedExceptionally() ? Optional.of(writing.exceptionNow()) : Optional.empty();
+        }
+        long nowNanos = node.nanos.getAsLong();
+        if (nowNanos - progressNanos < SILENCE_MAX.toNanos() || (access instanceof DeviceGate gate && gate.health().isBusy(nowNanos))) {
+            return Optional.empty();
+        }
+        return Optional.of(new DeviceException("it has not answered for %d s".formatted(SILENCE_MAX.toSeconds())));
+    }
+
+    /// No further call begins.
+    void close() {
+        closed = true;
+    }
+
+    /// Each call needs the term's lease, and passes the disk's gate like that of a mount. So a write and its flush meet the same opening.
+    private final class GuardedDisk extends DeviceLayer {
+        GuardedDisk() {
+            super(access.open(SERVER));
+        }
+
+        @Override
+        protected void carryOut(DeviceOperation operation) throws DeviceException {
+            while (true) {
+                // The term closes the replica of a former opening before it publishes the version that has the next one.
+                long version = term.mapVersion();
+                try {
+                    awaitLease();
+                    access.call(new DeviceCall(SERVER, operation, version, 0, Duration.ZERO, DeviceCall.Guard.NONE));
+                    progressNanos = node.nanos.getAsLong();
+                    return;
+                } catch (FencedException | UnreachableException e) {
+                    if (e instanceof UnreachableException || version == term.mapVersion()) {
+                        // A reader would take a DeviceException for one bad copy.
+                        throw new CompletionException(e);
+                    }
+                }
+            }
+        }
+
+        private void awaitLease() throws FencedException {
+            for (int looks = 0; !closed && !term.isClosed(); looks++) {
+                if (term.lease.held()) {
+                    return;
+                }
+                // This wait is not the disk's fault.
+                progressNanos = node.nanos.getAsLong();
+                if (looks % LOOKS_PER_RENEWAL == 0) {
+                    term.lease.renew();
+                }
+                LockSupport.parkNanos(LOOK_AGAIN.toNanos());
+            }
+            throw new FencedException("the server has given up this replica");
+        }
+    }
+}

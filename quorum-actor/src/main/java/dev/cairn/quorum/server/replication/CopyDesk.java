@@ -1,0 +1,397 @@
+package dev.cairn.quorum.server.replication;
+
+import dev.cairn.allocator.ExtentSet;
+import dev.cairn.allocator.HolderId;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.chunks.Chunk;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Copy;
+import dev.cairn.chunks.Spread;
+import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.CopyBlocks;
+import dev.cairn.proto.CopyJob;
+import dev.cairn.proto.CopyJobEnded;
+import dev.cairn.quorum.server.decision.DecisionDraft;
+import dev.cairn.quorum.server.replication.ReadErrors.Phase;
+import dev.cairn.quorum.server.replication.ReadErrors.Stuck;
+import dev.cairn.quorum.state.Runs;
+import dev.cairn.quorum.state.ServerState;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.Collections;
+import java.util.Comparator;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Random;
+import java.util.Set;
+import java.util.TreeMap;
+import java.util.function.LongPredicate;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
+import java.util.stream.Stream;
+
+/// Empties the missing sets by copy jobs, and drops the copies that are leaving. Soft state: a new server knows no job.
+///
+/// A missing block belongs to repair alone once the version in which it became missing is settled. From then on each write skips the
+/// copy and is reported, so a job clears its blocks less those that were reported meanwhile. A later report makes them missing again.
+final class CopyDesk {
+    static final long JOB_BYTES_MAX = 64 << 20;
+    private static final int JOB_EXTENTS_MAX = 1024;
+    /// A dead machine leaves thousands of copies to fill. A tick looks at so many of them, and a claim compares the first few.
+    private static final int COPIES_PER_TICK = 500;
+    private static final int CANDIDATES_MAX = 16;
+    /// A mount that finds no job asks again at its next tick, so the rate holds only over this time.
+    private static final Duration BURST = Duration.ofSeconds(1);
+    private static final Duration RETRY_AFTER = Duration.ofSeconds(10);
+    /// Jobs yield for so long after a commit, or a transfer of file data.
+    private static final Duration BUSY_FOR = Duration.ofSeconds(6);
+
+    /// @param opening   of the target's device. The next one may be that of an old image, which lacks what the job has copied
+    /// @param unspoiled the job's blocks that nobody has reported since it was given out
+    private record Job(CopyJob message, Copy copy, long opening, ExtentSet unspoiled) {}
+
+    /// The last job for a copy has failed.
+    ///
+    /// @param nextBlock the next job begins here, so that a bad block does not hold up those behind it
+    record Trouble(String why, long retryAtNanos, long nextBlock) {}
+
+    private record Candidate(Copy copy, List<Extent> blocks, long sources, int distance, Phase phase) {}
+
+    final ReadErrors errors;
+    private final ServerState state;
+    private final MapDesk maps;
+    private final DeviceDesk devices;
+    private final LongPredicate works;
+    /// By rid.
+    private final Map<Long, Job> jobs = new TreeMap<>();
+    private final Map<Copy, Trouble> troubles = new TreeMap<>();
+    private List<Copy> queue = List.of();
+    private long queueAgeTicks;
+    /// The next tick looks for free blocks in the copies behind this one. Null: from the first.
+    private Copy lastSwept;
+    private long jobsGiven;
+    private long copiedBytes;
+    private long nextJobAtNanos;
+    private long busyUntilNanos;
+
+    /// @param works whether a mount is heard and not given up
+    CopyDesk(ServerState state, MapDesk maps, DeviceDesk devices, LongPredicate works) {
+        this.state = state;
+        this.maps = maps;
+        this.devices = devices;
+        this.works = works;
+        errors = new ReadErrors(state);
+        maps.onTouched((copy, blocks) -> {
+            jobs.values().stream().filter(job -> job.copy.space() == copy.space()).forEach(job -> job.unspoiled.exclude(blocks));
+            errors.forget(copy.space(), blocks);
+        });
+    }
+
+    void startTerm(long nowNanos) {
+        nextJobAtNanos = nowNanos;
+        busyUntilNanos = nowNanos;
+    }
+
+    void inUse(long nowNanos) {
+        busyUntilNanos = nowNanos + BUSY_FOR.toNanos();
+    }
+
+    /// What jobs have copied in this term.
+    long copiedBytes() {
+        return copiedBytes;
+    }
+
+    Map<Copy, Trouble> troubles() {
+        return troubles;
+    }
+
+    /// The mounts that have a job.
+    Set<Long> workers() {
+        return jobs.keySet();
+    }
+
+    /// Whether jobs have blocks to copy, apart from those that fail.
+    boolean hasWork() {
+        var map = maps.map();
+        return unfilled(copy -> map.isIn(copy) && !troubles.containsKey(copy))
+                .anyMatch(part -> !map.heldByAny(part.copies().stream().filter(map::isIn).toList(), part.blocks()).isEmpty());
+    }
+
+    /// Whether the device has all its blocks, apart from those that cannot be read.
+    boolean hasFilled(int deviceNr) {
+        return unfilled(copy -> copy.device() == deviceNr).findAny().isEmpty();
+    }
+
+    private Stream<Chunk> unfilled(Predicate<Copy> which) {
+        var map = maps.map();
+        var stuck = errors.stuckBy(Stuck::target);
+        return map.missing().keySet().stream().filter(which).flatMap(copy -> map.missing().get(copy).toList().stream()
+                .flatMap(blocks -> stuck.containsKey(copy) ? stuck.get(copy).outside(blocks).stream() : Stream.of(blocks))
+                .flatMap(blocks -> map.chunks(copy.space(), blocks).stream()).filter(part -> !part.leaving().contains(copy)));
+    }
+
+    /// An operator removes these devices by force. What they cannot read counts as copied, and fails its checksum from then on.
+    void giveUpUnreadable(DecisionDraft draft, List<Integer> numbers) {
+        giveUp(draft, errors.stuck().stream().filter(stuck -> numbers.contains(stuck.source().device())).toList());
+    }
+
+    private void giveUp(DecisionDraft draft, List<Stuck> stuck) {
+        clear(draft, stuck.stream().filter(one -> repairable(List.of(one.target())).findAny().isPresent())
+                .map(one -> ChunkMap.message(one.target(), List.of(one.blocks()))).toList());
+    }
+
+    private void clear(DecisionDraft draft, List<CopyBlocks> cleared) {
+        if (!cleared.isEmpty()) {
+            maps.change(draft, ChunkMapDelta.newBuilder().addAllCleared(cleared));
+            cleared.forEach(one -> Extent.of(one.getBlocksList()).forEach(blocks -> errors.forget(Copy.of(one.getCopy()).space(), blocks)));
+        }
+    }
+
+    void tick(DecisionDraft draft, long nowNanos) {
+        errors.tick(nowNanos);
+        giveUp(draft, errors.unused(nowNanos));
+        jobs.keySet().retainAll(state.mounts().keySet());
+        troubles.keySet().retainAll(maps.map().missing().keySet());
+        draft.dataChoice.avoid(troubles.keySet().stream().map(Copy::device).collect(Collectors.toSet()));
+        var cleared = new ArrayList<CopyBlocks>();
+        queueAgeTicks++;
+        var missing = maps.map().missing().navigableKeySet();
+        var swept = (lastSwept == null ? missing : missing.tailSet(lastSwept, false)).stream().limit(COPIES_PER_TICK).toList();
+        lastSwept = swept.size() < COPIES_PER_TICK ? null : swept.getLast();
+        for (var copy : repairable(swept).toList()) {
+            var free = freeAndMissing(copy);
+            if (!free.isEmpty()) {
+                cleared.add(ChunkMap.message(copy, free));
+            }
+        }
+        clear(draft, cleared);
+    }
+
+    /// Those of the copies whose missing blocks no mount and no job writes.
+    private Stream<Copy> repairable(List<Copy> copies) {
+        var map = maps.map();
+        long settled = maps.settledVersion();
+        return copies.stream().filter(copy -> map.missing().containsKey(copy) && map.isIn(copy) && maps.missingSince(copy) <= settled
+                && jobs.values().stream().noneMatch(job -> job.copy.equals(copy)));
+    }
+
+    private List<ExtentSet> freePools(Role space) {
+        var pools = state.pools();
+        return space == Role.DATA ? List.of(pools.dataFree()) : List.of(pools.metadataAvail(), pools.metadataFreed());
+    }
+
+    /// Free blocks need no I/O. Those in a share do: a write may be flushed by one commit and referred to by the next.
+    private List<Extent> freeAndMissing(Copy copy) {
+        var free = new ArrayList<Extent>();
+        maps.map().missing().get(copy).forEach((start, count) -> {
+            for (var pool : freePools(copy.space())) {
+                free.addAll(pool.within(start, start + count, Math.max(0, MapDesk.EXTENTS_MAX - free.size())));
+            }
+        });
+        return free;
+    }
+
+    // ---- jobs
+
+    /// The job that the mount has, or a new one: the blocks with the fewest copies first, and of those the nearest to the mount.
+    Optional<CopyJob> claim(long rid, long nowNanos) {
+        if (!jobs.containsKey(rid) && nowNanos - nextJobAtNanos >= 0) {
+            errors.phases().stream().flatMap(phase -> best(rid, phase, nowNanos).stream()).findFirst()
+                    .ifPresent(best -> give(rid, best, nowNanos));
+        }
+        return Optional.ofNullable(jobs.get(rid)).map(Job::message);
+    }
+
+    private Optional<Candidate> best(long rid, Phase phase, long nowNanos) {
+        if (phase == Phase.BLOCK_BY_BLOCK && jobs.keySet().stream().anyMatch(works::test)) {
+            return Optional.empty();
+        }
+        return repairable(queue()).filter(copy -> !troubles.containsKey(copy) || nowNanos - troubles.get(copy).retryAtNanos >= 0)
+                .filter(copy -> !yields(nowNanos) || !hasJob(copy.device()))
+                .flatMap(copy -> candidate(copy, rid, phase).stream()).limit(CANDIDATES_MAX)
+                .min(Comparator.comparingLong(Candidate::sources).thenComparing(one -> one.copy.space())
+                        .thenComparingInt(Candidate::distance));
+    }
+
+    private boolean yields(long nowNanos) {
+        return nowNanos - busyUntilNanos < 0;
+    }
+
+    /// Each job rests by itself, so a few of them would leave programs nothing of one device.
+    private boolean hasJob(int deviceNr) {
+        return jobs.entrySet().stream().anyMatch(job -> job.getValue().copy.device() == deviceNr && works.test(job.getKey()));
+    }
+
+    /// The copies that miss blocks, by the number of sources for their first ones. Equals are mixed, so that jobs go to many devices.
+    private List<Copy> queue() {
+        var map = maps.map();
+        if (queueAgeTicks >= map.missing().size() / COPIES_PER_TICK) {
+            var ranks = new TreeMap<Long, List<Copy>>();
+            map.missing().forEach((copy, missing) -> {
+                var first = missing.within(0, Long.MAX_VALUE, 1).getFirst();
+                long sources = map.chunkAt(copy.space(), first.start()).copies().stream()
+                        .filter(other -> map.isIn(other) && !map.missesAny(other, first)).count();
+                ranks.computeIfAbsent(2 * sources + (copy.space() == Role.METADATA ? 0 : 1), _ -> new ArrayList<>()).add(copy);
+            });
+            ranks.values().forEach(equals -> Collections.shuffle(equals, new Random(map.version())));
+            queue = ranks.values().stream().flatMap(List::stream).toList();
+            queueAgeTicks = 0;
+        }
+        return queue;
+    }
+
+    private long bytesPerSecond() {
+        return Spread.repairBytesPerSecond(maps.map().policy(), maps.map().devices().size());
+    }
+
+    private Optional<Candidate> candidate(Copy copy, long rid, Phase phase) {
+        var trouble = troubles.get(copy);
+        boolean goesOn = trouble != null && trouble.nextBlock < maps.map().missing().get(copy).end();
+        return goesOn ? candidate(copy, rid, phase, trouble.nextBlock).or(() -> candidate(copy, rid, phase, 0))
+                : candidate(copy, rid, phase, 0);
+    }
+
+    private Optional<Candidate> candidate(Copy copy, long rid, Phase phase, long from) {
+        var map = maps.map();
+        var missing = map.missing().get(copy);
+        for (var next = missing.within(from, missing.end(), 1); !next.isEmpty(); ) {
+            var chunk = map.chunkAt(copy.space(), next.getFirst().start());
+            var sources = chunk.copies().stream().filter(other -> !other.equals(copy) && map.isIn(other)).toList();
+            int distance = distance(copy, sources, state.mounts().get(rid).nodeId);
+            var wanted = missing.within(next.getFirst().start(), chunk.blocks().end(), MapDesk.EXTENTS_MAX);
+            var blocks = chunk.leaving().contains(copy) || sources.isEmpty() ? List.<Extent>of()
+                    : obtainable(rid, sources, distance < 0 ? inShare(rid, copy.space(), wanted) : wanted, phase);
+            if (!blocks.isEmpty()) {
+                long complete = sources.stream().filter(source -> !map.missesAny(source, blocks.getFirst())).count();
+                return Optional.of(new Candidate(copy, blocks, complete, distance, phase));
+            }
+            next = chunk.blocks().end() < missing.end() ? missing.within(chunk.blocks().end(), missing.end(), 1) : List.of();
+        }
+        return Optional.empty();
+    }
+
+    private ExtentSet share(long rid, Role space) {
+        return space == Role.DATA ? state.pools().dataShare(HolderId.mount(rid)) : state.pools().metadataShare(HolderId.mount(rid));
+    }
+
+    private List<Extent> inShare(long rid, Role space, List<Extent> extents) {
+        var share = share(rid, space);
+        return extents.stream().flatMap(blocks -> share.within(blocks.start(), blocks.end(), JOB_EXTENTS_MAX).stream()).toList();
+    }
+
+    /// Of the missing blocks, as many as make a job: they are not free, and some source has them. A share is left to its mount,
+    /// which knows the blocks that it has never written.
+    private List<Extent> obtainable(long rid, List<Copy> sources, List<Extent> missing, Phase phase) {
+        var space = sources.getFirst().space();
+        long blocksLeft = Math.max(1, Math.min(JOB_BYTES_MAX, bytesPerSecond()) / space.blockBytes());
+        var blocks = new ArrayList<Extent>();
+        var passed = new ArrayList<>(freePools(space));
+        state.mounts().keySet().stream().filter(other -> other != rid && works.test(other)).forEach(one -> passed.add(share(one, space)));
+        for (int i = 0; i < missing.size() && blocksLeft > 0 && blocks.size() < JOB_EXTENTS_MAX; i++) {
+            var held = errors.readable(sources, missing.get(i), phase);
+            for (var pool : passed) {
+                pool.within(missing.get(i).start(), missing.get(i).end(), Integer.MAX_VALUE).forEach(held::exclude);
+            }
+            for (var extent : held.within(0, Long.MAX_VALUE, JOB_EXTENTS_MAX - blocks.size())) {
+                if (blocksLeft > 0) {
+                    blocks.add(new Extent(extent.start(), Math.min(blocksLeft, extent.count())));
+                    blocksLeft -= blocks.getLast().count();
+                }
+            }
+        }
+        return blocks;
+    }
+
+    /// 0 when the mount's node has the target, 1 when it has a source, 2 when the bytes would cross the network twice. In that case it is
+    /// -1 if the target's node has a mount that can do better.
+    private int distance(Copy copy, List<Copy> sources, String node) {
+        var owner = maps.map().device(copy.device()).getNodeId();
+        if (owner.isEmpty() || owner.equals(node)) {
+            return 0;
+        }
+        if (sources.stream().anyMatch(source -> maps.map().device(source.device()).getNodeId().equals(node))) {
+            return 1;
+        }
+        return state.mounts().values().stream().anyMatch(mount -> mount.nodeId.equals(owner) && works.test(mount.rid)) ? -1 : 2;
+    }
+
+    private void give(long rid, Candidate best, long nowNanos) {
+        var device = maps.map().device(best.copy.device());
+        boolean moves = !maps.map().chunkAt(best.copy.space(), best.blocks.getFirst().start()).leaving().isEmpty();
+        boolean lastCopy = best.sources < 2 && ChunkMap.isOwned(device)
+                && (best.copy.space() == Role.METADATA || maps.map().policy().getDataCopies() != 1);
+        var job = CopyJob.newBuilder().setId((state.term() << 32) | ++jobsGiven).setTarget(ChunkMap.message(best.copy, best.blocks))
+                .setYields(yields(nowNanos) && !lastCopy).setPieceBlocks(best.phase == Phase.BLOCK_BY_BLOCK ? 1 : 0)
+                .addAllInShare(Extent.messages(inShare(rid, best.copy.space(), best.blocks)))
+                .setReadsBack(moves && (device.getVerified() || device.getVerifyVersion() != 0));
+        jobs.put(rid, new Job(job.build(), best.copy, device.getOpening(), new ExtentSet(best.blocks)));
+        long bytes = Extent.blocks(best.blocks) * best.copy.space().blockBytes();
+        long lateNanos = Math.min(nowNanos - nextJobAtNanos, BURST.toNanos());
+        nextJobAtNanos = nowNanos - lateNanos + bytes * Duration.ofSeconds(1).toNanos() / bytesPerSecond();
+    }
+
+    void ended(DecisionDraft draft, long rid, CopyJobEnded ended, long nowNanos) {
+        var job = jobs.get(rid);
+        if (job == null || job.message.getId() != ended.getId()) {
+            return;
+        }
+        jobs.remove(rid);
+        var device = maps.map().device(job.copy.device());
+        if (device == null || device.getOpening() != job.opening) {
+            return;
+        }
+        ended.getUnreadableList().forEach(failed -> unreadable(draft, job, failed, nowNanos));
+        var cleared = new ArrayList<Extent>();
+        for (var extent : ended.getCopiedList().stream().filter(one -> !Runs.badExtent(one)).map(Extent::of).toList()) {
+            cleared.addAll(job.unspoiled.within(extent.start(), extent.end(), Integer.MAX_VALUE));
+            copiedBytes += extent.count() * job.copy.space().blockBytes();
+        }
+        if (!cleared.isEmpty()) {
+            clear(draft, List.of(ChunkMap.message(job.copy, cleared)));
+        }
+        if (ended.getTrouble().isEmpty() || (ended.getUnreadableCount() > 0 && !ended.getTargetFailed())) {
+            troubles.remove(job.copy);
+        } else {
+            long end = Extent.of(job.message.getTarget().getBlocksList().getLast()).end();
+            troubles.put(job.copy, new Trouble(ended.getTrouble(), nowNanos + RETRY_AFTER.toNanos(), end));
+        }
+        if (ended.getTargetFailed()) {
+            devices.refusedWrite(draft, job.copy.device(), ended.getTrouble());
+        }
+    }
+
+    /// The source is verified when repair has ended, which heals the blocks or names their files. Until then jobs prefer other sources.
+    private void unreadable(DecisionDraft draft, Job job, CopyBlocks failed, long nowNanos) {
+        var source = Copy.of(failed.getCopy());
+        for (var blocks : failed.getBlocksList().stream().filter(one -> !Runs.badExtent(one)).map(Extent::of).toList()) {
+            var device = maps.map().device(source.device());
+            if (device != null && job.unspoiled.overlaps(blocks) && errors.add(source, blocks, nowNanos) && ChunkMap.isOwned(device)
+                    && !device.getVerifyAll()) {
+                maps.change(draft, ChunkMapDelta.newBuilder().addDevices(ChunkMap.unverified(device, true)));
+            }
+        }
+    }
+
+    // ---- drops
+
+    /// Drops the leaving copies of each chunk whose other copies are in and complete, and have been so since a settled version. A write
+    /// under an earlier version may be on the leaving copy alone. They have to be verified, too: the leaving one may be the good one.
+    void dropLeaving(DecisionDraft draft, VerificationDesk verification) {
+        var map = maps.map();
+        long settled = maps.settledVersion();
+        var change = ChunkMapDelta.newBuilder();
+        for (var chunk : map.chunksWithLeavingCopies()) {
+            if (!chunk.staying().isEmpty() && chunk.staying().stream().allMatch(
+                    copy -> map.isIn(copy) && !map.missesAny(copy, chunk.blocks()) && maps.unchangedSince(copy) <= settled)
+                    && verification.awaitedBy(chunk).isEmpty()) {
+                verification.dropping(draft, chunk);
+                change.addChunks(chunk.with(chunk.staying(), List.of()).toMessage());
+            }
+        }
+        if (change.getChunksCount() > 0) {
+            maps.change(draft, change);
+        }
+    }
+}

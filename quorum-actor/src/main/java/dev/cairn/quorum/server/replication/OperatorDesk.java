@@ -1,0 +1,247 @@
+package dev.cairn.quorum.server.replication;
+
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.block.Formats;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Placement;
+import dev.cairn.chunks.Spread;
+import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.CopiesReport;
+import dev.cairn.proto.CopyPolicy;
+import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.journal.JournalArea;
+import dev.cairn.quorum.server.decision.DecisionDraft;
+import dev.cairn.quorum.state.ServerState;
+import java.util.List;
+import java.util.Map;
+import java.util.NavigableMap;
+import java.util.TreeMap;
+import java.util.function.LongSupplier;
+
+/// Carries out what operators ask about devices and copies. It only changes the records of devices and the policy: [PlacementDesk] does
+/// the rest.
+public final class OperatorDesk {
+    private static final int COPIES_MAX = 8;
+    private static final long DEVICE_BYTES_MIN = 1 << 20;
+    private static final long DEVICE_BYTES_MAX = 1L << 56;
+
+    /// The order is not carried out.
+    private static final class Refusal extends Exception {
+        private static final long serialVersionUID = 1;
+
+        Refusal(String why) {
+            super(why, null, false, false);
+        }
+    }
+
+    private final ServerState state;
+    private final MapDesk maps;
+    private final MirrorDesk mirror;
+    private final CopyDesk copies;
+    private final ProtectionDesk protection;
+    private final LongSupplier unixSeconds;
+
+    OperatorDesk(ServerState state, MapDesk maps, MirrorDesk mirror, CopyDesk copies, ProtectionDesk protection,
+            LongSupplier unixSeconds) {
+        this.state = state;
+        this.maps = maps;
+        this.mirror = mirror;
+        this.copies = copies;
+        this.protection = protection;
+        this.unixSeconds = unixSeconds;
+    }
+
+    public void manage(DecisionDraft draft, ServerRequest request, ManageCopies order) {
+        try {
+            boolean changes = order.getAddCount() > 0 || order.getRemoveCount() > 0 || order.hasPolicy() || order.getReplacedCount() > 0
+                    || order.getScrubbedCount() > 0;
+            var outcome = changes ? change(draft, order) : CopiesReport.getDefaultInstance();
+            var report = protection.report(order.getWantsUsage()).mergeFrom(outcome);
+            if (order.getWantsMap()) {
+                report.setMap(maps.map().toMessage());
+            }
+            draft.reply(request, ServerReply.newBuilder().setCopiesReport(report));
+        } catch (Refusal e) {
+            draft.invalid(request, e.getMessage());
+        }
+    }
+
+    /// @return the fields of the report that are about this order
+    private CopiesReport change(DecisionDraft draft, ManageCopies order) throws Refusal {
+        var map = maps.map();
+        if (!map.hasOwnedDevices()) {
+            changePair(draft, order);
+            return CopiesReport.getDefaultInstance();
+        }
+        var devices = new TreeMap<Integer, VolumeDevice>();
+        map.devices().forEach(device -> devices.put(device.getNr(), device));
+        for (var device : order.getAddList()) {
+            add(devices, device);
+        }
+        for (int nr : order.getRemoveList()) {
+            remove(devices, nr, order.getForce());
+        }
+        for (int nr : order.getReplacedList()) {
+            devices.computeIfPresent(nr, (_, device) -> !device.getOut() || device.getRemoving() ? device
+                    : lost(device).toBuilder().setRemoving(true).setReplaced(true).build());
+        }
+        for (int nr : order.getScrubbedList()) {
+            devices.computeIfPresent(nr, (_, device) -> device.toBuilder().clearUnscrubbed().build());
+        }
+        if (order.getReplacedCount() > 0) {
+            requireOtherCopies(devices);
+        }
+        var policy = order.hasPolicy() ? checked(order.getPolicy()) : map.policy();
+        for (int nr : policy.getMetadataDevicesList()) {
+            if (!devices.containsKey(nr) && !map.policy().getMetadataDevicesList().contains(nr)) {
+                throw unknown(nr);
+            }
+        }
+        var spread = new Spread(devices.values(), policy, unixSeconds.getAsLong());
+        long shortfallBytes = order.getRemoveCount() > 0 || order.hasPolicy() ? shortfallBytes(draft, order, devices, policy, spread) : 0;
+        var change = ChunkMapDelta.newBuilder();
+        devices.values().stream().filter(device -> !device.equals(map.device(device.getNr()))).forEach(change::addDevices);
+        if (!policy.equals(map.policy())) {
+            change.setPolicy(policy);
+        }
+        if (!order.getDryRun() && (change.hasPolicy() || change.getDevicesCount() > 0)) {
+            maps.change(draft, change);
+        }
+        if (!order.getDryRun() && order.getForce()) {
+            copies.giveUpUnreadable(draft, order.getRemoveList());
+        }
+        return CopiesReport.newBuilder().setShortfallBytes(shortfallBytes).setDataCopiesAfter(spread.domainsWanted(Role.DATA)).build();
+    }
+
+    /// A pair can get a second copy of its metadata, and nothing else.
+    private void changePair(DecisionDraft draft, ManageCopies order) throws Refusal {
+        var policy = checked(order.getPolicy());
+        if (policy.hasScrubEveryDays() && policy.toBuilder().clearScrubEveryDays().build().equals(CopyPolicy.getDefaultInstance())) {
+            if (state.format() < Formats.V4) {
+                throw new Refusal("a volume of an older format has no schedule of scrubs; run 'cairn upgrade DIR' first");
+            }
+            if (!order.getDryRun()) {
+                maps.change(draft, ChunkMapDelta.newBuilder().setPolicy(policy));
+            }
+            return;
+        }
+        if (order.getAddCount() > 0 || order.getRemoveCount() > 0 || policy.getDataCopies() > 1
+                || policy.getMetadataCopies() != Spread.METADATA_COPIES_MIN) {
+            throw new Refusal("the volume has only the two devices that it was made with; give it a disk with 'cairn device add PATH DIR', "
+                    + "or further machines with 'cairn up --listen ADDR DIR'");
+        }
+        var refusal = mirror.addSecondCopy(draft, order.getDryRun());
+        if (refusal.isPresent()) {
+            throw new Refusal(refusal.get());
+        }
+    }
+
+    private void add(NavigableMap<Integer, VolumeDevice> devices, VolumeDevice device) throws Refusal {
+        var known = devices.values().stream().filter(other -> other.getUuid().equals(device.getUuid())).findFirst().orElse(null);
+        if (known != null) {
+            // A disk that has grown comes with a journal area behind its former end.
+            if (device.getJournalReady() && device.getEndByte() >= JournalArea.endByte(known) && device.getEndByte() <= DEVICE_BYTES_MAX) {
+                devices.put(known.getNr(), JournalArea.of(device).reserve(known.toBuilder()).build());
+            }
+            return;
+        }
+        if (device.getUuid().isEmpty() || !ChunkMap.isOwned(device) || device.getFirstByte() < 0 || device.getEndByte() < 0
+                || device.getEndByte() > DEVICE_BYTES_MAX || Spread.bytes(device) < DEVICE_BYTES_MIN) {
+            throw new Refusal("the device %s has no UUID, no node or no room".formatted(device.getPath()));
+        }
+        // A new device most likely replaces those that are out, so their rebuild does not wait any longer.
+        devices.replaceAll((_, other) -> other.getOut() && other.getOpening() != 0 ? lost(other) : other);
+        int nr = Math.max(maps.map().nextDeviceNr(), devices.lastKey() + 1);
+        devices.put(nr, device.toBuilder().setNr(nr).setOut(true).clearRemoving().clearAbandoned().clearLostInVersion().clearOpening()
+                .setWhyOut("it has just been added").setOutSinceUnixSeconds(unixSeconds.getAsLong()).setSinceVersion(maps.nextVersion())
+                .build());
+    }
+
+    private static Refusal unknown(int nr) {
+        return new Refusal("the volume has no device %d; 'cairn device list DIR' shows its devices".formatted(nr));
+    }
+
+    private VolumeDevice lost(VolumeDevice device) {
+        return device.getLostInVersion() > device.getSinceVersion() ? device
+                : device.toBuilder().setLostInVersion(maps.nextVersion()).build();
+    }
+
+    private void remove(Map<Integer, VolumeDevice> devices, int nr, boolean force) throws Refusal {
+        var device = devices.get(nr);
+        if (device == null && (nr < 0 || nr >= maps.map().nextDeviceNr())) {
+            throw unknown(nr);
+        }
+        if (device != null) {
+            var removed = (device.getOut() ? lost(device) : device).toBuilder().setRemoving(true).clearReplaced();
+            devices.put(nr, removed.setAbandoned(device.getAbandoned() || (force && device.getOut())).build());
+        }
+    }
+
+    private static CopyPolicy checked(CopyPolicy policy) throws Refusal {
+        var effective = Spread.effective(policy);
+        if (effective.getDataCopies() < 1 || effective.getDataCopies() > COPIES_MAX
+                || effective.getMetadataCopies() < Spread.METADATA_COPIES_MIN || effective.getMetadataCopies() > COPIES_MAX) {
+            throw new Refusal("data can have 1 to %d copies, and metadata 2 to %d".formatted(COPIES_MAX, COPIES_MAX));
+        }
+        if (policy.getScrubEveryDays() < 0) {
+            throw new Refusal("the number of days between scrubs is negative");
+        }
+        if (effective.getRepairBytesPerSecond() < 0 || effective.getRebuildAfterSeconds() < 0) {
+            throw new Refusal("the rate of repair or the time before a rebuild is too large");
+        }
+        return policy;
+    }
+
+    /// A dead device protects nothing, so it may go even if its copies find no room elsewhere.
+    private long shortfallBytes(DecisionDraft draft, ManageCopies order, Map<Integer, VolumeDevice> devices, CopyPolicy policy,
+            Spread spread) throws Refusal {
+        var map = maps.map();
+        var removed = order.getRemoveList().stream().filter(devices::containsKey).map(devices::get).toList();
+        if (!removed.isEmpty() && spread.copies(Role.DATA) == 0) {
+            throw new Refusal("no working device would be left; add one first, with 'cairn device add PATH DIR'");
+        }
+        if (!order.getForce() && removed.stream().anyMatch(VolumeDevice::getOut)) {
+            requireOtherCopies(devices);
+        }
+        long shortfallBytes = Placement.shortfallBytes(map, state.pools(), spread);
+        var before = Spread.effective(map.policy());
+        var after = Spread.effective(policy);
+        boolean needsRoom = removed.stream().anyMatch(device -> !device.getOut()) || after.getDataCopies() > before.getDataCopies()
+                || after.getMetadataCopies() > before.getMetadataCopies();
+        if (shortfallBytes > 0 && needsRoom && !order.getForce()) {
+            // Mounts may hold the blocks of deleted files. The node repeats the order while the figure in this text falls.
+            draft.askBack(0, false, true);
+            throw new Refusal(("the copies would not fit: the devices lack %d MiB, and small gaps between files do not count; "
+                    + "add a device or delete files first, or go on with --force").formatted(Math.ceilDiv(shortfallBytes, 1 << 20)));
+        }
+        return shortfallBytes;
+    }
+
+    private void requireOtherCopies(Map<Integer, VolumeDevice> devices) throws Refusal {
+        long lastBytes = bytesOnlyOnDead(devices);
+        if (lastBytes > 0) {
+            throw new Refusal(("the last copy of %d MiB is on a device that is out; bring it back, or give that up with --force: "
+                    + "'cairn scrub start DIR' then names the files").formatted(Math.ceilDiv(lastBytes, 1 << 20)));
+        }
+    }
+
+    /// What is in use and held only by devices that are out and being removed.
+    private long bytesOnlyOnDead(Map<Integer, VolumeDevice> devices) {
+        var map = maps.map();
+        long bytes = 0;
+        for (var space : Role.values()) {
+            for (var chunk : map.chunks(space)) {
+                var rest = chunk.copies().stream().filter(copy -> map.isIn(copy) || !devices.get(copy.device()).getRemoving()).toList();
+                List<Extent> last = rest.size() == chunk.copies().size() ? List.of()
+                        : map.heldByAny(rest, chunk.blocks()).outside(chunk.blocks());
+                bytes += last.stream().mapToLong(blocks -> blocks.count() - state.pools().freeBlocks(space, blocks)).sum()
+                        * space.blockBytes();
+            }
+        }
+        return bytes;
+    }
+}

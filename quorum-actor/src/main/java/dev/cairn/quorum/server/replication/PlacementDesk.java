@@ -1,0 +1,110 @@
+package dev.cairn.quorum.server.replication;
+
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.chunks.Placement;
+import dev.cairn.chunks.Spread;
+import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.ServerEvent;
+import dev.cairn.quorum.server.decision.DecisionDraft;
+import dev.cairn.quorum.state.ServerState;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.function.LongSupplier;
+
+/// Carries out the steps of [Placement] on owned devices. A step looks at every chunk, so the desk asks for one only when the devices or
+/// the policy have changed, after a step that has changed something, and now and then while work is unfinished.
+public final class PlacementDesk {
+    /// Work in the background looks at so many chunks for each tick, on average.
+    static final int CHUNKS_PER_TICK = 2000;
+    /// Ten minutes. Meanwhile deleted files may have made room for an optional copy.
+    private static final int REST_TICKS = 1200;
+
+    /// Disks come in groups, and a replacement is two orders. A step between them would begin moves that nobody needs.
+    private static final int CALM_TICKS = 2;
+    private static final int DEFERRED_TICKS_MAX = 10;
+
+    private final ServerState state;
+    private final MapDesk maps;
+    private final LongSupplier unixSeconds;
+    private List<Object> plannedFor = List.of();
+    private List<Object> lastSeen = List.of();
+    private long calmTicks;
+    private long deferredTicks;
+    private long ticksSinceStep;
+    private boolean unfinished;
+    private boolean lacksRoom;
+
+    public PlacementDesk(ServerState state, MapDesk maps, LongSupplier unixSeconds) {
+        this.state = state;
+        this.maps = maps;
+        this.unixSeconds = unixSeconds;
+    }
+
+    boolean lacksRoom() {
+        return lacksRoom;
+    }
+
+    /// What a plan depends on, apart from the chunks and their blocks.
+    List<Object> situation() {
+        var map = maps.map();
+        var spread = new Spread(List.of(), map.policy(), unixSeconds.getAsLong());
+        var situation = new ArrayList<Object>(List.of(map.policy()));
+        for (var device : map.devices()) {
+            situation.add(List.of(device.getNr(), device.getSinceVersion(), device.getEndByte(), device.getRemoving(),
+                    device.getReplaced(), device.getAbandoned(), spread.isLost(device)));
+        }
+        return situation;
+    }
+
+    /// The places of dropped copies have to be free.
+    private void openJournalAreas(DecisionDraft draft) {
+        var map = maps.map();
+        for (var device : List.copyOf(map.devices())) {
+            if (device.getJournalBytes() > 0 && !device.getJournalReady() && !map.hasCopyInJournalArea(device.getNr())) {
+                maps.change(draft, ChunkMapDelta.newBuilder().addDevices(device.toBuilder().setJournalReady(true)));
+            }
+        }
+    }
+
+    void tick(DecisionDraft draft) {
+        var map = maps.map();
+        var pools = state.pools();
+        ticksSinceStep++;
+        if (!map.hasOwnedDevices() || !maps.placesAreFree()) {
+            return;
+        }
+        var situation = situation();
+        calmTicks = situation.equals(lastSeen) ? calmTicks + 1 : 0;
+        lastSeen = situation;
+        if (calmTicks < CALM_TICKS && map.devices().size() > 1 && deferredTicks++ < DEFERRED_TICKS_MAX) {
+            return;
+        }
+        deferredTicks = 0;
+        long pauseTicks = unfinished || Placement.isMetadataTight(pools) ? 1 + map.chunkCount() / CHUNKS_PER_TICK : REST_TICKS;
+        if (situation.equals(plannedFor) && ticksSinceStep < pauseTicks) {
+            return;
+        }
+        openJournalAreas(draft);
+        var step = Placement.plan(map, pools, unixSeconds.getAsLong());
+        ticksSinceStep = 0;
+        unfinished = step.unfinished();
+        lacksRoom = step.lacksRoom();
+        plannedFor = step.isEmpty() ? situation : List.of();
+        if (!step.isEmpty()) {
+            carryOut(draft, step);
+        }
+    }
+
+    public void carryOut(DecisionDraft draft, Placement.Step step) {
+        var pools = state.pools();
+        var sizes = pools.policy();
+        if (step.metadataEnd() > pools.end(Role.METADATA) || step.dataEnd() > pools.end(Role.DATA)) {
+            draft.emit(ServerEvent.newBuilder().setVolumeGrown(
+                    ServerEvent.VolumeGrown.newBuilder().setMetadataBlocks(step.metadataEnd()).setDataBlocks(step.dataEnd())));
+        }
+        maps.change(draft, step.change().toBuilder());
+        if (!pools.policy().equals(sizes)) {
+            draft.pushGrowth();
+        }
+    }
+}

@@ -1,0 +1,109 @@
+package dev.cairn.quorum.server.replication;
+
+import dev.cairn.allocator.ExtentSet;
+import dev.cairn.chunks.Copy;
+import dev.cairn.chunks.Protection;
+import dev.cairn.chunks.Spread;
+import dev.cairn.proto.CopiesReport;
+import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.server.decision.ServerSettings;
+import dev.cairn.quorum.state.ServerState;
+import java.time.Duration;
+import java.util.ArrayDeque;
+import java.util.Deque;
+import java.util.List;
+import java.util.Map;
+import java.util.Set;
+import java.util.function.LongSupplier;
+import java.util.function.Predicate;
+
+/// Reports how well the volume is protected and how repair gets on. Every node asks all the time, so a large map is counted only now
+/// and then, or when a device has changed.
+final class ProtectionDesk {
+    private static final Duration RATE_OVER = Duration.ofSeconds(20);
+
+    private final ServerState state;
+    private final CopyDesk copies;
+    private final PlacementDesk placement;
+    private final VerificationDesk verification;
+    private final Duration tick;
+    private final LongSupplier unixSeconds;
+    /// The bytes that jobs had copied at the last ticks of the present repair, oldest first.
+    private final Deque<Long> samples = new ArrayDeque<>();
+    private long copiedBeforeBytes;
+    private long stalledTicks;
+    private CopiesReport counted = CopiesReport.getDefaultInstance();
+    private List<Object> countedFor = List.of();
+    private Set<Copy> countedMissing = Set.of();
+    private long countedVersion = -1;
+    private long countedAtCopiedBytes;
+    private long ticksSinceCount;
+
+    ProtectionDesk(ServerState state, CopyDesk copies, PlacementDesk placement, VerificationDesk verification, ServerSettings settings,
+            LongSupplier unixSeconds) {
+        this.state = state;
+        this.copies = copies;
+        this.placement = placement;
+        this.verification = verification;
+        this.unixSeconds = unixSeconds;
+        tick = settings.tick();
+    }
+
+    void tick() {
+        var map = state.chunks();
+        ticksSinceCount++;
+        if (map.missing().keySet().stream().noneMatch(map::isIn)) {
+            samples.clear();
+            copiedBeforeBytes = copies.copiedBytes();
+        }
+        stalledTicks = !samples.isEmpty() && samples.getLast() == copies.copiedBytes() ? stalledTicks + 1 : 0;
+        samples.addLast(copies.copiedBytes());
+        if (samples.size() > RATE_OVER.dividedBy(tick)) {
+            samples.removeFirst();
+        }
+    }
+
+    CopiesReport.Builder report(boolean withUsage) {
+        var map = state.chunks();
+        var situation = placement.situation();
+        // Without a change of the map only the blocks in use change, and those matter only where a copy is behind or out.
+        boolean same = map.version() == countedVersion && map.missing().isEmpty() && !counted.getDevices(0).hasUsedBytes()
+                && map.hasOwnedDevices() && map.devices().stream().noneMatch(VolumeDevice::getOut);
+        boolean due = !same && ticksSinceCount >= map.chunkCount() / PlacementDesk.CHUNKS_PER_TICK;
+        // A copy that begins to miss blocks lowers what the volume survives, which must not wait for the next count.
+        boolean weakened = counted.getUnderprotectedBytes() == 0 && !countedMissing.containsAll(map.missing().keySet());
+        if (withUsage || due || weakened || !situation.equals(countedFor)) {
+            counted = Protection.report(map, state.pools(), new Spread(map.devices(), map.policy(), unixSeconds.getAsLong()), withUsage)
+                    .build();
+            countedFor = situation;
+            countedMissing = Set.copyOf(map.missing().keySet());
+            countedVersion = map.version();
+            countedAtCopiedBytes = copies.copiedBytes();
+            ticksSinceCount = 0;
+        }
+        var report = counted.toBuilder().setLacksRoom(placement.lacksRoom());
+        copies.troubles().forEach((copy, trouble) -> report.getDevicesBuilderList().stream()
+                .filter(device -> device.getDevice().getNr() == copy.device()).forEach(device -> device.setTrouble(trouble.why())));
+        var unreadable = copies.errors.stuckBy(ReadErrors.Stuck::source);
+        for (var device : report.getDevicesBuilderList()) {
+            int nr = device.getDevice().getNr();
+            device.setDevice(map.device(nr)).setAwaitsVerification(verification.awaits(nr))
+                    .setUnreadableBytes(bytes(unreadable, copy -> copy.device() == nr));
+        }
+        long stuckBytes = bytes(copies.errors.stuckBy(ReadErrors.Stuck::target), _ -> true);
+        report.setRepairBytesLeft(Math.max(0, report.getRepairBytesLeft() - stuckBytes));
+        if (report.getRepairBytesLeft() > 0) {
+            report.setRepairBytesDone(Math.max(0, countedAtCopiedBytes - copiedBeforeBytes))
+                    .setRepairStalledSeconds(tick.multipliedBy(stalledTicks).toSeconds());
+            if (samples.size() > 1) {
+                report.setRepairBytesPerSecond((samples.getLast() - samples.getFirst()) * 1000
+                        / Math.max(1, tick.multipliedBy(samples.size() - 1).toMillis()));
+            }
+        }
+        return report;
+    }
+
+    private static long bytes(Map<Copy, ExtentSet> blocks, Predicate<Copy> which) {
+        return blocks.keySet().stream().filter(which).mapToLong(copy -> blocks.get(copy).blocks() * copy.space().blockBytes()).sum();
+    }
+}

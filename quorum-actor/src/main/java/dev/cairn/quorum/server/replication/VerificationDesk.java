@@ -1,0 +1,117 @@
+package dev.cairn.quorum.server.replication;
+
+import dev.cairn.chunks.Chunk;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Copy;
+import dev.cairn.chunks.Spread;
+import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.FollowMap;
+import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.server.decision.DecisionDraft;
+import dev.cairn.quorum.state.ServerState;
+import java.util.Comparator;
+import java.util.HashMap;
+import java.util.HashSet;
+import java.util.List;
+import java.util.Map;
+import java.util.Optional;
+import java.util.Set;
+import java.util.function.LongPredicate;
+import java.util.function.LongSupplier;
+
+/// Has copies held against their checksums: new ones, suspect ones, and those that stay while another one leaves. Only mounts know the
+/// checksums, so the desk names a node in the device's record, and that node's scrubber answers.
+final class VerificationDesk {
+    private final ServerState state;
+    private final MapDesk maps;
+    private final CopyDesk copies;
+    private final LongPredicate works;
+    private final LongSupplier unixSeconds;
+    /// By rid of the mounts that have spoken in this term, whether their version can verify.
+    private final Map<Long, Boolean> able = new HashMap<>();
+    private Set<Integer> awaiting = Set.of();
+
+    VerificationDesk(ServerState state, MapDesk maps, CopyDesk copies, LongPredicate works, LongSupplier unixSeconds) {
+        this.state = state;
+        this.maps = maps;
+        this.copies = copies;
+        this.works = works;
+        this.unixSeconds = unixSeconds;
+    }
+
+    /// To be called after the damage in the same message has entered the map.
+    void heard(DecisionDraft draft, long rid, FollowMap follow) {
+        able.merge(rid, follow.getVerifies(), Boolean::logicalOr);
+        for (var pass : follow.getVerifiedList()) {
+            var device = maps.map().device(pass.getDevice());
+            if (device != null && pass.getVersion() != 0 && pass.getVersion() == device.getVerifyVersion()) {
+                var next = ChunkMap.unverified(device, false);
+                if (!pass.getIncomplete()) {
+                    next.setVerified(true).setUnscrubbed(device.getUnscrubbed() && !device.getVerifyAll()).clearVerifyAll();
+                }
+                maps.change(draft, ChunkMapDelta.newBuilder().addDevices(next));
+            }
+        }
+    }
+
+    /// False while all mounts run version 0.3. Copies are then dropped unverified, as that version does.
+    boolean isPossible() {
+        var rids = state.mounts().keySet();
+        return maps.map().hasOwnedDevices() && (rids.isEmpty() || rids.stream().anyMatch(rid -> able.getOrDefault(rid, true)));
+    }
+
+    boolean awaits(int deviceNr) {
+        return awaiting.contains(deviceNr);
+    }
+
+    /// The devices that have to be verified before the chunk's leaving copies go. A dead device that is being removed can heal nothing,
+    /// so its copies wait for none.
+    List<Integer> awaitedBy(Chunk chunk) {
+        var map = maps.map();
+        var spread = new Spread(List.of(), map.policy(), unixSeconds.getAsLong());
+        if (chunk.leaving().stream().map(copy -> map.device(copy.device())).allMatch(one -> one.getRemoving() && spread.isLost(one))
+                || !isPossible()) {
+            return List.of();
+        }
+        return chunk.staying().stream().map(Copy::device).filter(nr -> !map.device(nr).getVerified()).toList();
+    }
+
+    /// To be called for a chunk whose leaving copies go. What they have not waited for is verified afterwards.
+    void dropping(DecisionDraft draft, Chunk chunk) {
+        chunk.staying().stream().map(copy -> maps.map().device(copy.device()))
+                .filter(device -> !device.getVerified() && !device.getVerifyAll())
+                .forEach(device -> maps.change(draft, ChunkMapDelta.newBuilder().addDevices(ChunkMap.unverified(device, true))));
+    }
+
+    void tick(DecisionDraft draft) {
+        var map = maps.map();
+        able.keySet().retainAll(state.mounts().keySet());
+        awaiting = new HashSet<>();
+        map.chunksWithLeavingCopies().forEach(chunk -> awaiting.addAll(awaitedBy(chunk)));
+        map.devices().stream().filter(device -> device.getVerifyAll() && isPossible()).forEach(device -> awaiting.add(device.getNr()));
+        // Repair comes first, and a pass beside it would make the disks seek.
+        boolean mayBegin = !awaiting.isEmpty() && !copies.hasWork();
+        var change = ChunkMapDelta.newBuilder();
+        for (var device : map.devices()) {
+            boolean asked = device.getVerifyVersion() != 0;
+            if (!awaits(device.getNr())) {
+                if (asked) {
+                    change.addDevices(ChunkMap.unverified(device, false));
+                }
+            } else if (!device.getOut() && (asked || (mayBegin && copies.hasFilled(device.getNr())))) {
+                verifier(device).filter(node -> !node.equals(device.getVerifier())).ifPresent(node -> change.addDevices(
+                        device.toBuilder().setVerifier(node).setVerifyVersion(asked ? device.getVerifyVersion() : maps.nextVersion())));
+            }
+        }
+        if (change.getDevicesCount() > 0) {
+            maps.change(draft, change);
+        }
+    }
+
+    /// The device's own node if that can, or else the one that has begun.
+    private Optional<String> verifier(VolumeDevice device) {
+        return state.mounts().values().stream().filter(mount -> works.test(mount.rid) && able.getOrDefault(mount.rid, true))
+                .map(mount -> mount.nodeId).max(Comparator.<String, Boolean>comparing(device.getNodeId()::equals)
+                        .thenComparing(device.getVerifier()::equals).thenComparing(Comparator.naturalOrder()));
+    }
+}

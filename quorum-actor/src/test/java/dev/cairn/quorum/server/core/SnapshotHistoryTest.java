@@ -1,0 +1,230 @@
+package dev.cairn.quorum.server.core;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.block.Extent;
+import dev.cairn.block.Formats;
+import dev.cairn.proto.ChangeSnapshots;
+import dev.cairn.proto.ServerEvent;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.SnapshotInfo;
+import dev.cairn.proto.SnapshotSchedule;
+import dev.cairn.proto.SnapshotsChanged;
+import dev.cairn.quorum.server.decision.DecisionDraft;
+import dev.cairn.quorum.state.Runs;
+import java.time.Instant;
+import java.util.BitSet;
+import java.util.List;
+import java.util.TreeMap;
+import java.util.function.Function;
+import org.junit.jupiter.api.Test;
+
+/// The server's histories, with snapshots made and deleted at random. The model lists every block of every snapshot.
+class SnapshotHistoryTest {
+    private record Blocks(BitSet metadata, BitSet data) {}
+
+    private final TreeMap<String, Blocks> model = new TreeMap<>();
+    private ScriptedMounts volume = new ScriptedMounts(1);
+
+    private static BitSet bits(List<Extent> extents) {
+        var bits = new BitSet();
+        extents.forEach(extent -> bits.set((int) extent.start(), (int) extent.end()));
+        return bits;
+    }
+
+    private Blocks live() {
+        return new Blocks(bits(volume.state.manifest().getRunsList().stream().flatMap(run -> Runs.liveBlocks(run).stream()).toList()),
+                bits(volume.usedData.toList()));
+    }
+
+    private BitSet onlyInSnapshots(Function<Blocks, BitSet> device) {
+        var held = new BitSet();
+        model.values().forEach(blocks -> held.or(device.apply(blocks)));
+        held.andNot(device.apply(live()));
+        return held;
+    }
+
+    private SnapshotsChanged change(ChangeSnapshots.Builder change) {
+        if (volume.mounts.isEmpty()) volume.register(9, 900);
+        var request = ServerRequest.newBuilder().setChangeSnapshots(change);
+        var reply = volume.mounts.getFirst().ask(request);
+        if (reply != null) return reply.getSnapshotsChanged();
+        // A new server first gives up the mounts that crashed before it. The model does not know the moment of that snapshot.
+        for (int ticks = 0; volume.again(request.build()) == null; ticks++) {
+            assertThat(ticks).isLessThan(60);
+            volume.tick(1);
+        }
+        change(delete(change.getCreate().getName(), true));
+        return change(change);
+    }
+
+    private static ChangeSnapshots.Builder create(String name, long retainedUntil) {
+        return ChangeSnapshots.newBuilder().setCreate(ChangeSnapshots.Create.newBuilder().setName(name).setRetainedUntil(retainedUntil));
+    }
+
+    private static ChangeSnapshots.Builder delete(String name, boolean force) {
+        return ChangeSnapshots.newBuilder().setDelete(ChangeSnapshots.Delete.newBuilder().setName(name).setForce(force));
+    }
+
+    private void deleteOne() {
+        var name = List.copyOf(model.keySet()).get(volume.random.nextInt(model.size()));
+        int metadata = onlyInSnapshots(Blocks::metadata).cardinality();
+        int data = onlyInSnapshots(Blocks::data).cardinality();
+        model.remove(name);
+        var deleted = change(delete(name, false)).getSnapshot();
+        assertThat(deleted.getUniqueMetadataBlocks()).isEqualTo(metadata - onlyInSnapshots(Blocks::metadata).cardinality());
+        assertThat(deleted.getUniqueDataBlocks()).isEqualTo(data - onlyInSnapshots(Blocks::data).cardinality());
+    }
+
+    /// [ScriptedMounts] also checks that commits and merges always get their blocks, and that a replay gives the same state.
+    @Test
+    void snapshots_hold_exactly_their_blocks_and_a_full_volume_keeps_merging() {
+        int made = 0;
+        int refused = 0;
+        for (int seed = 0; seed < Integer.getInteger("cairn.histories", 21); seed++) {
+            volume = new ScriptedMounts(seed, ScriptedMounts.GEOMETRY.toBuilder().setFormat(Formats.V3).build());
+            volume.filling = seed % 3 == 0;
+            for (int step = 0; step < 800; step++) {
+                ServerHistoryTest.step(volume, step, volume.random.nextInt(120));
+                int dice = volume.random.nextInt(60);
+                if (dice < 2) {
+                    var why = change(create("s" + step, 0)).getRefused();
+                    if (why.isEmpty()) {
+                        model.put("s" + step, live());
+                        made++;
+                    } else {
+                        assertThat(why).contains("more free metadata");
+                        refused++;
+                    }
+                } else if (dice == 2 && !model.isEmpty()) deleteOne();
+                var pools = volume.state.pools();
+                assertThat(bits(pools.metadataSnapshots().kept().toList())).as("seed %d", seed)
+                        .isEqualTo(onlyInSnapshots(Blocks::metadata));
+                assertThat(bits(pools.dataSnapshots().kept().toList())).as("seed %d", seed).isEqualTo(onlyInSnapshots(Blocks::data));
+            }
+            while (!model.isEmpty()) deleteOne();
+            volume.checkSpace();
+            assertThat(volume.state.report().getData().getUsed()).isEqualTo(volume.usedData.blocks() + 1);
+        }
+        assertThat(made).isGreaterThan(100);
+        assertThat(refused).isPositive();
+    }
+
+    @Test
+    void a_volume_of_format_2_refuses_snapshots() {
+        assertThat(change(create("a", 0)).getRefused()).contains("cairn upgrade");
+        assertThat(volume.state.snapshot().hasVolumeSnapshots()).isFalse();
+    }
+
+    @Test
+    void a_retained_snapshot_needs_force_and_with_compliance_its_date() {
+        for (boolean compliance : List.of(false, true)) {
+            volume = new ScriptedMounts(1, ScriptedMounts.GEOMETRY.toBuilder().setFormat(Formats.V3).setCompliance(compliance).build());
+            assertThat(change(create("a", Long.MAX_VALUE)).getRefused()).isEmpty();
+            assertThat(change(delete("a", false)).getRefused()).contains("retained");
+            assertThat(change(delete("a", true)).hasSnapshot()).isEqualTo(!compliance);
+        }
+    }
+
+    private void schedule(int hourly, int daily, int monthly) {
+        var schedule = SnapshotSchedule.newBuilder().setHourly(hourly).setDaily(daily).setMonthly(monthly);
+        change(ChangeSnapshots.newBuilder().setSchedule(schedule));
+    }
+
+    /// Runs the schedule once, and returns the names of all snapshots.
+    private List<String> tick(Instant time) {
+        var desk = new SnapshotDesk(volume.state, () -> 0);
+        var draft = new DecisionDraft(volume.state);
+        if (desk.tick(draft, time.getEpochSecond())) desk.createScheduled(draft, "", time.getEpochSecond());
+        volume.journal.addAll(draft.take().events());
+        return volume.state.snapshots().all().map(SnapshotInfo::getName).toList();
+    }
+
+    private List<String> tick(String time) {
+        return tick(Instant.parse(time + ":00Z"));
+    }
+
+    private void newVolume() {
+        volume = new ScriptedMounts(1, ScriptedMounts.GEOMETRY.toBuilder().setFormat(Formats.V3).build());
+    }
+
+    @Test
+    void the_schedule_keeps_the_newest_of_each_kind_and_leaves_other_snapshots_alone() {
+        newVolume();
+        change(create("hourly-mine", 0));
+        schedule(3, 2, 2);
+        var end = Instant.parse("2027-01-02T01:30:00Z");
+        for (var now = Instant.parse("2026-11-29T00:10:00Z"); now.isBefore(end); now = now.plusSeconds(1200)) tick(now);
+        assertThat(tick(end)).containsExactlyInAnyOrder("hourly-mine", "monthly-2026-12-01T00", "monthly-2027-01-01T00",
+                "daily-2027-01-01T00", "daily-2027-01-02T00", "hourly-2027-01-01T23", "hourly-2027-01-02T00", "hourly-2027-01-02T01");
+        assertThat(tick("2030-01-01T00:00")).hasSize(8).contains("hourly-2027-01-02T01");
+    }
+
+    @Test
+    void names_of_the_previous_version_serve_their_periods_and_expire() {
+        newVolume();
+        schedule(0, 1, 1);
+        var draft = new DecisionDraft(volume.state);
+        for (var name : List.of("monthly-2026-12", "daily-2026-12-25"))
+            draft.emit(ServerEvent.newBuilder().setSnapshotCreated(SnapshotInfo.newBuilder().setNr(volume.state.snapshots().lastNr() + 1)
+                    .setName(name).setScheduled(true).setCreatedSeconds(Instant.parse("2026-12-25T09:00:00Z").getEpochSecond())));
+        assertThat(tick("2026-12-25T23:59")).containsExactly("monthly-2026-12", "daily-2026-12-25");
+        assertThat(tick("2026-12-26T00:00")).containsExactly("monthly-2026-12", "daily-2026-12-26T00");
+        assertThat(tick("2027-01-01T00:00")).containsExactly("monthly-2027-01-01T00", "daily-2027-01-01T00");
+    }
+
+    @Test
+    void a_deleted_scheduled_snapshot_stays_deleted_also_under_a_new_server() {
+        newVolume();
+        schedule(0, 3, 0);
+        tick("2026-12-24T09:00");
+        tick("2026-12-25T09:00");
+        change(delete("daily-2026-12-25T00", false));
+        change(delete("daily-2026-12-24T00", false));
+        volume.restartServer();
+        assertThat(tick("2026-12-25T10:00")).isEmpty();
+        assertThat(tick("2026-12-26T00:00")).containsExactly("daily-2026-12-26T00");
+        schedule(0, 0, 0);
+        assertThat(tick("2026-12-26T00:01")).isEmpty();
+        schedule(0, 3, 0);
+        assertThat(tick("2026-12-26T00:02")).containsExactly("daily-2026-12-26T00");
+    }
+
+    @Test
+    void without_room_for_a_new_snapshot_the_one_that_is_due_to_expire_makes_it() {
+        newVolume();
+        for (int n = 2; n < SnapshotDesk.SNAPSHOTS_MAX; n++) change(create("s" + n, 0));
+        schedule(2, 0, 0);
+        tick("2026-12-25T09:00");
+        tick("2026-12-25T10:00");
+        assertThat(tick("2026-12-25T11:00")).filteredOn(name -> name.startsWith("hourly"))
+                .containsExactly("hourly-2026-12-25T10", "hourly-2026-12-25T11");
+    }
+
+    private long missingBlocks() {
+        return volume.state.pools().metadataMissingForSnapshot(volume.state.mountCount());
+    }
+
+    /// The scripted server's clock stays at 0.
+    @Test
+    void the_only_snapshot_of_a_kind_expires_when_that_alone_makes_room_in_the_metadata() {
+        newVolume();
+        var mount = volume.register(1, 100);
+        volume.filling = true;
+        for (int step = 0; missingBlocks() < -40; step++) {
+            assertThat(step).isLessThan(2000);
+            volume.write(mount);
+            volume.commit(mount, false);
+        }
+        schedule(1, 0, 0);
+        assertThat(tick(Instant.EPOCH)).containsExactly("hourly-1970-01-01T00");
+        for (int step = 0; missingBlocks() <= 0; step++) {
+            assertThat(step).isLessThan(2000);
+            volume.claim(mount);
+            volume.finishJob(mount);
+            volume.write(mount);
+            volume.commit(mount, false);
+        }
+        assertThat(tick(Instant.EPOCH.plusSeconds(3600))).containsExactly("hourly-1970-01-01T01");
+    }
+}

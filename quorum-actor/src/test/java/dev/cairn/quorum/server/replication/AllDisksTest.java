@@ -1,0 +1,128 @@
+package dev.cairn.quorum.server.replication;
+
+import static dev.cairn.quorum.server.replication.PlacedVolume.GIB;
+import static dev.cairn.quorum.server.replication.PlacedVolume.MIB;
+import static org.assertj.core.api.Assertions.assertThat;
+
+import dev.cairn.allocator.AllocatorEffect;
+import dev.cairn.allocator.MountShare;
+import dev.cairn.allocator.SpaceTerms;
+import dev.cairn.allocator.Stripes;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.chunks.ShareLocality;
+import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.CopyPolicy;
+import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.VolumeDevice.Medium;
+import java.time.Duration;
+import java.util.List;
+import java.util.TreeMap;
+import java.util.stream.Collectors;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.ValueSource;
+
+/// Streams go to all disks, and metadata to the fast ones.
+class AllDisksTest {
+    /// @param machines a letter for each disk after the first, and a space between those that come at different times
+    private static PlacedVolume volume(long diskBytes, String machines) {
+        var volume = new PlacedVolume(diskBytes);
+        for (var group : machines.split(" ", -1)) {
+            group.chars().forEach(name -> volume.add(Character.toString(name), diskBytes));
+            volume.settle();
+        }
+        return volume;
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"aaaaa", "a bb cc"})
+    void aStreamFarShorterThanAChunkUsesSixDisksAlike(String machines) {
+        var volume = volume(16_000 * GIB, machines);
+        var share = new MountShare(new Stripes(volume.map::stripedChunkAt));
+        share.take(new AllocatorEffect.Supply(List.of(), volume.draft.dataChoice.choose(PlacedVolume.RID, 0, 512), share.terms(), false));
+        var mibByDevice = new TreeMap<Integer, Integer>();
+        long goal = 0;
+        int extents = 0;
+        for (int mib = 0; mib < 240; mib++) {
+            var blocks = share.reserveData(256, goal, 0, Math.min(256L * mib, 2048));
+            extents += blocks.start() == goal ? 0 : 1;
+            goal = blocks.end();
+            volume.map.chunkAt(Role.DATA, blocks.start()).copies().forEach(copy -> mibByDevice.merge(copy.device(), 1, Integer::sum));
+        }
+
+        assertThat(mibByDevice.values()).hasSize(6).allSatisfy(mib -> assertThat(mib).isBetween(64, 96));
+        assertThat(extents).isLessThan(64);
+    }
+
+    @Test
+    void aMountExchangesBlocksWithoutALocalReplicaAndSoonStopsTryingInVain() {
+        var volume = volume(2 * GIB, "b c");
+        var byLocality = volume.map.chunks(Role.DATA).stream().collect(Collectors.partitioningBy(chunk -> chunk.isOn(0)));
+        var remote = byLocality.get(false).getFirst().blocks();
+        var local = byLocality.get(true).getFirst().blocks();
+        var terms = new SpaceTerms(volume.state.report(), false, false, false, SpaceTerms.Shortage.AWAIT_COMMIT, 0, 0, 0, 0, true, 0, 0);
+        var share = new MountShare();
+        share.take(new AllocatorEffect.Supply(List.of(), List.of(local, remote), terms, false));
+        var locality = new ShareLocality(volume.map.device(0).getNodeId(), 0);
+        var withoutDisks = new ShareLocality("witness", 0);
+        int exchanges = 0;
+        for (long nanos = 0; nanos < Duration.ofHours(1).toNanos(); nanos += Duration.ofSeconds(1).toNanos()) {
+            assertThat(withoutDisks.check(share, volume.map, nanos)).isFalse();
+            if (locality.check(share, volume.map, nanos)) {
+                exchanges++;
+                var written = share.reserveData(1, remote.start(), 0, 0);
+                assertThat(share.takeDataSurplus()).containsExactly(new Extent(written.end(), remote.count() - 1));
+                remote = new Extent(written.end(), remote.count() - 1);
+                share.take(new AllocatorEffect.Supply(List.of(), List.of(remote), terms, true));
+            }
+        }
+        assertThat(exchanges).isBetween(2, 8);
+    }
+
+    private static int addSsd(PlacedVolume volume, long bytes) {
+        int ssd = volume.add("a", bytes);
+        var change = ChunkMapDelta.newBuilder();
+        volume.map.devices().forEach(one -> change.addDevices(one.toBuilder().setMedium(one.getNr() == ssd ? Medium.SSD : Medium.HDD)));
+        volume.maps.change(volume.draft, change);
+        volume.settle();
+        return ssd;
+    }
+
+    @ParameterizedTest
+    @ValueSource(strings = {"aaa", "abbcc"})
+    void metadataGoesToAnSsdUnlessTheOperatorNamesAnotherDisk(String machines) {
+        var volume = volume(2 * GIB, machines);
+        volume.useMetadata(10 * MIB);
+        volume.fill(0.2);
+        int ssd = addSsd(volume, GIB);
+        assertThat(volume.map.chunks(Role.METADATA)).allMatch(chunk -> chunk.isOn(ssd));
+
+        volume.order(ManageCopies.newBuilder().setPolicy(CopyPolicy.newBuilder().addMetadataDevices(2)));
+        volume.settle();
+        assertThat(volume.map.chunks(Role.METADATA)).allMatch(chunk -> chunk.isOn(2) && chunk.copies().size() == 3);
+        assertThat(volume.order(ManageCopies.newBuilder().setPolicy(CopyPolicy.newBuilder().addMetadataDevices(99))).getRefused().getWhy())
+                .contains("no device 99");
+    }
+
+    @Test
+    void aSmallSsdGetsTheMetadataThatIsInUse() {
+        var volume = volume(2 * GIB, "abb");
+        volume.useMetadata(10 * MIB);
+        int ssd = addSsd(volume, 100 * MIB);
+
+        assertThat(volume.map.chunks(Role.METADATA))
+                .allMatch(chunk -> chunk.isOn(ssd) || volume.state.pools().isFree(Role.METADATA, chunk.blocks()));
+    }
+
+    @ParameterizedTest
+    @ValueSource(longs = {100, 16_000})
+    void aLargeFallocateGetsManyRefillsAtOnceUnlessOthersCouldMissThem(long diskGib) {
+        var volume = volume(diskGib * GIB, "aa");
+        var share = new MountShare();
+        share.want(Long.MAX_VALUE);
+        var granted = volume.draft.refill(PlacedVolume.RID, false, true, share.takeDataWanted()).getDataList();
+        assertThat(Extent.blocks(Extent.of(granted)) * Role.DATA.blockBytes()).isEqualTo(diskGib == 100 ? GIB : 16 * GIB);
+        assertThat(share.takeDataWanted()).isZero();
+    }
+}

@@ -1,0 +1,207 @@
+package dev.cairn.quorum.server.replication;
+
+import static org.assertj.core.api.Assertions.assertThat;
+
+import com.google.protobuf.ByteString;
+import dev.cairn.allocator.ExtentSet;
+import dev.cairn.allocator.HolderId;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.chunks.Chunk;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Copy;
+import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.CopiesReport;
+import dev.cairn.proto.CopyJobEnded;
+import dev.cairn.proto.DevicesHeard;
+import dev.cairn.proto.FollowMap;
+import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.ServerEvent;
+import dev.cairn.proto.ServerReply;
+import dev.cairn.proto.ServerRequest;
+import dev.cairn.proto.Verification;
+import dev.cairn.proto.VolumeDevice;
+import dev.cairn.proto.VolumeGeometry;
+import dev.cairn.quorum.server.decision.DecisionDraft;
+import dev.cairn.quorum.server.decision.NodeTable;
+import dev.cairn.quorum.server.decision.ServerSettings;
+import dev.cairn.quorum.state.ServerState;
+import java.util.ArrayList;
+import java.util.HashMap;
+import java.util.List;
+import java.util.function.Predicate;
+
+/// The server's desks for copies, with one mount that follows at once and whose jobs take no time. No block has contents.
+public final class PlacedVolume {
+    static final long MIB = 1 << 20;
+    public static final long GIB = 1 << 30;
+    public static final long RID = 7;
+    private static final HolderId MOUNT = HolderId.mount(RID);
+
+    public final ServerState state = new ServerState();
+    public final ChunkMap map = state.chunks();
+    public final DecisionDraft draft = new DecisionDraft(state);
+    final MapDesk maps = new MapDesk(state, _ -> true);
+    public final NodeTable nodes = new NodeTable(state, ServerSettings.DEFAULT);
+    public final DeviceDesk devices = new DeviceDesk(state, maps, nodes, ServerSettings.DEFAULT, _ -> true, this::seconds);
+    final CopyDesk copies = new CopyDesk(state, maps, devices, _ -> true);
+    final VerificationDesk verification = new VerificationDesk(state, maps, copies, _ -> true, this::seconds);
+    /// The mount ends each pass as soon as it is asked for.
+    boolean verifies = true;
+    long nowNanos;
+    private final PlacementDesk placement = new PlacementDesk(state, maps, this::seconds);
+    private final ProtectionDesk protection =
+            new ProtectionDesk(state, copies, placement, verification, ServerSettings.DEFAULT, this::seconds);
+    private final OperatorDesk operators = new OperatorDesk(state, maps, new MirrorDesk(state, maps), copies, protection, this::seconds);
+    private final List<Extent> usedMetadata = new ArrayList<>();
+
+    /// One device of machine `a` with one copy of a little metadata and data.
+    public PlacedVolume(long deviceBytes) {
+        long metadataBytes = Math.min(256 * MIB, deviceBytes / 8);
+        var metadata = new Extent(0, metadataBytes / Role.METADATA.blockBytes());
+        var data = new Extent(0, deviceBytes / 4 / Role.DATA.blockBytes());
+        draft.emit(ServerEvent.newBuilder().setVolumeInitialized(ServerEvent.VolumeInitialized.newBuilder().setGeometry(
+                VolumeGeometry.newBuilder().setFormat(4).setMetadataBlocks(metadata.count()).setDataBlocks(data.count()))));
+        draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(RID).setNodeId("mount")));
+        maps.change(draft, ChunkMapDelta.newBuilder().setWhole(true).setNextDeviceNr(2).addDevices(device("a", deviceBytes))
+                .addChunks(new Chunk(Role.METADATA, metadata, List.of(Copy.at(Role.METADATA, 0, 0, MIB)), List.of()).toMessage())
+                .addChunks(new Chunk(Role.DATA, data, List.of(Copy.at(Role.DATA, 0, 0, MIB + metadataBytes)), List.of()).toMessage()));
+    }
+
+    private long seconds() {
+        return nowNanos / 1_000_000_000;
+    }
+
+    VolumeDevice device(String machine, long bytes) {
+        return VolumeDevice.newBuilder().setUuid(ByteString.copyFromUtf8("uuid " + map.version())).setNodeId(machine).setHost(machine)
+                .setFirstByte(MIB).setEndByte(MIB + bytes).setOpening(1).build();
+    }
+
+    ServerReply order(ManageCopies.Builder order) {
+        draft.take();
+        operators.manage(draft, ServerRequest.getDefaultInstance(), order.build());
+        return draft.take().sends().getLast().getReply();
+    }
+
+    public CopiesReport report() {
+        return order(ManageCopies.newBuilder().setWantsUsage(true)).getCopiesReport();
+    }
+
+    public int add(String machine, long bytes) {
+        int nr = order(ManageCopies.newBuilder().addAdd(device(machine, bytes))).getCopiesReport().getDevicesList().getLast()
+                .getDevice().getNr();
+        setOut(nr, false);
+        return nr;
+    }
+
+    void setOut(int nr, boolean out) {
+        maps.change(draft, ChunkMapDelta.newBuilder().addDevices(map.device(nr).toBuilder().setOut(out).setOpening(1)
+                .setOutSinceUnixSeconds(seconds()).setSinceVersion(maps.nextVersion())));
+    }
+
+    /// The device's node reports it, with its gate risen.
+    public void returns(int nr) {
+        devices.heard(draft, DevicesHeard.newBuilder()
+                .addDevices(DevicesHeard.Device.newBuilder().setDevice(map.device(nr)).setGateVersion(map.version())).build());
+    }
+
+    /// Puts this part of the free data to use, from the lowest address on.
+    public void fill(double part) {
+        var pools = state.pools();
+        var blocks = new ExtentSet(pools.dataFree().toList()).takeLowest((long) (pools.dataFree().blocks() * part));
+        pools.grant(MOUNT, List.of(), blocks);
+        blocks.forEach(extent -> pools.useData(MOUNT, extent));
+    }
+
+    void useMetadata(long bytes) {
+        var pools = state.pools();
+        var blocks = pools.chooseMetadata(bytes / Role.METADATA.blockBytes(), 100);
+        pools.grant(MOUNT, blocks, List.of());
+        blocks.forEach(extent -> pools.useMetadata(MOUNT, extent));
+        usedMetadata.addAll(blocks);
+    }
+
+    public long totalBytes(Role space) {
+        return (space == Role.DATA ? state.report().getData() : state.report().getMetadata()).getTotal() * space.blockBytes();
+    }
+
+    public void tick() {
+        nowNanos += ServerSettings.DEFAULT.tick().toNanos();
+        maps.settled(RID, map.version());
+        maps.tick(draft);
+        copies.tick(draft, nowNanos);
+        placement.tick(draft);
+        if (maps.placesAreFree()) {
+            copies.dropLeaving(draft, verification);
+        }
+        verification.tick(draft);
+        if (verifies) {
+            List.copyOf(map.devices()).forEach(this::verified);
+        }
+        protection.tick();
+        draft.take();
+    }
+
+    void verified(VolumeDevice asked) {
+        verification.heard(draft, RID, FollowMap.newBuilder().setVerifies(true)
+                .addVerified(Verification.newBuilder().setDevice(asked.getNr()).setVersion(asked.getVerifyVersion())).build());
+    }
+
+    /// Lets the planner take a step or two, and runs no job.
+    void plan() {
+        for (int i = 0; i < 4; i++) {
+            tick();
+        }
+    }
+
+    /// @return whether there was a job
+    boolean runJob() {
+        maps.settled(RID, map.version());
+        nowNanos += ServerSettings.DEFAULT.tick().toNanos();
+        var job = copies.claim(RID, nowNanos);
+        job.ifPresent(one -> copies.ended(draft, RID,
+                CopyJobEnded.newBuilder().setId(one.getId()).addAllCopied(one.getTarget().getBlocksList()).build(), nowNanos));
+        return job.isPresent();
+    }
+
+    /// Runs until nothing has changed for some ticks.
+    public void settle() {
+        for (int round = 0, quiet = 0; quiet < 5 + 2 * map.chunkCount() / PlacementDesk.CHUNKS_PER_TICK; round++) {
+            assertThat(round).as("rounds until the map is at rest").isLessThan(500);
+            long version = map.version();
+            tick();
+            for (boolean more = true; more; ) {
+                more = runJob();
+            }
+            quiet = map.version() == version ? quiet + 1 : 0;
+        }
+        verify();
+    }
+
+    /// No two copies overlap, each block in use is held somewhere, and `df` counts exactly the blocks that have a place.
+    void verify() {
+        var taken = new HashMap<Integer, ExtentSet>();
+        for (var space : Role.values()) {
+            for (var chunk : map.chunks(space)) {
+                for (var copy : chunk.copies()) {
+                    var device = map.device(copy.device());
+                    long offset = copy.byteOffset(chunk.blocks().start());
+                    long endByte = device.getEndByte() + (device.getJournalReady() ? 0 : device.getJournalBytes());
+                    if (offset < device.getFirstByte() || offset + chunk.bytes() > endByte) {
+                        throw new AssertionError(chunk + " lies outside of " + device);
+                    }
+                    taken.computeIfAbsent(copy.device(), _ -> new ExtentSet()).add(offset, chunk.bytes());
+                }
+                if (!map.heldByAny(chunk.copies(), chunk.blocks()).contains(chunk.blocks())) {
+                    throw new AssertionError("no copy has some blocks of " + chunk);
+                }
+            }
+            assertThat(map.chunks(space).stream().mapToLong(Chunk::bytes).sum()).isEqualTo(totalBytes(space));
+        }
+        state.pools().verify(visitor -> usedMetadata.forEach(extent -> visitor.accept("a run", extent)));
+    }
+
+    long bytesOf(Role space, Predicate<Chunk> which) {
+        return map.chunks(space).stream().filter(which).mapToLong(Chunk::bytes).sum();
+    }
+}

@@ -1,0 +1,447 @@
+package dev.cairn.quorum.server.replication;
+
+import static dev.cairn.quorum.server.replication.PlacedVolume.GIB;
+import static dev.cairn.quorum.server.replication.PlacedVolume.MIB;
+import static org.assertj.core.api.Assertions.assertThat;
+import static org.assertj.core.api.Assertions.withinPercentage;
+
+import dev.cairn.allocator.HolderId;
+import dev.cairn.block.DeviceLabel.Role;
+import dev.cairn.block.Extent;
+import dev.cairn.chunks.Chunk;
+import dev.cairn.chunks.ChunkMap;
+import dev.cairn.chunks.Copy;
+import dev.cairn.chunks.Placement;
+import dev.cairn.chunks.Spread;
+import dev.cairn.proto.ChunkMapDelta;
+import dev.cairn.proto.CopyJobEnded;
+import dev.cairn.proto.CopyPolicy;
+import dev.cairn.proto.ManageCopies;
+import dev.cairn.proto.ServerEvent;
+import dev.cairn.proto.VolumeDevice;
+import java.time.Duration;
+import java.util.ArrayList;
+import java.util.List;
+import java.util.Random;
+import java.util.stream.Collectors;
+import java.util.stream.LongStream;
+import org.junit.jupiter.api.Test;
+import org.junit.jupiter.params.ParameterizedTest;
+import org.junit.jupiter.params.provider.MethodSource;
+import org.junit.jupiter.params.provider.ValueSource;
+
+class PlacementTest {
+    private static PlacedVolume cluster(String... otherMachines) {
+        var volume = new PlacedVolume(2 * GIB);
+        for (var machine : otherMachines) {
+            volume.add(machine, 2 * GIB);
+        }
+        volume.settle();
+        volume.useMetadata(10 * MIB);
+        return volume;
+    }
+
+    private static void waitForRebuild(PlacedVolume volume) {
+        volume.nowNanos += Spread.REBUILD_AFTER.toNanos();
+    }
+
+    @Test
+    void a_single_disk_is_used_whole_and_has_its_metadata_twice_and_far_apart() {
+        var volume = new PlacedVolume(64 * GIB);
+        volume.settle();
+
+        assertThat(volume.totalBytes(Role.METADATA)).isEqualTo(4 * GIB);
+        assertThat(volume.totalBytes(Role.DATA)).isEqualTo(56 * GIB);
+        assertThat(volume.map.chunks(Role.METADATA)).allSatisfy(chunk -> assertThat(
+                Math.abs(chunk.copies().get(0).shiftBytes() - chunk.copies().get(1).shiftBytes())).isGreaterThan(32 * GIB));
+        assertThat(volume.report().getFewestDisks()).isEqualTo(1);
+    }
+
+    @Test
+    void a_second_disk_in_the_only_machine_mirrors_the_first() {
+        var volume = cluster();
+        volume.fill(0.5);
+        volume.add("a", 2 * GIB);
+        volume.settle();
+
+        assertThat(volume.report().getFewestDisks()).isEqualTo(2);
+        assertThat(volume.report().getFewestMachines()).isEqualTo(1);
+    }
+
+    @Test
+    void a_third_machine_gets_its_part_of_the_data_and_the_volume_grows_by_half() {
+        var volume = cluster("b");
+        volume.fill(0.3);
+        long before = volume.totalBytes(Role.DATA);
+        long used = volume.state.report().getData().getUsed() * Role.DATA.blockBytes();
+        long copied = volume.copies.copiedBytes();
+        volume.add("c", 2 * GIB);
+        volume.settle();
+
+        assertThat(volume.totalBytes(Role.DATA)).isCloseTo(before * 3 / 2, withinPercentage(3));
+        assertThat(volume.copies.copiedBytes() - copied).isCloseTo(used * 2 / 3, withinPercentage(10));
+        assertThat(volume.map.chunks(Role.METADATA)).allSatisfy(chunk -> assertThat(chunk.copies()).hasSize(3));
+    }
+
+    @Test
+    void a_smaller_second_machine_makes_the_volume_smaller_instead_of_leaving_data_with_one_copy() {
+        var volume = cluster();
+        volume.fill(0.2);
+        volume.add("b", GIB);
+        volume.settle();
+
+        assertThat(volume.totalBytes(Role.DATA)).isEqualTo(GIB - 256 * MIB);
+        assertThat(volume.report().getFewestMachines()).isEqualTo(2);
+    }
+
+    @Test
+    void a_dead_disk_is_rebuilt_after_the_set_time_from_all_onto_all() {
+        var volume = cluster("b", "c", "d", "e");
+        volume.fill(0.6);
+        volume.setOut(0, true);
+        long version = volume.map.version();
+        volume.nowNanos += Duration.ofMinutes(14).toNanos();
+        volume.settle();
+        assertThat(volume.map.version()).isEqualTo(version);
+        assertThat(volume.report().getUnderprotectedBytes()).isPositive();
+
+        waitForRebuild(volume);
+        volume.plan();
+        assertThat(volume.map.missing().keySet().stream().filter(copy -> copy.space() == Role.DATA).map(Copy::device).distinct())
+                .hasSize(4);
+        volume.runJob();
+        volume.tick();
+        assertThat(volume.report().getRepairBytesLeft()).isPositive();
+        assertThat(volume.report().getRepairBytesDone()).isPositive();
+        volume.settle();
+
+        assertThat(volume.report().getFewestMachines()).isEqualTo(2);
+        assertThat(volume.report().getDevices(0).getPlacedBytes()).isZero();
+    }
+
+    @Test
+    void while_a_machine_is_away_new_data_goes_to_the_others() {
+        var volume = cluster("b", "c");
+        volume.setOut(3, true);
+
+        var granted = Extent.of(volume.draft.refill(PlacedVolume.RID, false, true, 0).getDataList());
+
+        assertThat(Extent.blocks(granted)).isEqualTo(volume.state.pools().policy().dataTarget());
+        assertThat(granted.stream().flatMap(blocks -> volume.map.chunks(Role.DATA, blocks).stream())).noneMatch(chunk -> chunk.isOn(3));
+    }
+
+    @Test
+    void new_data_avoids_a_disk_that_takes_no_writes_until_its_repair_has_worked() {
+        var volume = cluster("b", "c");
+        volume.fill(0.5);
+        var chunk = volume.map.chunks(Role.DATA).stream()
+                .filter(one -> one.isOn(3) && !volume.state.pools().dataFree().overlaps(one.blocks())).findFirst().orElseThrow();
+        var copy = chunk.copies().stream().filter(one -> one.device() == 3).findFirst().orElseThrow();
+        volume.maps.change(volume.draft, ChunkMapDelta.newBuilder().addMissed(ChunkMap.message(copy, List.of(chunk.blocks()))));
+        volume.draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(8).setNodeId("c")));
+        volume.maps.settled(8, volume.map.version());
+        volume.tick();
+        var job = volume.copies.claim(8, volume.nowNanos).orElseThrow();
+
+        volume.copies.ended(volume.draft, 8, CopyJobEnded.newBuilder().setId(job.getId()).setTrouble("no space").build(), volume.nowNanos);
+        volume.tick();
+        assertThat(chunksOfRefill(volume, 8)).isNotEmpty().noneMatch(one -> one.isOn(3));
+
+        volume.nowNanos += 60_000_000_000L;
+        job = volume.copies.claim(8, volume.nowNanos).orElseThrow();
+        volume.copies.ended(volume.draft, 8,
+                CopyJobEnded.newBuilder().setId(job.getId()).addAllCopied(job.getTarget().getBlocksList()).build(), volume.nowNanos);
+        volume.tick();
+        assertThat(chunksOfRefill(volume, 8)).isNotEmpty().allMatch(one -> one.isOn(3));
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {2, 3})
+    void while_programs_use_the_volume_a_disk_gets_one_job_at_a_time_which_yields_unless_one_copy_is_left(int copies) {
+        var volume = cluster("b", "c", "d");
+        volume.order(ManageCopies.newBuilder().setPolicy(CopyPolicy.newBuilder().setDataCopies(copies)));
+        volume.settle();
+        volume.fill(0.5);
+        volume.map.chunks(Role.DATA).stream().filter(chunk -> !volume.state.pools().dataFree().overlaps(chunk.blocks())).toList()
+                .forEach(chunk -> chunk.copies().stream().filter(copy -> copy.device() == 3).forEach(copy -> volume.maps
+                        .change(volume.draft, ChunkMapDelta.newBuilder().addMissed(ChunkMap.message(copy, List.of(chunk.blocks()))))));
+        for (long rid : new long[] {8, 9}) {
+            volume.draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(rid).setNodeId("c")));
+            volume.maps.settled(rid, volume.map.version());
+        }
+        volume.tick();
+
+        volume.copies.inUse(volume.nowNanos);
+        assertThat(volume.copies.claim(8, volume.nowNanos).orElseThrow().getYields()).isEqualTo(copies > 2);
+        assertThat(volume.copies.claim(9, volume.nowNanos + 2_000_000_000L)).isEmpty();
+        assertThat(volume.copies.claim(9, volume.nowNanos + 60_000_000_000L).orElseThrow().getYields()).isFalse();
+    }
+
+    /// The mount uses all blocks that it gets.
+    private static List<Chunk> chunksOfRefill(PlacedVolume volume, long rid) {
+        var granted = Extent.of(volume.draft.refill(rid, false, true, 0).getDataList());
+        granted.forEach(blocks -> volume.state.pools().useData(HolderId.mount(rid), blocks));
+        return granted.stream().flatMap(blocks -> volume.map.chunks(Role.DATA, blocks).stream()).toList();
+    }
+
+    @Test
+    void new_data_has_a_copy_on_the_machine_of_its_writer_until_that_machine_is_full() {
+        var volume = cluster("b", "c");
+        var pools = volume.state.pools();
+        volume.draft.emit(ServerEvent.newBuilder().setMountJoined(ServerEvent.MountJoined.newBuilder().setRid(8).setNodeId("c")));
+        long localBytes = volume.bytesOf(Role.DATA, chunk -> chunk.isOn(3));
+        var written = new ArrayList<Chunk>();
+
+        while (!pools.dataFree().isEmpty()) {
+            written.addAll(chunksOfRefill(volume, 8));
+        }
+
+        assertThat(written.stream().takeWhile(chunk -> chunk.isOn(3)).mapToLong(Chunk::bytes).sum()).isGreaterThan(localBytes * 8 / 10);
+        assertThat(written.stream().mapToLong(Chunk::bytes).sum()).isEqualTo(volume.totalBytes(Role.DATA));
+    }
+
+    @Test
+    void a_disk_that_returns_during_its_rebuild_keeps_its_data() {
+        var volume = cluster("b", "c", "d");
+        volume.fill(0.5);
+        long used = volume.report().getDevices(0).getUsedBytes();
+        long copied = volume.copies.copiedBytes();
+        volume.setOut(0, true);
+        waitForRebuild(volume);
+        volume.plan();
+        assertThat(volume.report().getRepairBytesLeft()).isEqualTo(used);
+        volume.setOut(0, false);
+        volume.plan();
+        volume.settle();
+
+        assertThat(volume.copies.copiedBytes() - copied).isLessThan(used / 4);
+    }
+
+    @Test
+    void one_of_two_machines_may_stay_away_and_is_not_copied_anew() {
+        var volume = cluster("b");
+        volume.fill(0.5);
+        long total = volume.totalBytes(Role.DATA);
+        volume.setOut(2, true);
+        waitForRebuild(volume);
+        volume.settle();
+        long copied = volume.copies.copiedBytes();
+        volume.setOut(2, false);
+        volume.settle();
+
+        assertThat(volume.copies.copiedBytes()).isEqualTo(copied);
+        assertThat(volume.totalBytes(Role.DATA)).isEqualTo(total);
+        assertThat(volume.report().getFewestMachines()).isEqualTo(2);
+    }
+
+    @Test
+    void a_new_machine_takes_the_place_of_a_dead_one_at_once_on_a_full_volume() {
+        var volume = cluster("b", "c");
+        volume.fill(1);
+        volume.setOut(2, true);
+        volume.add("d", 2 * GIB);
+        volume.plan();
+
+        assertThat(volume.report().getRepairBytesLeft()).isGreaterThan(GIB);
+        volume.settle();
+        assertThat(volume.report().getUnderprotectedBytes()).isZero();
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void a_replaced_machine_that_returns_has_copies_again(boolean afterRebuild) {
+        var volume = cluster("b", "c");
+        volume.fill(0.5);
+        volume.setOut(2, true);
+        volume.add("d", 2 * GIB);
+        volume.order(ManageCopies.newBuilder().addReplaced(2).addReplaced(3));
+        assertThat(volume.map.device(3).getRemoving()).as("a device that is in").isFalse();
+        volume.plan();
+        if (afterRebuild) {
+            volume.settle();
+            assertThat(volume.report().getDevices(1).getPlacedBytes()).isZero();
+        }
+        volume.returns(2);
+        volume.settle();
+        assertThat(volume.report().getDevices(1).getPlacedBytes()).isGreaterThan(GIB);
+        assertThat(volume.report().getUnderprotectedBytes()).isZero();
+    }
+
+    @Test
+    void a_replaced_machine_keeps_the_last_copy_and_an_operator_removes_for_good() {
+        var volume = cluster("b", "c");
+        volume.fill(0.5);
+        volume.setOut(0, true);
+        volume.setOut(2, true);
+        volume.add("d", 2 * GIB);
+        assertThat(volume.order(ManageCopies.newBuilder().addReplaced(0)).hasRefused()).isFalse();
+        assertThat(volume.order(ManageCopies.newBuilder().addReplaced(2)).getRefused().getWhy()).contains("last copy");
+        volume.settle();
+        assertThat(volume.report().getUnreachableBytes()).isPositive();
+        volume.returns(2);
+        volume.settle();
+        assertThat(volume.report().getFewestMachines()).isEqualTo(2);
+
+        volume.order(ManageCopies.newBuilder().addRemove(0));
+        volume.settle();
+        assertThat(volume.map.device(0)).isNull();
+    }
+
+    @Test
+    void a_rebuild_asks_older_nodes_for_a_scrub_too() {
+        var volume = cluster("b");
+        volume.fill(0.5);
+        volume.add("c", 2 * GIB);
+        volume.settle();
+        assertThat(volume.map.devices()).noneMatch(VolumeDevice::getUnscrubbed);
+        volume.verifies = false;
+        volume.setOut(2, true);
+        waitForRebuild(volume);
+        volume.settle();
+        assertThat(volume.map.devices()).filteredOn(VolumeDevice::getUnscrubbed).extracting(VolumeDevice::getNr).containsExactly(0, 3);
+        volume.order(ManageCopies.newBuilder().addScrubbed(0).addScrubbed(3));
+        volume.settle();
+        assertThat(volume.map.devices()).noneMatch(VolumeDevice::getUnscrubbed);
+    }
+
+    @Test
+    void a_full_volume_refuses_to_lose_a_working_disk_but_replaces_it_and_lets_a_dead_one_go() {
+        var volume = cluster("b", "c");
+        volume.fill(1);
+        assertThat(volume.order(ManageCopies.newBuilder().addRemove(0)).getRefused().getWhy()).contains("would not fit");
+        assertThat(volume.order(ManageCopies.newBuilder().setPolicy(CopyPolicy.newBuilder().setDataCopies(3))).hasRefused()).isTrue();
+
+        volume.add("a", 2 * GIB);
+        assertThat(volume.order(ManageCopies.newBuilder().addRemove(0)).hasRefused()).isFalse();
+        volume.settle();
+        assertThat(volume.map.device(0)).isNull();
+        assertThat(volume.report().getFewestMachines()).isEqualTo(2);
+
+        volume.setOut(2, true);
+        assertThat(volume.order(ManageCopies.newBuilder().addRemove(2)).getCopiesReport().getShortfallBytes()).isPositive();
+        volume.settle();
+        assertThat(volume.map.device(2)).isNull();
+        assertThat(volume.report().getLacksRoom()).isTrue();
+        assertThat(volume.report().getUnreachableBytes()).isZero();
+    }
+
+    @Test
+    void the_last_copy_goes_only_by_force_and_then_nobody_waits_for_it() {
+        var volume = cluster("b", "c", "d");
+        volume.fill(0.3);
+        volume.setOut(0, true);
+        volume.setOut(2, true);
+        assertThat(volume.report().getUnreachableBytes()).isPositive();
+        assertThat(volume.order(ManageCopies.newBuilder().addRemove(0).addRemove(2)).getRefused().getWhy()).contains("last copy");
+
+        volume.order(ManageCopies.newBuilder().addRemove(0).addRemove(2).setForce(true));
+        volume.settle();
+
+        assertThat(volume.map.devices()).hasSize(2);
+        assertThat(volume.report().getUnreachableBytes()).isZero();
+    }
+
+    @Test
+    void metadata_that_outgrows_its_share_takes_room_from_free_data() {
+        var volume = cluster("b", "c");
+        long data = volume.totalBytes(Role.DATA);
+        volume.useMetadata(190 * MIB);
+        volume.settle();
+
+        assertThat(volume.totalBytes(Role.METADATA)).isBetween(600 * MIB, 616 * MIB);
+        assertThat(volume.totalBytes(Role.DATA)).isLessThan(data);
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void scattered_free_space_makes_room_for_a_removal_and_a_rebuild(boolean dead) {
+        var volume = cluster("b", "c");
+        var pools = volume.state.pools();
+        for (long block = 5; block + 2000 < pools.end(Role.DATA); block += 2001) {
+            for (var file : pools.dataFree().within(block, block + 900, 10)) {
+                pools.grant(HolderId.mount(PlacedVolume.RID), List.of(), List.of(file));
+                pools.useData(HolderId.mount(PlacedVolume.RID), file);
+            }
+        }
+        if (dead) {
+            volume.setOut(3, true);
+            waitForRebuild(volume);
+        } else {
+            assertThat(volume.order(ManageCopies.newBuilder().addRemove(3)).getRefused().getWhy()).isEmpty();
+        }
+        volume.settle();
+        assertThat(volume.bytesOf(Role.DATA, chunk -> chunk.isOn(3))).isZero();
+        assertThat(volume.report().getFewestMachines()).isEqualTo(2);
+        assertThat(volume.totalBytes(Role.DATA)).isGreaterThan(1700 * MIB);
+    }
+
+    @Test
+    void a_time_with_one_copy_costs_no_room() {
+        var volume = cluster("b", "c");
+        long metadata = volume.totalBytes(Role.METADATA);
+        volume.order(ManageCopies.newBuilder().setPolicy(CopyPolicy.newBuilder().setDataCopies(1)));
+        volume.settle();
+        assertThat(volume.totalBytes(Role.METADATA)).isEqualTo(metadata);
+    }
+
+    static LongStream seeds() {
+        return LongStream.range(0, Long.getLong("cairn.placement.seeds", 6));
+    }
+
+    @ParameterizedTest
+    @MethodSource("seeds")
+    void unequal_disks_come_and_die_and_go_and_the_map_comes_to_rest(long seed) {
+        var random = new Random(seed);
+        var volume = new PlacedVolume(GIB);
+        for (int i = 0; i < 14; i++) {
+            var devices = volume.map.devices().stream().filter(device -> !device.getRemoving()).toList();
+            var device = devices.get(random.nextInt(devices.size()));
+            var before = volume.report();
+            boolean promised = false;
+            switch (random.nextInt(8)) {
+                case 0, 1, 2 -> volume.add("abcde".substring(random.nextInt(5)).substring(0, 1), random.nextLong(300, 3000) * MIB + 4096);
+                case 3 -> volume.fill(random.nextBoolean() ? 1 : random.nextDouble());
+                case 4 -> volume.useMetadata(random.nextLong(60) * MIB);
+                case 5 -> {
+                    var reply = volume.order(ManageCopies.newBuilder().addRemove(device.getNr()));
+                    promised = !reply.hasRefused() && reply.getCopiesReport().getShortfallBytes() == 0;
+                }
+                case 6 -> volume.order(ManageCopies.newBuilder().setPolicy(CopyPolicy.newBuilder().setDataCopies(1 + random.nextInt(3))));
+                default -> {
+                    volume.setOut(device.getNr(), !device.getOut());
+                    waitForRebuild(volume);
+                }
+            }
+            if (random.nextInt(3) == 0) {
+                // The next event meets the work half done.
+                volume.plan();
+                volume.runJob();
+                volume.verify();
+                continue;
+            }
+            volume.settle();
+            assertThat(Placement.plan(volume.map, volume.state.pools(), volume.nowNanos / 1_000_000_000).isEmpty()).isTrue();
+            if (volume.map.devices().stream().noneMatch(VolumeDevice::getOut)) {
+                assertAtItsBest(volume, promised && before.getUnderprotectedBytes() == 0 ? device.getNr() : -1);
+            }
+        }
+    }
+
+    private static void assertAtItsBest(PlacedVolume volume, int removedNr) {
+        var report = volume.report();
+        assertThat(volume.map.missing()).isEmpty();
+        assertThat(volume.map.device(removedNr)).as("a device whose copies were said to fit").isNull();
+        if (report.getLacksRoom()) {
+            return;
+        }
+        assertThat(report.getUnderprotectedBytes()).isZero();
+        assertThat(report.getFewestMetadataCopies()).isGreaterThanOrEqualTo(2);
+        assertThat(volume.bytesOf(Role.DATA, chunk -> chunk.copies().size() != report.getDataCopies())).isZero();
+        boolean oneMachine = volume.map.devices().stream().map(VolumeDevice::getNodeId).distinct().count() == 1;
+        var room = report.getDevicesList().stream().collect(Collectors.groupingBy(
+                one -> oneMachine ? List.of(one.getDevice().getNr()) : List.of(one.getDevice().getNodeId()),
+                Collectors.summingLong(one -> Spread.bytes(one.getDevice()) - one.getPlacedBytes())));
+        assertThat(room.values().stream().filter(bytes -> bytes > 16 * MIB).count()).as("domains with room: " + room)
+                .isLessThan(report.getDataCopies());
+    }
+}
