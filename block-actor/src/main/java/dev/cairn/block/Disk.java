@@ -40,7 +40,7 @@ public final class Disk implements AutoCloseable {
 
     public static Disk open(Path path, long fsid, LocalDevice.Mode mode) throws DeviceException {
         var stat = Libc.stat(path.toString());
-        var use = stat.errno() == 0 ? KernelUse.of(stat.stat()) : Optional.<String>empty();
+        var use = stat.errno() == 0 ? KernelUse.of(path, stat.stat()) : Optional.<String>empty();
         if (use.isPresent()) {
             throw new DeviceException(path + ": " + use.get());
         }
@@ -56,6 +56,12 @@ public final class Disk implements AutoCloseable {
         var first = Libc.stat(one.toString());
         var second = Libc.stat(other.toString());
         return one.equals(other) || (first.errno() == 0 && second.errno() == 0 && first.stat().sameAs(second.stat()));
+    }
+
+    /// Whether the path that this disk was opened by still leads to it.
+    public boolean isAtItsPath() {
+        var now = Libc.stat(file.name());
+        return now.errno() == 0 && now.stat().sameAs(file.stat());
     }
 
     public LocalDevice device() {
@@ -112,6 +118,11 @@ public final class Disk implements AutoCloseable {
                         + "give a device with zeros in its first MiB");
             }
         }
+        DiskIdentity.requireRandomWrites(Path.of(file.name()));
+        var foreign = Signatures.findAnywhere(file);
+        if (foreign.isPresent()) {
+            throw refusal("carries " + foreign.get());
+        }
     }
 
     private DeviceException ofAnotherVolume(DeviceLabel label) {
@@ -126,7 +137,7 @@ public final class Disk implements AutoCloseable {
     }
 
     private DeviceException refusal(String what) {
-        return new DeviceException("%s: %s; give another device, or destroy its contents with wipefs and zeros in its first MiB"
+        return new DeviceException("%s: %s; give another device, or destroy its contents with wipefs -a and zeros in its first MiB"
                 .formatted(file.name(), what));
     }
 

@@ -5,6 +5,9 @@ import dev.cairn.proto.VolumeDevice.Medium;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
+import java.util.Optional;
+import java.util.stream.Collectors;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -31,32 +34,71 @@ public record DiskIdentity(String model, String serial) {
         return Path.of("/sys/dev/block", ((nr >> 8) & 0xfff) + ":" + ((nr & 0xff) | ((nr >> 12) & 0xfff00)));
     }
 
-    /// Unknown for a file, whose file system may span several disks.
-    public static Medium medium(Path device) {
+    /// Empty for a file, whose file system may span several disks.
+    private static Optional<Path> blockDevice(Path device) {
         try {
-            var dir = inSysfs(device).toRealPath();
-            var disk = Files.exists(dir.resolve("partition")) ? dir.getParent() : dir;
-            return switch (Files.isRegularFile(device) ? "" : text(disk, "queue/rotational", 0)) {
-                case "0" -> Medium.SSD;
-                case "1" -> Medium.HDD;
-                default -> Medium.UNKNOWN;
-            };
+            return Files.isRegularFile(device) ? Optional.empty() : Optional.of(inSysfs(device).toRealPath());
         } catch (IOException e) {
             LOG.debug("the kernel names no disk for {}", device, e);
-            return Medium.UNKNOWN;
+            return Optional.empty();
         }
     }
 
-    /// Goes from a partition to its disk, and from a layer such as dm-crypt to the one device below it.
-    static DiskIdentity read(Path inSysfs) throws IOException {
-        var dir = inSysfs.toRealPath();
+    private static String ofQueue(Path dir, String name) {
+        return text(Files.exists(dir.resolve("partition")) ? dir.getParent() : dir, "queue/" + name, 0);
+    }
+
+    public static Medium medium(Path device) {
+        return switch (blockDevice(device).map(dir -> ofQueue(dir, "rotational")).orElse("")) {
+            case "0" -> Medium.SSD;
+            case "1" -> Medium.HDD;
+            default -> Medium.UNKNOWN;
+        };
+    }
+
+    static void requireRandomWrites(Path device) throws DeviceException {
+        if (blockDevice(device).filter(DiskIdentity::isHostManaged).isPresent()) {
+            throw new DeviceException(device + ": is a host-managed zoned disk, which takes only sequential writes; give another device");
+        }
+    }
+
+    static boolean isHostManaged(Path inSysfs) {
+        return ofQueue(inSysfs, "zoned").equals("host-managed");
+    }
+
+    /// The whole disks that a block device lies on, in /dev.
+    public static List<Path> drives(Path device) {
+        return blockDevice(device).stream().flatMap(dir -> drivesBelow(dir).stream())
+                .map(dir -> Path.of("/dev").resolve(dir.getFileName())).toList();
+    }
+
+    /// A name that the partitions and logical volumes of one disk share. Empty for a whole disk and for a file.
+    public static String sharedDrive(Path device) {
+        return blockDevice(device).map(DiskIdentity::sharedDriveOf).orElse("");
+    }
+
+    /// The serial number alone would not do, because some USB enclosures give all their disks the same one.
+    static String sharedDriveOf(Path inSysfs) {
+        return drivesBelow(inSysfs).stream().filter(drive -> !drive.equals(inSysfs))
+                .map(drive -> (drive.getFileName() + " " + printedOn(drive).serial).strip()).collect(Collectors.joining(", "));
+    }
+
+    /// Goes from a partition to its disk, and from a layer such as dm-crypt to the devices below it.
+    private static List<Path> drivesBelow(Path dir) {
         if (Files.exists(dir.resolve("partition"))) {
-            return read(dir.getParent());
+            return drivesBelow(dir.getParent());
         }
-        var below = dir.resolve("slaves").toFile().listFiles();
-        if (below != null && below.length == 1) {
-            return read(below[0].toPath());
-        }
+        var below = ProcFiles.entries(dir.resolve("slaves")).flatMap(link -> ProcFiles.link(link).map(link::resolveSibling).stream())
+                .flatMap(device -> drivesBelow(device.normalize()).stream()).distinct().sorted().toList();
+        return below.isEmpty() ? List.of(dir) : below;
+    }
+
+    static DiskIdentity read(Path inSysfs) throws IOException {
+        var drives = drivesBelow(inSysfs.toRealPath());
+        return drives.size() == 1 ? printedOn(drives.getFirst()) : UNKNOWN;
+    }
+
+    private static DiskIdentity printedOn(Path dir) {
         var serial = Stream.of(text(dir, "serial", 0), text(dir, "device/serial", 0), text(dir, "device/vpd_pg80", VPD_HEADER_BYTES),
                 text(dir, "device/wwid", 0)).filter(text -> !text.isEmpty()).findFirst().orElse("");
         return new DiskIdentity(text(dir, "device/model", 0), serial);

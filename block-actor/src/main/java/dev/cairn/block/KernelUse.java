@@ -1,13 +1,18 @@
 package dev.cairn.block;
 
+import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
 import dev.cairn.linux.ProcFiles;
+import java.io.IOException;
+import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
 import java.util.HashSet;
 import java.util.Optional;
 import java.util.Set;
+import java.util.function.Predicate;
+import java.util.stream.Collectors;
 
 /// What the kernel does with a device at this moment: mounted, one of its partitions mounted, swapped to, a loop
 /// device's file. Opening with O_EXCL finds most of it too, but cannot say what it is.
@@ -16,17 +21,19 @@ final class KernelUse {
     private KernelUse() {}
 
     /// In words, or nothing when the device is free as far as can be seen.
-    static Optional<String> of(Libc.Stat stat) {
+    static Optional<String> of(Path path, Libc.Stat stat) {
+        var mounts = MountTable.parse(ProcFiles.text(Path.of("/proc/self/mountinfo")));
+        var isThat = sameFileAs(path, stat, mounts);
         if (stat.isBlockDevice()) {
-            var mounted = mountedAt(MountTable.parse(ProcFiles.text(Path.of("/proc/self/mountinfo"))), withPartitions(stat.deviceNumber()));
+            var mounted = mountedAt(mounts, withPartitions(stat.deviceNumber()));
             if (mounted.isPresent()) return mounted.map(at -> "is mounted at " + at + "; unmount it first");
         }
         for (var line : ProcFiles.text(Path.of("/proc/swaps")).split("\n")) {
             int end = line.indexOf(' ');
-            if (line.startsWith("/") && end > 0 && isThat(MountTable.unescaped(line.substring(0, end)), stat))
+            if (line.startsWith("/") && end > 0 && isThat.test(MountTable.unescaped(line.substring(0, end))))
                 return Optional.of("is used for swapping; run swapoff first");
         }
-        return stat.isFile() ? loopDeviceOf(stat) : Optional.empty();
+        return stat.isFile() ? loopDeviceOf(isThat) : Optional.empty();
     }
 
     /// @param devices as `major:minor`
@@ -36,7 +43,11 @@ final class KernelUse {
 
     /// Empty unless the device is a loop device.
     static String backingFile(Libc.Stat device) {
-        return ProcFiles.text(Path.of("/sys/dev/block", number(device.deviceNumber()), "loop/backing_file")).strip();
+        return fileOf(Path.of("/sys/dev/block", number(device.deviceNumber())));
+    }
+
+    private static String fileOf(Path loop) {
+        return FileNames.text(ProcFiles.value(loop.resolve("loop/backing_file")).getBytes(StandardCharsets.ISO_8859_1));
     }
 
     private static String number(long device) {
@@ -51,14 +62,30 @@ final class KernelUse {
         return all;
     }
 
-    private static Optional<String> loopDeviceOf(Libc.Stat stat) {
-        return ProcFiles.entries(Path.of("/sys/block")).filter(loop -> isThat(ProcFiles.value(loop.resolve("loop/backing_file")), stat))
+    private static Optional<String> loopDeviceOf(Predicate<String> isThat) {
+        return ProcFiles.entries(Path.of("/sys/block")).filter(loop -> isThat.test(fileOf(loop)))
                 .findFirst().map(loop -> "is in use as loop device /dev/" + loop.getFileName() + "; detach it first");
     }
 
-    private static boolean isThat(String path, Libc.Stat stat) {
-        if (path.isEmpty()) return false;
-        var other = Libc.stat(path);
-        return other.errno() == 0 && other.stat().sameAs(stat);
+    /// Asks only the file systems that the device's own path crosses. Another one may hang, as this node's mount does during a restart.
+    private static Predicate<String> sameFileAs(Path path, Libc.Stat stat, MountTable mounts) {
+        var own = crossed(mounts, withoutLinks(path));
+        return name -> {
+            if (name.isEmpty() || !own.containsAll(crossed(mounts, FileNames.path(name)))) return false;
+            var other = Libc.stat(name);
+            return other.errno() == 0 && other.stat().sameAs(stat);
+        };
+    }
+
+    private static Set<String> crossed(MountTable mounts, Path path) {
+        return mounts.entries().stream().filter(mount -> path.startsWith(mount.dir())).map(MountTable.Entry::device).collect(Collectors.toSet());
+    }
+
+    private static Path withoutLinks(Path path) {
+        try {
+            return path.toRealPath();
+        } catch (IOException goneMeanwhile) {
+            return path.toAbsolutePath();
+        }
     }
 }

@@ -65,6 +65,7 @@ public final class LocalDevice implements BlockDevice {
         shared = mode == Mode.SHARED;
         DeviceLock.take(name, fd, stat, mode == Mode.READ_WRITE);
         if (mode == Mode.READ_WRITE) hearOfEarlierWrites();
+        if (mode == Mode.READ_WRITE && stat.isBlockDevice()) useSmallCacheBlocks();
         bytes = size();
         blocks = bytes / blockBytes;
         if (shared) checkShareable();
@@ -111,6 +112,13 @@ public final class LocalDevice implements BlockDevice {
     private void hearOfEarlierWrites() {
         int answer = Libc.fdatasync(fd);
         if (answer != 0) LOG.warn("{}: writes before it was opened were lost, none of them acknowledged: {}", name, Libc.reason(-answer));
+    }
+
+    /// The cache's blocks are as large as a page. Before a smaller write the kernel reads the block, which a bad sector prevents.
+    private void useSmallCacheBlocks() {
+        int answer = DiskCalls.limitCacheBlockBytes(fd, DeviceLabel.DATA_BLOCK_BYTES);
+        if (answer < 0) LOG.warn("{}: the kernel cannot write it in blocks of 4 KiB ({}), so a bad sector cannot be rewritten; "
+                + "run the node as root, on disks with sectors of at most 4 KiB", name, Libc.reason(-answer));
     }
 
     /// Two machines that write neighbouring 4 KiB blocks of one larger sector would overwrite each other.

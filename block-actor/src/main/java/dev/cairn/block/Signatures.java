@@ -11,7 +11,7 @@ import java.util.Optional;
 import org.slf4j.LoggerFactory;
 
 /// Tells what a device carries already, so that mkfs does not destroy it unasked. Looks at magic numbers only: it is
-/// better to ask for `-f` once too often.
+/// better to ask for `-f` once too often. So it also finds the damaged structures that [Wipefs] passes over.
 final class Signatures {
     private record Signature(String what, int at, byte[] magic) {}
 
@@ -69,12 +69,21 @@ final class Signatures {
             head.fill((byte) 0);
             file.transferIn(0, head.asSlice(0, Math.min(HEAD_BYTES, file.bytes())));
             var found = find(head);
-            if (found.isPresent() || file.bytes() < 2 * 512) return found;
-            var last = arena.allocate(512);
-            file.transferIn(file.bytes() - 512, last);
-            return matches(last, 0, "EFI PART".getBytes(StandardCharsets.ISO_8859_1))
+            if (found.isPresent() || file.bytes() < 2 * 4096) return found;
+            var last = arena.allocate(4096, 4096);
+            file.transferIn(file.bytes() - 4096, last);
+            var gpt = "EFI PART".getBytes(StandardCharsets.ISO_8859_1);
+            return matches(last, 0, gpt) || matches(last, 4096 - 512, gpt)
                     ? Optional.of("a GPT partition table (its backup at the end)") : Optional.empty();
         }
+    }
+
+    /// As [#find] for a device that is about to be labelled. A former RAID would take the device back at the next boot.
+    static Optional<String> findAnywhere(LocalDevice file) throws DeviceException {
+        var found = find(file);
+        // An MBR that find has passed over has no partitions.
+        return found.isPresent() ? found : Wipefs.list(file.name()).stream().filter(type -> !type.equals("dos")).findFirst()
+                .map(type -> "a signature of type " + type);
     }
 
     /// As [#find] for a device with a Cairn label. Its last sector may hold a file's contents, and a bad sector is no signature.
@@ -121,8 +130,9 @@ final class Signatures {
         return used;
     }
 
-    /// Removes what [#find] finds, so that no other program takes the device for what it was.
+    /// Removes what [#findAnywhere] finds, so that no other program takes the device for what it was.
     static void erase(LocalDevice file) throws DeviceException {
+        Wipefs.erase(file.name());
         try (var arena = Arena.ofConfined()) {
             var zeros = arena.allocate(HEAD_BYTES, 4096);
             file.transferOut(0, zeros.asSlice(0, Math.min(HEAD_BYTES, file.bytes())));

@@ -61,8 +61,9 @@ public final class VolumeFormat {
             throw new IOException(("%s: no such %s device; give an existing block device or file (a file is "
                     + "made with: truncate -s SIZE %s)").formatted(path, role.word(), path));
         if (stat.errno() == 0) {
-            var use = KernelUse.of(stat.stat());
+            var use = KernelUse.of(path, stat.stat());
             if (use.isPresent()) throw new IOException(path + ": " + use.get());
+            DiskIdentity.requireRandomWrites(path);
         }
         return LocalDevice.open(path, LocalDevice.Mode.READ_WRITE, DeviceLabel.DATA_BLOCK_BYTES);
     }
@@ -102,7 +103,7 @@ public final class VolumeFormat {
 
     /// @return whether something foreign is there that has to be erased
     private static boolean checkContent(LocalDevice file, boolean force) throws IOException {
-        var foreign = Signatures.find(file);
+        var foreign = Signatures.findAnywhere(file);
         if (force) return foreign.isPresent();
         if (foreign.isPresent())
             throw new IOException("%s: carries %s already; give another device, or -f to overwrite it"

@@ -13,6 +13,8 @@ import java.lang.invoke.MethodHandle;
 /// Calls that only the opening of a block device needs. Each answers a value of at least 0, or the negated errno.
 public final class DiskCalls {
     private static final long BLKSSZGET = 0x1268;
+    private static final long BLKBSZGET = 0x80081270L;
+    private static final long BLKBSZSET = 0x40081271L;
     private static final int F_OFD_SETLK = 37;
     private static final short F_RDLCK = 0;
     private static final short F_WRLCK = 1;
@@ -29,6 +31,16 @@ public final class DiskCalls {
             lock.set(JAVA_SHORT, 0, exclusive ? F_WRLCK : F_RDLCK);
             return (int) FCNTL.invokeExact(errno, fd, F_OFD_SETLK, lock);
         });
+    }
+
+    /// Makes the blocks in which the page cache writes the device no larger than this. A change takes CAP_SYS_ADMIN.
+    public static int limitCacheBlockBytes(int fd, int bytesMax) {
+        try (var arena = Arena.ofConfined()) {
+            var bytes = arena.allocate(JAVA_INT);
+            int answer = Libc.ioctl(fd, BLKBSZGET, bytes);
+            return answer < 0 || bytes.get(JAVA_INT, 0) <= bytesMax ? answer
+                    : Libc.ioctl(fd, BLKBSZSET, arena.allocateFrom(JAVA_INT, bytesMax));
+        }
     }
 
     /// The smallest unit of direct I/O.

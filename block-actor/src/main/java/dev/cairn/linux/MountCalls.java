@@ -17,6 +17,8 @@ import java.io.IOException;
 import java.lang.foreign.Arena;
 import java.lang.foreign.MemorySegment;
 import java.lang.invoke.MethodHandle;
+import java.util.List;
+import java.util.Map;
 
 /// Mounting and unmounting, and child processes that pass a descriptor on.
 public final class MountCalls {
@@ -37,6 +39,7 @@ public final class MountCalls {
             call("posix_spawn", JAVA_INT, ADDRESS, ADDRESS, ADDRESS, ADDRESS, ADDRESS, ADDRESS);
     private static final MethodHandle ACTIONS_INIT = call("posix_spawn_file_actions_init", JAVA_INT, ADDRESS);
     private static final MethodHandle ACTIONS_DESTROY = call("posix_spawn_file_actions_destroy", JAVA_INT, ADDRESS);
+    private static final MethodHandle ACTIONS_CLOSE = call("posix_spawn_file_actions_addclose", JAVA_INT, ADDRESS, JAVA_INT);
     private static final MethodHandle ACTIONS_DUP2 =
             call("posix_spawn_file_actions_adddup2", JAVA_INT, ADDRESS, JAVA_INT, JAVA_INT);
 
@@ -82,12 +85,22 @@ public final class MountCalls {
     ///
     /// @return its pid, or minus errno
     public static int spawn(String program, String[] arguments, String[] environment, int stderr) {
+        return spawn(program, arguments, environment, Map.of(2, stderr), List.of());
+    }
+
+    /// @param standard what the program gets as its descriptors 0, 1 and 2
+    /// @param closed   what it does not inherit
+    static int spawn(String program, String[] arguments, String[] environment, Map<Integer, Integer> standard, List<Integer> closed) {
         try (var arena = Arena.ofConfined()) {
             var errno = errnoMemory();
             var actions = arena.allocate(512, 16);      // posix_spawn_file_actions_t is opaque: 80 bytes in glibc
             var pid = arena.allocate(JAVA_INT);
             var _ = (int) ACTIONS_INIT.invokeExact(errno, actions);
-            int error = (int) ACTIONS_DUP2.invokeExact(errno, actions, stderr, 2);
+            int error = 0;
+            for (int fd : standard.keySet())
+                if (error == 0) error = (int) ACTIONS_DUP2.invokeExact(errno, actions, (int) standard.get(fd), fd);
+            for (int fd : closed)
+                if (error == 0) error = (int) ACTIONS_CLOSE.invokeExact(errno, actions, fd);
             if (error == 0)
                 error = (int) POSIX_SPAWN.invokeExact(errno, pid, arena.allocateFrom(program), actions,
                         MemorySegment.NULL, strings(arena, arguments), strings(arena, environment));

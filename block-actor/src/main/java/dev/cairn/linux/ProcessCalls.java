@@ -22,6 +22,7 @@ public final class ProcessCalls {
     private static final int GETTID = Architecture.choose(186, 178);
     private static final int TGKILL = Architecture.choose(234, 131);
     private static final int FCNTL = Architecture.choose(72, 25);
+    private static final int DUP3 = Architecture.choose(292, 24);
     private static final int F_SETFD = 2;
     private static final int F_SETFL = 4;
     private static final int FD_CLOEXEC = 1;
@@ -31,7 +32,7 @@ public final class ProcessCalls {
 
     private ProcessCalls() {}
 
-    private static int syscall(long number, long first, long second, long third) {
+    static int syscall(long number, long first, long second, long third) {
         return run("syscall", (errno, _) -> (long) SYSCALL.invokeExact(errno, number, first, second, third));
     }
 
@@ -52,6 +53,18 @@ public final class ProcessCalls {
         syscall(FCNTL, fd, F_SETFD, inherited ? 0 : FD_CLOEXEC);
     }
 
+    /// Makes `fd` a duplicate of `to`. Answers `fd`, or minus errno.
+    public static int redirect(int fd, int to) {
+        return syscall(DUP3, to, fd, 0);
+    }
+
+    /// What this process has open beside the standard descriptors.
+    public static List<Integer> descriptors() throws IOException {
+        try (var open = Files.list(DESCRIPTORS)) {
+            return open.map(link -> Integer.valueOf(link.getFileName().toString())).filter(fd -> fd > STDERR).toList();
+        }
+    }
+
     /// Whether the descriptor is of the file with this real path.
     public static boolean isOf(int fd, Path file) {
         return ProcFiles.link(DESCRIPTORS.resolve(Integer.toString(fd))).filter(file::equals).isPresent();
@@ -65,10 +78,7 @@ public final class ProcessCalls {
         var execve = call("execve", JAVA_INT, ADDRESS, ADDRESS, ADDRESS);
         var variables = environment.entrySet().stream().map(entry -> entry.getKey() + "=" + entry.getValue()).toArray(String[]::new);
         runOrThrow("chdir", (errno, arena) -> (int) chdir.invokeExact(errno, arena.allocateFrom("/")));
-        try (var open = Files.list(DESCRIPTORS)) {
-            open.mapToInt(link -> Integer.parseInt(link.getFileName().toString())).filter(fd -> fd > STDERR)
-                    .forEach(fd -> setInherited(fd, kept.test(fd)));
-        }
+        descriptors().forEach(fd -> setInherited(fd, kept.test(fd)));
         runOrThrow("cannot run " + command.getFirst(), (errno, arena) -> (int) execve.invokeExact(errno,
                 arena.allocateFrom(command.getFirst()), MountCalls.strings(arena, command.toArray(String[]::new)),
                 MountCalls.strings(arena, variables)));

@@ -5,6 +5,8 @@ import static org.assertj.core.api.Assertions.assertThat;
 import java.io.IOException;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.util.List;
+import java.util.stream.Stream;
 import org.junit.jupiter.api.Test;
 import org.junit.jupiter.api.io.TempDir;
 
@@ -15,6 +17,24 @@ class DiskIdentityTest {
     private void put(String name, String text) throws IOException {
         Files.createDirectories(sysfs.resolve(name).getParent());
         Files.writeString(sysfs.resolve(name), text);
+    }
+
+    @Test
+    void partitionsShareTheirDiskAndNoOtherWithItsSerial() throws IOException {
+        for (var partition : List.of("sda/sda1", "sda/sda2", "sdb/sdb1")) {
+            put(partition + "/partition", "1\n");
+            put(partition.substring(0, 3) + "/device/serial", "000000\n");
+        }
+        Files.createSymbolicLink(Files.createDirectories(sysfs.resolve("dm-0/slaves")).resolve("sda2"), Path.of("../../sda/sda2"));
+        assertThat(Stream.of("sda/sda1", "dm-0", "sdb/sdb1", "sdb").map(sysfs::resolve).map(DiskIdentity::sharedDriveOf))
+                .containsExactly("sda 000000", "sda 000000", "sdb 000000", "");
+    }
+
+    @Test
+    void onlyHostManagedZonesForbidRandomWrites() throws IOException {
+        put("sda/queue/zoned", "host-managed\n");
+        put("sdb/queue/zoned", "host-aware\n");
+        assertThat(Stream.of("sda", "sdb", "sdc").filter(disk -> DiskIdentity.isHostManaged(sysfs.resolve(disk)))).containsExactly("sda");
     }
 
     @Test

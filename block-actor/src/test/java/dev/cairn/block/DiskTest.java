@@ -8,11 +8,13 @@ import static org.assertj.core.api.Assertions.assertThatThrownBy;
 import static org.awaitility.Awaitility.await;
 import static org.junit.jupiter.api.Assumptions.assumeTrue;
 
+import dev.cairn.linux.ChildProcess;
 import dev.cairn.linux.Libc;
 import java.io.RandomAccessFile;
 import java.lang.foreign.Arena;
 import java.nio.file.Files;
 import java.nio.file.Path;
+import java.time.Duration;
 import java.util.List;
 import java.util.OptionalLong;
 import java.util.concurrent.FutureTask;
@@ -57,6 +59,25 @@ class DiskTest {
         int fd = Libc.open(disk.toString(), Libc.O_RDONLY | Libc.O_CLOEXEC);
         await("the flock").until(() -> Libc.flock(fd, Libc.LOCK_EX | Libc.LOCK_NB) == 0);
         return fd;
+    }
+
+    @Test
+    void the_cache_of_a_machine_with_large_pages_writes_single_blocks() throws Exception {
+        attach(512);
+        var within = Duration.ofSeconds(30);
+        try (var _ = new RandomAccessFile(disk.toFile(), "r")) {
+            assumeTrue(ChildProcess.run(List.of("blockdev", "--setbsz", "16384", disk.toString()), within).code() == 0, "needs Linux 6.15");
+            try (var _ = LocalDevice.open(disk, READ_WRITE, 4096)) {
+                assertThat(ChildProcess.run(List.of("blockdev", "--getbsz", disk.toString()), within).output()).isEqualTo("4096\n");
+            }
+        }
+    }
+
+    @Test
+    void the_file_of_a_loop_device_is_in_use_under_each_of_its_names() throws Exception {
+        attach(512);
+        var link = Files.createLink(dir.resolve("link"), dir.resolve("image"));
+        assertThatThrownBy(() -> Disk.open(link, 1)).hasMessageContaining("loop device " + disk);
     }
 
     @Test

@@ -3,8 +3,11 @@ package dev.cairn.block;
 import static org.assertj.core.api.Assertions.assertThat;
 import static org.assertj.core.api.Assertions.assertThatThrownBy;
 
+import dev.cairn.linux.ChildProcess;
 import dev.cairn.linux.MountTable;
 import java.io.IOException;
+import java.nio.ByteBuffer;
+import java.nio.ByteOrder;
 import java.nio.charset.StandardCharsets;
 import java.nio.file.Files;
 import java.nio.file.Path;
@@ -167,6 +170,21 @@ class VolumeFormatTest {
         try (var file = LocalDevice.open(meta, LocalDevice.Mode.READ_WRITE, 4096)) {
             assertThat(Signatures.find(file)).isEmpty();
         }
+    }
+
+    @Test
+    void the_superblock_of_a_former_raid_at_the_end_is_refused_and_with_force_it_is_gone() throws IOException {
+        Assumptions.assumeTrue(ChildProcess.find("wipefs").isPresent(), "no wipefs here");
+        TestFiles.sparse(data, 128 * MIB);
+        int at = (128 << 20) - 8192, magic = 0xa92b4efc;
+        TestFiles.put(data, at, ByteBuffer.allocate(256).order(ByteOrder.LITTLE_ENDIAN).putInt(magic).putInt(1).putLong(144, at / 512)
+                .putInt(216, magic + 1 + at / 512).array());
+        try (var disk = Disk.open(data, 1)) {
+            assertThatThrownBy(disk::identify).hasMessageContainingAll("linux_raid_member", "wipefs -a");
+        }
+        refused(data.toString(), "linux_raid_member", "-f");
+        VolumeFormat.format(request(false, true, SLOT));
+        assertThat(TestFiles.get(data, at, 4)).containsOnly(0);
     }
 
     @Test

@@ -1,12 +1,11 @@
 package dev.cairn.quorum.access;
 
+import dev.cairn.linux.ChildProcess;
 import dev.cairn.quorum.QuorumException;
-import java.io.File;
 import java.io.IOException;
 import java.time.Duration;
 import java.util.ArrayList;
 import java.util.List;
-import java.util.concurrent.TimeUnit;
 
 /// The operator's command that decides which machines may write to shared devices: `deploy/fence-scsi` is one.
 ///
@@ -33,22 +32,14 @@ public record FencingCommand(String text) {
         var command = new ArrayList<>(List.of("/bin/sh", "-c", text + " \"$@\"", "fence"));
         command.addAll(List.of(arguments));
         try {
-            var process = new ProcessBuilder(command).redirectErrorStream(true).redirectInput(ProcessBuilder.Redirect.from(new File("/dev/null")))
-                    .redirectOutput(ProcessBuilder.Redirect.INHERIT).start();
-            if (!process.waitFor(ENDS_WITHIN.toSeconds(), TimeUnit.SECONDS)) {
-                // A child that lives on could shut the node out after it has come back.
-                var children = process.descendants().toList();
-                process.destroyForcibly();
-                children.forEach(ProcessHandle::destroyForcibly);
-                throw new QuorumException("the fence command has not ended within %d s".formatted(ENDS_WITHIN.toSeconds()));
-            }
-            if (process.exitValue() != 0)
-                throw new QuorumException("the fence command ended with %d; its output is in the node's log".formatted(process.exitValue()));
+            // A late command is killed with its children, which could otherwise shut the node out after it has come back.
+            var result = ChildProcess.run(command, ENDS_WITHIN);
+            System.out.print(result.output());
+            if (result.late()) throw new QuorumException("the fence command has not ended within %d s".formatted(ENDS_WITHIN.toSeconds()));
+            if (result.code() != 0)
+                throw new QuorumException("the fence command ended with %d; its output is in the node's log".formatted(result.code()));
         } catch (IOException e) {
             throw new QuorumException("the fence command cannot be run: " + e.getMessage(), e);
-        } catch (InterruptedException e) {
-            Thread.currentThread().interrupt();
-            throw new QuorumException("interrupted", e);
         }
     }
 }
