@@ -39,8 +39,7 @@ public final class AdminCall implements Call {
     private Boolean operator;
 
     /// Makes the calls of one mount, which share its long replies.
-    public static Function<Request, Call> ofOneMount() {
-        var longReplies = new LongReplies();
+    public static Function<Request, Call> ofOneMount(LongReplies longReplies) {
         return request -> new AdminCall(request, longReplies);
     }
 

@@ -3,6 +3,7 @@ package dev.cairn.fuse.admin;
 import com.google.protobuf.ByteString;
 import dev.cairn.proto.AdminReply;
 import dev.cairn.proto.ReplyPart;
+import dev.cairn.proto.SavedMount;
 import dev.cairn.transaction.Errno;
 import java.security.SecureRandom;
 import java.util.LinkedHashMap;
@@ -11,7 +12,7 @@ import java.util.SequencedMap;
 /// Replies that do not fit into one ioctl, as with a very long path. The caller gets the first part and a random ticket for the others.
 ///
 /// A reply stays until newer ones need its memory, so a request for a part may be repeated.
-final class LongReplies {
+public final class LongReplies {
     private static final int PART_BYTES = AdminIoctl.MESSAGE_BYTES_MAX - 200;
     private static final long KEPT_BYTES_MAX = 8 << 20;
 
@@ -29,6 +30,15 @@ final class LongReplies {
         replies.put(ticket, whole);
         keptBytes += whole.size();
         part(ticket, 0, reply.clear());
+    }
+
+    public synchronized void save(SavedMount.Builder saved) {
+        saved.putAllLongReplies(replies);
+    }
+
+    public synchronized void restore(SavedMount saved) {
+        replies.putAll(saved.getLongRepliesMap());
+        keptBytes = replies.values().stream().mapToLong(ByteString::size).sum();
     }
 
     synchronized void part(long ticket, int offset, AdminReply.Builder reply) {

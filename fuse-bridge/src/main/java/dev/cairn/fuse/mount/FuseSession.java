@@ -4,6 +4,7 @@ import static dev.cairn.fuse.wire.FuseProtocol.*;
 
 import dev.cairn.filesystem.values.ChecksumException;
 import dev.cairn.fuse.admin.AdminCall;
+import dev.cairn.fuse.admin.LongReplies;
 import dev.cairn.fuse.calls.Calls;
 import dev.cairn.fuse.calls.Durability;
 import dev.cairn.fuse.calls.FailedWriteBacks;
@@ -94,6 +95,7 @@ public final class FuseSession {
     private final DeviceReaders readers;
     private final AtomicInteger readersLeft;
     final Calls calls;
+    public final LongReplies longReplies = new LongReplies();
     /// Null when nothing is asked.
     private final CpuLatency.Asking cpuLatency;
     private CompletableFuture<Void> orphansReaped;
@@ -173,7 +175,7 @@ public final class FuseSession {
         calls = new Calls(new Calls.Settings(mount.point().toString(), mount.device(), options.texts(), options.parallelDirectWrites(),
                 options.preallocation(),
                 settings.cache().with(negotiated), negotiated, transport(), settings.fsid(), settings.rid()),
-                submitter, AdminCall.ofOneMount(), mount::options, new KernelCache(mount.fd(), negotiated.minor()), cpuLatency, registry);
+                submitter, AdminCall.ofOneMount(longReplies), mount::options, new KernelCache(mount.fd(), negotiated.minor()), cpuLatency, registry);
         readers = new DeviceReaders(mount.point().toString(), mount.fd(), calls, rings != null, this::lost);
         // Each reader serves one client at a time. Beside rings, one is enough for what does not go over them.
         readersLeft = new AtomicInteger(rings == null ? DeviceReaders.COUNT : 1);
@@ -216,6 +218,7 @@ public final class FuseSession {
         var session = new FuseSession(FuseMount.inherit(saved.getConnection()), null, settings, negotiated(saved.getConnection()), submitter, registry);
         var pause = session.newPause();
         pause.restore(saved);
+        session.longReplies.restore(saved);
         session.listen(settings);
         pause.resume(saved, cancelled);
         session.serve();

@@ -34,6 +34,10 @@ public enum MountFlag {
         this.bit = bit;
     }
 
+    public boolean isKnownToKernel() {
+        return bit != 0;
+    }
+
     public String text() {
         return name().toLowerCase(Locale.ROOT);
     }
