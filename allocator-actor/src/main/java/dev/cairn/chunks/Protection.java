@@ -92,7 +92,7 @@ public final class Protection {
             report.setUnderprotectedBytes(report.getUnderprotectedBytes() + bytes);
         }
         report.setFewestMachines(Math.min(report.getFewestMachines(), distinct(whole, VolumeDevice::getNodeId)))
-                .setFewestDisks(Math.min(report.getFewestDisks(), distinct(whole, device -> Spread.disk(device.getNr()))));
+                .setFewestDisks(Math.min(report.getFewestDisks(), distinct(whole, Spread::drive)));
         if (space == Role.METADATA) {
             report.setFewestMetadataCopies(Math.min(report.getFewestMetadataCopies(), chunk.copies().size()));
         }

@@ -35,7 +35,10 @@ public final class Spread {
         this.unixSeconds = unixSeconds;
         var staying = devices.stream().filter(device -> !device.getRemoving()).toList();
         boolean byMachine = staying.stream().map(VolumeDevice::getNodeId).distinct().count() > 1;
-        devices.forEach(device -> domains.put(device.getNr(), byMachine ? device.getNodeId() : "disk " + disk(device.getNr())));
+        // Copies on the partitions of an only disk still help against bad sectors.
+        boolean byDrive = staying.stream().map(Spread::drive).distinct().count() > 1;
+        devices.forEach(device -> domains.put(device.getNr(),
+                byMachine ? device.getNodeId() : byDrive ? drive(device) : "disk " + disk(device.getNr())));
         domainCount = (int) staying.stream().map(device -> domain(device.getNr())).distinct().count();
         for (var device : staying) {
             if (!isLost(device)) {
@@ -68,6 +71,11 @@ public final class Spread {
     /// The pair of mkfs counts as one disk. It is often two files on one, and its metadata device is too small to mirror the data.
     public static int disk(int deviceNr) {
         return Math.max(deviceNr, ChunkMap.DATA_DEVICE);
+    }
+
+    /// Devices with the same answer die together, as the partitions of one disk do.
+    public static String drive(VolumeDevice device) {
+        return device.getDrive().isEmpty() ? "disk " + disk(device.getNr()) : device.getNodeId() + " " + device.getDrive();
     }
 
     public static long bytes(VolumeDevice device) {

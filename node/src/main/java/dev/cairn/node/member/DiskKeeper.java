@@ -64,6 +64,7 @@ final class DiskKeeper {
         final String serial;
         final long endByte;
         private final Medium medium;
+        private final String drive;
         private volatile long generation;
         private volatile long wantedGeneration;
         private volatile long gateVersion;
@@ -78,6 +79,7 @@ final class DiskKeeper {
             serial = DiskSearch.isUnstable(path) ? DiskSearch.serial(path) : "";
             this.endByte = endByte;
             medium = DiskIdentity.medium(path);
+            drive = DiskIdentity.sharedDrive(path);
         }
 
         boolean serves() {
@@ -317,7 +319,7 @@ final class DiskKeeper {
         return Optional.ofNullable(opening).map(open -> DevicesHeard.Device.newBuilder()
                 .setDevice(JournalArea.ofDisk(open.endByte).reserve(self.toBuilder()).setUuid(MemberFile.bytes(uuid))
                         .setPath(open.path.toString()).setFirstByte(Disk.FIRST_BYTE).setOpening(open.id).setGeneration(open.generation)
-                        .setMedium(open.medium))
+                        .setMedium(open.medium).setDrive(open.drive))
                 .setBusy(gate.health().isBusy(System.nanoTime()))
                 .setStalled(open.failure == null && Stream.concat(Stream.ofNullable(probing), gate.health().oldest().stream())
                         .allMatch(call -> call.lasts().compareTo(DEAD_AFTER) < 0))

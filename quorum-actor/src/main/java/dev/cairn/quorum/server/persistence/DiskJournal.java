@@ -230,6 +230,7 @@ final class DiskJournal implements TermJournal {
                         .thenComparingLong(device -> -device.getJournalBytes())).toList();
         var chosen = new ArrayList<VolumeDevice>();
         addApart(chosen, candidates, VolumeDevice::getNodeId, REPLICAS_MAX);
+        addApart(chosen, candidates, Spread::drive, REPLICAS_MIN);
         addApart(chosen, candidates, device -> Spread.disk(device.getNr()), REPLICAS_MIN);
         var kept = chosen.stream().filter(this::hasReplica).map(VolumeDevice::getNr).toList();
         List.copyOf(replicas.keySet()).stream().filter(nr -> !kept.contains(nr)).forEach(nr -> replicas.remove(nr).close());
@@ -267,7 +268,8 @@ final class DiskJournal implements TermJournal {
         var written = replicas.values().stream().filter(replica -> replica.durableEventNr() > 0).map(replica -> replica.device).toList();
         written.forEach(device -> failures.remove(device.getNr()));
         var possible = map.devices().stream().filter(device -> !device.getOut() && device.getJournalBytes() > 0).toList();
-        if (Stream.<Function<VolumeDevice, Object>>of(VolumeDevice::getNodeId, device -> Spread.disk(device.getNr())).allMatch(domain ->
+        var domains = Stream.<Function<VolumeDevice, Object>>of(VolumeDevice::getNodeId, Spread::drive, one -> Spread.disk(one.getNr()));
+        if (domains.allMatch(domain ->
                 written.stream().map(domain).distinct().count() >= possible.stream().map(domain).distinct().limit(REPLICAS_MIN).count())) {
             soundNanos = node.nanos.getAsLong();
         }

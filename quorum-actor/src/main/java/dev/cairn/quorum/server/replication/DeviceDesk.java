@@ -242,7 +242,7 @@ public final class DeviceDesk {
         putOut(draft, device.toBuilder().setOpening(reported.getOpening()).setGeneration(reported.getGeneration())
                 .setNodeId(reported.getNodeId()).setNodeIncarnation(reported.getNodeIncarnation()).setHost(reported.getHost())
                 .setLinkAddress(reported.getLinkAddress()).setLinkPort(reported.getLinkPort()).setPath(reported.getPath())
-                .setMedium(reported.getMedium()),
+                .setMedium(reported.getMedium()).setDrive(reported.getDrive()),
                 oldImage ? "it is older than it was" : faults.isFaulted(device) ? device.getWhyOut() : "its node has just opened it");
         if (oldImage) {
             outdated(draft, device.getNr());

@@ -69,6 +69,24 @@ class PlacementTest {
     }
 
     @Test
+    void partitions_of_one_disk_count_as_one_and_are_mirrored_on_another_disk() {
+        var volume = cluster();
+        volume.fill(0.3);
+        volume.add("a", 2 * GIB);
+        volume.settle();
+        for (var device : List.copyOf(volume.map.devices())) {
+            volume.maps.change(volume.draft, ChunkMapDelta.newBuilder().addDevices(device.toBuilder().setDrive("sda")));
+        }
+        volume.settle();
+        assertThat(volume.report().getFewestDisks()).isEqualTo(1);
+        assertThat(volume.map.chunks(Role.DATA)).allSatisfy(chunk -> assertThat(chunk.copies()).hasSize(2));
+
+        volume.add("a", 4 * GIB);
+        volume.settle();
+        assertThat(volume.report().getFewestDisks()).isEqualTo(2);
+    }
+
+    @Test
     void a_third_machine_gets_its_part_of_the_data_and_the_volume_grows_by_half() {
         var volume = cluster("b");
         volume.fill(0.3);
