@@ -8,6 +8,7 @@ import dev.cairn.filesystem.Inode;
 import dev.cairn.filesystem.Inodes;
 import dev.cairn.filesystem.Keys;
 import dev.cairn.filesystem.Paths;
+import dev.cairn.filesystem.names.Namespace;
 import dev.cairn.filesystem.values.Page;
 import dev.cairn.proto.Find;
 import dev.cairn.proto.FindReply;
@@ -16,6 +17,7 @@ import dev.cairn.transaction.Errno;
 import dev.cairn.transaction.items.Cursor;
 import dev.cairn.transaction.items.Items;
 import dev.cairn.transaction.items.Key;
+import java.nio.charset.StandardCharsets;
 import java.util.ArrayList;
 import java.util.Arrays;
 import java.util.List;
@@ -30,6 +32,7 @@ import java.util.function.Predicate;
 /// Paths are put together only of what has passed every other test.
 public final class Finding {
     private static final int VISITS_MAX = 50_000;
+    private static final byte[] TIERS_HOME = Namespace.TIERS_HOME.getBytes(StandardCharsets.UTF_8);
     /// Directories of the way that questions and answers have room for.
     private static final int WAY_MAX = 250;
 
@@ -39,6 +42,14 @@ public final class Finding {
         private long dir;
         /// Within its directory; of the one where the search begins, what the user has called it.
         byte[] name;
+
+        /// The root's listing leaves these out, and so must a search whose results go to `xargs rm`.
+        boolean belongsToTiers(byte[] path) {
+            int from = start[start.length - 1] == '/' ? start.length : start.length + 1;
+            int to = from + TIERS_HOME.length;
+            return top == Inode.ROOT_INO && to <= path.length && Arrays.equals(path, from, to, TIERS_HOME, 0, TIERS_HOME.length)
+                    && (to == path.length || path[to] == '/');
+        }
 
         /// As it is printed; null when it is not below the start.
         byte[] path() {
@@ -195,7 +206,7 @@ public final class Finding {
         found.name = inode.ino == top ? lastOf(start) : name;
         if (!test.test(found)) return true;
         byte[] path = found.path();
-        if (path == null) return true;
+        if (path == null || found.belongsToTiers(path)) return true;
         var row = FindReply.Row.newBuilder().setPath(ByteString.copyFrom(path)).setIno(inode.ino).setType(String.valueOf(FindTests.letter(inode.mode))).setSize(inode.size).build();
         return page.add(row, row.getSerializedSize());
     }

@@ -106,6 +106,7 @@ final class ListingCall implements Call, DirectorySink {
     @Override
     public boolean entry(long ino, int type, long cookie, byte[] name, Inode inode) {
         if (!listing.includes(cookie)) return false;
+        if (RootNames.isUnlisted(buffer.node(), name)) return true;
         atEnd = false;
         if (Directories.isDot(name) && !request.isInSnapshot() && searchesRoot(buffer, buffer.argU32(IO_OPEN_FLAGS))) {
             return buffer.entry(SnapshotNodes.DIRECTORY_ST_INO, type, cookie, SnapshotCall.DIRECTORY, null);

@@ -21,6 +21,11 @@ public final class RootNames {
         }
     }
 
+    /// Listings leave the tiers' directory out, or `rsync --delete` and `chown -R` on the root would end the tiers.
+    static boolean isUnlisted(long dir, byte[] name) {
+        return dir == Inode.ROOT_INO && Arrays.equals(name, TIERS_HOME_BYTES);
+    }
+
     /// Whether the request makes, removes or replaces this name in the volume's root.
     static boolean changes(RequestBuffer request, byte[] name) {
         return switch (request.opcode()) {
