@@ -74,8 +74,20 @@ public final class TrustRules {
     }
 
     private IOException refusal(Path path, String flaw, String remedy) {
-        return new IOException("%s is not trusted, because %s %s: move it to a safe place, or check its contents and run: %s %s"
-                .formatted(file, path.equals(file) ? "it" : path, flaw, remedy, FileNames.shellWord(FileNames.text(path))));
+        return new Untrusted("%s is not trusted, because %s %s: move it to a safe place, or check its contents and run: %s %s"
+                .formatted(file, path.equals(file) ? "it" : path, flaw, remedy, FileNames.shellWord(FileNames.text(path))),
+                path + " " + flaw);
+    }
+
+    /// The message advises the owner of a file that exists. A caller that wants to make one gives its own advice after the finding.
+    public static final class Untrusted extends IOException {
+        private static final long serialVersionUID = 1;
+        public final String finding;
+
+        private Untrusted(String message, String finding) {
+            super(message);
+            this.finding = finding;
+        }
     }
 
     /// Many distributions give each user a group of the same name without other members, and a umask of 002.

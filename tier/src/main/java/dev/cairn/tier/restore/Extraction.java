@@ -11,6 +11,7 @@ import dev.cairn.linux.FileNames;
 import dev.cairn.linux.Libc;
 import dev.cairn.linux.MountTable;
 import dev.cairn.linux.TreeCalls;
+import dev.cairn.linux.TrustRules;
 import dev.cairn.linux.TrustedPath;
 import dev.cairn.proto.CatalogueInode;
 import dev.cairn.text.Reason;
@@ -38,6 +39,7 @@ import java.util.Map;
 import java.util.Set;
 import java.util.concurrent.Semaphore;
 import java.util.concurrent.atomic.AtomicLong;
+import java.util.stream.Stream;
 
 /// Writes files from a bucket into an ordinary directory, without a volume. It only reads the bucket.
 ///
@@ -49,6 +51,7 @@ public final class Extraction {
     private static final int SET_ID_BITS = 06000;
     /// Marks the target on a disk that keeps no modes.
     private static final String MARKER = ".cairn-extract";
+    private static final int STICKY = 01000;
     private static final Set<String> MODES_BY_MOUNT = Set.of("vfat", "exfat", "fuseblk", "ntfs", "ntfs3", "cifs", "smb3");
     /// With these the user or the disk cannot have an attribute at all.
     private static final Set<Integer> NOT_POSSIBLE = Set.of(Libc.EPERM, Libc.EACCES, Libc.EINVAL, Libc.ENOSYS, Libc.EOPNOTSUPP);
@@ -109,13 +112,12 @@ public final class Extraction {
     /// Makes the target directory. One that exists must be empty, or as an earlier run has left it.
     public static void prepare(Path target) throws IOException {
         var privateMode = PosixFilePermissions.fromString("rwx------");
-        try {
-            TrustedPath.require(target);
-        } catch (IOException e) {
-            var mount = MountTable.read().containing(target).filter(found -> MODES_BY_MOUNT.contains(found.type()));
-            throw mount.isEmpty() ? e : new IOException("%s; if %s keeps no modes, mount it with umask=077 (SMB: dir_mode=0700) instead"
-                    .formatted(Reason.of(e), mount.get().dir()), e);
+        var missing = Stream.iterate(target, Files::notExists, Path::getParent).toList();
+        if (!missing.isEmpty() && ((int) Files.getAttribute(missing.getLast().getParent(), "unix:mode") & STICKY) != 0) {
+            // Anybody can take a free name in /tmp, but nobody can replace ours.
+            Files.createDirectory(missing.getLast(), PosixFilePermissions.asFileAttribute(privateMode));
         }
+        requireTrusted(target);
         if (Files.notExists(target)) {
             Files.createDirectories(target.getParent());
             Files.createDirectory(target, PosixFilePermissions.asFileAttribute(privateMode));
@@ -130,6 +132,34 @@ public final class Extraction {
         if (!Files.getPosixFilePermissions(target).equals(privateMode)) {
             check(NOT_POSSIBLE.contains(-answer) ? 0 : answer, "make " + target + " private");
             Files.write(target.resolve(MARKER), new byte[0], CREATE, WRITE, NOFOLLOW_LINKS);
+        }
+    }
+
+    /// Refuses a directory that another user could exchange while files get their owners and modes there.
+    public static void requireTrusted(Path dir) throws IOException {
+        try {
+            TrustedPath.require(dir);
+        } catch (TrustRules.Untrusted e) {
+            var mount = MountTable.read().containing(dir).filter(found -> MODES_BY_MOUNT.contains(found.type()));
+            throw new IOException("%s, who could redirect the files: use --to %s, and move them afterwards%s".formatted(e.finding,
+                    FileNames.shellWord(FileNames.text(trustedPlaceNear(dir))), mount.map(found -> "; if " + found.dir()
+                            + " keeps no modes, mount it with umask=077 (SMB: dir_mode=0700) instead").orElse("")), e);
+        }
+    }
+
+    /// The nearest place is the likeliest to be on the same disk.
+    private static Path trustedPlaceNear(Path dir) {
+        var name = "rescued-" + ProcessHandle.current().pid();
+        return Stream.iterate(dir, above -> above.getParent() != null, Path::getParent).filter(Files::isWritable)
+                .map(above -> above.resolve(name)).filter(Extraction::isTrusted).findFirst().orElse(Path.of("/var/tmp", name));
+    }
+
+    private static boolean isTrusted(Path path) {
+        try {
+            TrustedPath.require(path);
+            return true;
+        } catch (IOException _) {
+            return false;
         }
     }
 

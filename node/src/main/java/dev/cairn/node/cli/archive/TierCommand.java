@@ -5,6 +5,7 @@ import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.tier.TierDirectory;
 import java.io.IOException;
+import java.nio.file.Files;
 import java.nio.file.Path;
 import picocli.CommandLine.Command;
 import picocli.CommandLine.Parameters;
@@ -32,6 +33,7 @@ final class TierCommand extends Cairn.Group {
 
     static TierDirectory existing(Path mount, String name) throws IOException {
         var tier = TierDirectory.of(mount, name);
+        if (!tier.exists() && !Files.notExists(tier.policyFile())) throw new CommandFailure("cannot look at " + tier.policyFile() + ": tiers need root");
         if (!tier.exists()) throw new CommandFailure("there is no tier " + name + ": 'cairn tier status DIR' lists the tiers, 'cairn tier add --help' says how to make one");
         return tier;
     }

@@ -2,7 +2,6 @@ package dev.cairn.node.cli.archive;
 
 import com.google.protobuf.ByteString;
 import dev.cairn.linux.FileNames;
-import dev.cairn.linux.TrustedPath;
 import dev.cairn.node.cli.CommandFailure;
 import dev.cairn.node.cli.VolumeCommand;
 import dev.cairn.proto.CatalogueInode;
@@ -143,7 +142,7 @@ final class TierVersionsCommand extends VolumeCommand.Printing implements Extrac
         }
         var workshop = Workshop.in(dir);
         try {
-            TrustedPath.require(workshop.dir());
+            Extraction.requireTrusted(workshop.dir());
         } catch (IOException e) {
             workshop.close();
             throw e;
