@@ -6,6 +6,7 @@ import com.typesafe.config.Config;
 import com.typesafe.config.ConfigException;
 import com.typesafe.config.ConfigFactory;
 import com.typesafe.config.ConfigParseOptions;
+import com.typesafe.config.ConfigRenderOptions;
 import dev.cairn.proto.VerifyPass;
 import dev.cairn.text.ConfigText;
 import dev.cairn.tier.store.Bucket;
@@ -17,6 +18,8 @@ import java.time.Duration;
 import java.util.List;
 import java.util.Locale;
 import java.util.Set;
+import java.util.SortedMap;
+import java.util.TreeMap;
 import java.util.TreeSet;
 import java.util.regex.Pattern;
 
@@ -26,7 +29,20 @@ import java.util.regex.Pattern;
 /// @param index see [Tier]
 /// @param warnings about doubtful values that an older version accepted, and how they are read now
 public record Policy(int index, Bucket bucket, Copying copy, Releasing release, Verifying verify, Duration keepDeleted,
-        HistoryPolicy history, List<String> warnings) {
+        HistoryPolicy history, List<String> warnings, SortedMap<String, Setting> settings) {
+    /// @param json its value
+    /// @param line the one that counts; 0 for a default
+    public record Setting(String json, int line) {
+        /// The value as an operator writes it.
+        public String text() {
+            return json.replaceFirst("^\"([\\w %.]+)\"$", "$1");
+        }
+    }
+
+    public boolean isWritten(String name) {
+        return settings.get(name).line() != 0;
+    }
+
     /// Longer than any archive lives, and short enough to calculate with.
     public static final Duration FOREVER = Duration.ofDays(365_000);
 
@@ -83,7 +99,7 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
     /// This policy, wanting copies in at least so many tiers.
     public Policy withCopies(int copies) {
         var stricter = new Releasing(release.after, release.keepFreePercent, Math.max(copies, release.copies), release.readsBack);
-        return new Policy(index, bucket, copy, stricter, verify, keepDeleted, history, warnings);
+        return new Policy(index, bucket, copy, stricter, verify, keepDeleted, history, warnings, settings);
     }
 
     /// Means a file or directory and everything below it: by its path from the volume's root when there is a `/`, or by its name.
@@ -147,7 +163,10 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
             var verify = new Verifying(every.equals(FOREVER) ? null : every, values.share("verify.read"), values.rate("verify.rate"));
             var history = history(values, bucket);
             var keepDeleted = isSet(config, "history.keep") && !isSet(config, "deleted.keep") ? history.keep() : values.lifetime("deleted.keep", "forever");
-            return new Policy(config.getInt("index"), bucket, copy, release, verify, keepDeleted, history, values.warnings());
+            var settings = new TreeMap<String, Setting>();
+            config.entrySet().forEach(one -> settings.put(one.getKey(), new Setting(one.getValue().render(ConfigRenderOptions.concise()),
+                    isSet(config, one.getKey()) ? one.getValue().origin().lineNumber() : 0)));
+            return new Policy(config.getInt("index"), bucket, copy, release, verify, keepDeleted, history, values.warnings(), settings);
         } catch (ConfigException e) {
             throw new Invalid(ConfigText.reason(e), e);
         } catch (IllegalArgumentException e) {
@@ -219,13 +238,14 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
         return (text + (bucket.compressed() ? "compression = zstd" : "# compression = zstd")).indent(2).stripTrailing();
     }
 
-    /// Follows the [#text] on a volume of format 4. Older agents would refuse these settings.
-    static final String PROOF_TEXT = """
+    private static final String RELEASE_TEXT = """
+              # A file's blocks are freed only when so many tiers have it. The highest number of all tiers holds.
+              copies = 1
+              # Before that, the agent asks the store for the copy's "size", or it will "read" the whole copy back.
+              confirm = size
+            """;
 
-            # A file's blocks are freed only when so many tiers have it. The highest number of all tiers holds.
-            release.copies = 1
-            # Before that, the agent asks the store for the copy's "size", or it will "read" the whole copy back.
-            release.confirm = size
+    private static final String VERIFY_TEXT = """
             # So often (or never) an agent looks for every object, and reads a share of the contents, at most so much per second.
             # Providers charge for requests and downloads. Cold objects are not thawed.
             verify {
@@ -239,14 +259,22 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
     static final String HISTORY_TEXT = """
 
             # Replaced and deleted files stay for this long (or forever): see "cairn tier versions" and "cairn tier restore --at".
+            # A shorter time holds after a week, or after "cairn tier confirm".
             history.keep = 30 days
             # With governance or compliance, the bucket's Object Lock guards the history against root on this volume.
             # Each lock lasts up to one and a half times history.keep, and nobody can end one in compliance mode.
             history.lock = none
             """;
 
-    /// The text of a new tier's policy.
+    /// The text of a new tier's policy on a volume before format 4.
     public static String text(int index, Bucket bucket) {
+        return text(index, bucket, false);
+    }
+
+    /// Each setting stands once, because a later line would override what the operator changes in an earlier one.
+    ///
+    /// @param format4 with the settings that agents of older formats would refuse
+    public static String text(int index, Bucket bucket, boolean format4) {
         return """
                 # What this tier copies and when, and what it frees. Agents follow a change within a minute.
                 # Times need a unit: seconds, minutes, hours, days, weeks, months or years.
@@ -274,13 +302,13 @@ public record Policy(int index, Bucket bucket, Copying copy, Releasing release, 
                 release {
                   after = never
                   keep-free = 10%%
-                }
+                %s}
 
                 # "cairn undelete" brings a file back for this long (or forever). Default: history.keep, or else 30 days.
                 # deleted.keep = 30 days
 
                 # The tier's number on this volume. It stays as it is.
                 index = %d
-                """.formatted(bucketText(bucket), index);
+                """.formatted(bucketText(bucket), format4 ? RELEASE_TEXT : "", index) + (format4 ? VERIFY_TEXT + HISTORY_TEXT : "");
     }
 }

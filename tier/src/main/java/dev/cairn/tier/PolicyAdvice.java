@@ -1,6 +1,8 @@
 package dev.cairn.tier;
 
+import com.typesafe.config.ConfigUtil;
 import dev.cairn.linux.MountTable;
+import dev.cairn.text.ConfigText;
 import dev.cairn.tier.store.Places;
 import java.io.IOException;
 import java.nio.file.Files;
@@ -11,9 +13,14 @@ import java.util.HashSet;
 import java.util.List;
 import java.util.Optional;
 import java.util.Set;
+import java.util.regex.Pattern;
 
 /// Compares a valid policy with its volume, and says where the policy cannot do what it seems to.
 public final class PolicyAdvice {
+    /// The parser joins quoted strings that have no comma between them.
+    private static final Pattern JOINED = Pattern.compile("[ ,;](\\*\\.|/|\\.\\w)|\\*\\.\\w+\\*\\.");
+    private static final Pattern WORD_IN_BRACKETS = Pattern.compile("(?<!\\\\)(\\[[\\p{L}\\d ]{4,}]|\\{[^,}]*})");
+
     private PolicyAdvice() {}
 
     /// With the policy's own warnings.
@@ -23,6 +30,7 @@ public final class PolicyAdvice {
         MountTable.read().sameFileSystem(root).forEach(mount -> mountPoints.add(mount.dir()));
         var warnings = new ArrayList<>(policy.warnings());
         warnings.addAll(aboutSelection(policy.copy(), root, mountPoints));
+        warnings.addAll(aboutRepeats(ConfigText.read(dir.policyFile()), policy));
         if (policy.keepDeleted().compareTo(policy.history().keep()) < 0) {
             warnings.add("the copies of deleted files stay for history.keep, which is longer than deleted.keep: lower it to free them");
         }
@@ -45,18 +53,58 @@ public final class PolicyAdvice {
         return warnings;
     }
 
+    /// Appending a line is a way to change a setting. But a line that `tier add` has written must not silently undo the operator's.
+    static List<String> aboutRepeats(String text, Policy policy) {
+        var warnings = new ArrayList<String>();
+        var fresh = Policy.parse(Policy.text(policy.index(), policy.bucket(), true)).settings();
+        var lines = text.lines().toList();
+        policy.settings().forEach((name, last) -> {
+            // The lines of `tier add` end with history.lock, or before format 4 with the index.
+            int end = Math.max(policy.settings().get("index").line(), policy.settings().get("history.lock").line());
+            if (last.line() > 0 && last.line() <= Math.min(end, lines.size()) && last.json().equals(fresh.get(name).json())) {
+                without(lines, last.line(), name).filter(earlier -> earlier.line() > 0 && !earlier.json().equals(last.json()))
+                        .ifPresent(earlier -> warnings.add("%s is %s in line %d, but line %d sets it back to %s: delete one of them"
+                                .formatted(name, earlier.text(), earlier.line(), last.line(), last.text())));
+            }
+        });
+        return warnings;
+    }
+
+    /// Empty if the policy needs that line.
+    private static Optional<Policy.Setting> without(List<String> lines, int line, String name) {
+        var others = new ArrayList<>(lines);
+        others.set(line - 1, "");
+        try {
+            return Optional.of(Policy.parse(String.join("\n", others), false).settings().get(name));
+        } catch (Policy.Invalid _) {
+            return Optional.empty();
+        }
+    }
+
     static List<String> aboutSelection(Policy.Copying copy, Path root, List<Path> mountPoints) {
         var warnings = new ArrayList<String>();
         for (boolean only : new boolean[] {true, false}) {
             for (var pattern : only ? copy.only() : copy.except()) {
                 whyNoMatch(pattern.toString(), root, mountPoints).ifPresent(why -> warnings.add(
                         "\"%s\" in copy.%s matches nothing, because %s".formatted(pattern, only ? "only" : "except", why)));
+                likelySlip(pattern.toString(), root).ifPresent(slip -> warnings.add(
+                        "\"%s\" in copy.%s %s".formatted(pattern, only ? "only" : "except", slip)));
             }
         }
         if (Math.max(1, copy.sizeMin()) > copy.sizeMax()) {
             warnings.add("no file has a size from copy.size-min to copy.size-max, so nothing is copied: \"\" means no limit");
         }
         return warnings;
+    }
+
+    private static Optional<String> likelySlip(String glob, Path root) {
+        if (JOINED.matcher(glob.replaceAll("\\{[^}]*}", "_")).find()) {
+            return Optional.of("is one pattern: put each in its own double quotes, with commas between them");
+        }
+        boolean isName = WORD_IN_BRACKETS.matcher(glob).find() || (glob.matches("[^\0]*[\\[{][^\0]*")
+                && Files.exists(root.resolve(glob.replaceFirst("^/+", "")), LinkOption.NOFOLLOW_LINKS));
+        return !isName ? Optional.empty() : Optional.of("does not match the name with these brackets, which stand for a choice: write "
+                + ConfigUtil.quoteString(glob.replaceAll("[\\[\\]{}]", "\\\\$0")));
     }
 
     private static Optional<String> whyNoMatch(String glob, Path root, List<Path> mountPoints) {

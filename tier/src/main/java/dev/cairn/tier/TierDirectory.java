@@ -264,7 +264,7 @@ public record TierDirectory(Path path) {
         create(STRICT);
         var fresh = path.resolve("policy.conf.new");
         try {
-            Files.writeString(fresh, Policy.text(index, bucket) + (proves ? Policy.PROOF_TEXT + Policy.HISTORY_TEXT : ""));
+            Files.writeString(fresh, Policy.text(index, bucket, proves));
             Files.setPosixFilePermissions(fresh, PosixFilePermissions.fromString("rw-------"));
         } catch (IOException e) {
             throw new IOException("cannot write " + policyFile() + " (" + Reason.of(e) + "): on a full volume, free one MiB and try again", e);

@@ -110,4 +110,24 @@ class PolicyTest {
         assertThatThrownBy(() -> parse("release.keep-free = 10")).hasMessageContaining("release.keep-free");
         assertThatThrownBy(() -> parse("copy.size-min = many")).hasMessageContaining("many");
     }
+
+    @Test
+    void a_pattern_that_hardly_means_what_it_says_gets_a_warning(@TempDir Path root) throws IOException {
+        Files.createDirectory(root.resolve("a [1]"));
+        Function<String, List<String>> advice = list -> PolicyAdvice.aboutSelection(parse("copy.except = " + list.replace('\'', '"')).copy(), root, List.of());
+        assertThat(advice.apply("['Scans [private]', '{old}', '*.tmp' '*.bak', '*.tmp, *.bak', '*.a''*.b']")).hasSize(5);
+        assertThat(advice.apply("['*.[ch]', '[0-9][0-9]', '{*.a,*.b}', 'My Files', 'Copy of *']")).isEmpty();
+        var advised = advice.apply("['/a [1]']").getFirst().replaceFirst(".*write ", "");
+        assertThat(wants("except = [" + advised + "]", "a [1]/f", 1)).isFalse();
+        assertThat(advice.apply("[" + advised + "]")).isEmpty();
+    }
+
+    @Test
+    void a_line_of_the_new_policy_does_not_silently_undo_the_operators() {
+        var fresh = Policy.text(7, BUCKET, true);
+        var text = fresh.replace("after = never", "after = never\ncopies = 2");
+        assertThat(PolicyAdvice.aboutRepeats(text, Policy.parse(text))).singleElement().asString().startsWith("release.copies is 2 in line");
+        text = fresh + "release.after = 0\nrelease.after = never\nrelease.copies = 2\n";
+        assertThat(PolicyAdvice.aboutRepeats(text, Policy.parse(text))).isEmpty();
+    }
 }
