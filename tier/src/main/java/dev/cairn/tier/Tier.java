@@ -4,6 +4,7 @@ import com.google.protobuf.ByteString;
 import dev.cairn.proto.CatalogueInode;
 import dev.cairn.proto.Note;
 import dev.cairn.proto.WriteNotes;
+import dev.cairn.tier.store.ObjectStore;
 import dev.cairn.tier.store.StoreException;
 import java.util.Arrays;
 import java.util.List;
@@ -21,7 +22,7 @@ import java.util.function.Consumer;
 ///     cairn.hide.srch.kept.TIER = VERSION              the inode has no contents, and can be undeleted without a copy
 ///     cairn.hide.checked.TIER = OBJECT FOUND TRIED SOUND    from format 4 on: see [Checks]
 ///     cairn.hide.locked.TIER = OBJECT UNTIL            from format 4 on: the store has locked the copy until this second
-///     cairn.hide.srch.relock.TIER                      from format 4 on: that lock ends before the retention
+///     cairn.hide.srch.relock.TIER                      from format 4 on: that lock ends soon, and before the retention
 ///
 /// @param index a number from 1 to 255 that no other tier of the volume has
 public record Tier(String name, int index) {
@@ -114,7 +115,9 @@ public record Tier(String name, int index) {
     }
 
     public long lockedUntil(TierFile file) {
-        return aboutCopy(file, LOCKED, 1)[0];
+        long seconds = aboutCopy(file, LOCKED, 1)[0];
+        // Version 0.4 noted later dates without reading them back.
+        return seconds > ObjectStore.LOCK_DATE_MAX.getEpochSecond() ? 0 : seconds;
     }
 
     /// The numbers of a note that begins with the copy's object. An older agent replaces a copy and leaves such a note: all are 0 then.
@@ -204,10 +207,10 @@ public record Tier(String name, int index) {
         });
     }
 
-    public WriteNotes locked(TierFile file, long untilSeconds) {
+    public WriteNotes locked(TierFile file, long untilSeconds, boolean endsSoon) {
         return change(file, notes -> {
             notes.put(LOCKED + name, copy(file).object() + " " + untilSeconds);
-            notes.compute(relock(), (_, _) -> untilSeconds < file.retainedUntil() ? "" : null);
+            notes.compute(relock(), (_, _) -> endsSoon ? "" : null);
         });
     }
 

@@ -7,8 +7,10 @@ import dev.cairn.tier.Batches;
 import dev.cairn.tier.Batches.Batch;
 import dev.cairn.tier.TierContext;
 import dev.cairn.tier.TierFile;
+import dev.cairn.tier.store.ObjectStore;
 import dev.cairn.tier.store.StoreException;
 import java.io.IOException;
+import java.time.Duration;
 import java.time.Instant;
 import java.util.Collection;
 import java.util.HashMap;
@@ -18,20 +20,26 @@ import java.util.Map;
 /// of the file, so a batch sees it.
 public record ObjectLocks(TierContext context) {
     private static final String CAUGHT_UP = "retention-locked";
+    private static final long YEAR_SECONDS = Duration.ofDays(365).toSeconds();
+    /// A lock that ends before its retention is extended in its last years, by the yearly walk.
+    private static final long RENEWED_SECONDS = 7 * YEAR_SECONDS;
 
-    /// Gives the retained files to batches, once: they were copied by an older agent, or before the store had Object Lock.
+    /// Gives the retained files to batches whose locks are missing or too short: they were copied by an older agent or before
+    /// the store had Object Lock, or the store takes no later date. It walks all files, once a year.
     public void catchUp() throws IOException {
-        if (context.state().exists(CAUGHT_UP) || !context.store().hasObjectLock()) {
+        var last = context.state().line(CAUGHT_UP);
+        boolean isDue = !last.matches("[0-9]{1,18}") || Math.abs(context.nowSeconds() - Long.parseLong(last)) >= YEAR_SECONDS;
+        if (!isDue || !context.store().hasObjectLock()) {
             return;
         }
         var queue = context.batches().new Queue();
         context.volume().files(0, 0, row -> {
             var file = context.volume().file(row.getIno());
             return file == null || !CopyRules.needsLock(context.tier(), file, context.nowSeconds())
-                    || queue.add(Batches.changed(file.ino()));
+                    || context.tier().lockedUntil(file) > context.nowSeconds() + RENEWED_SECONDS || queue.add(Batches.changed(file.ino()));
         });
         queue.flush();
-        context.state().create(CAUGHT_UP);
+        context.state().replace(CAUGHT_UP, Long.toString(context.nowSeconds()));
     }
 
     /// Gives the files to batches whose copies had a lock that could not be extended, and that has ended.
@@ -73,16 +81,16 @@ public record ObjectLocks(TierContext context) {
 
     /// Returns false if the file has another copy by now, or if only a batch can remember that its lock is too short.
     private boolean lock(TierFile file, boolean compliance, Map<String, Long> lockedUntil) throws IOException {
-        var until = Instant.ofEpochSecond(Math.min(file.retainedUntil(), Instant.MAX.getEpochSecond()));
-        long endSeconds = file.retainedUntil();
+        long wantedSeconds = Math.min(file.retainedUntil(), ObjectStore.LOCK_DATE_MAX.getEpochSecond());
+        long endSeconds = wantedSeconds;
         for (var key : context.tier().copy(file).keys()) {
-            if (lockedUntil.getOrDefault(key, 0L) < file.retainedUntil()) {
-                var end = context.store().retain(key, until, compliance);
-                lockedUntil.put(key, end.isBefore(until) ? end.getEpochSecond() : file.retainedUntil());
+            if (lockedUntil.getOrDefault(key, 0L) < wantedSeconds) {
+                lockedUntil.put(key, context.store().retain(key, Instant.ofEpochSecond(wantedSeconds), compliance).getEpochSecond());
             }
             endSeconds = Math.min(endSeconds, lockedUntil.get(key));
         }
-        return context.volume().hasFormat(Formats.V4) ? context.volume().note(file.ino(), context.tier().locked(file, endSeconds))
-                : endSeconds == file.retainedUntil();
+        boolean endsSoon = endSeconds < Math.min(wantedSeconds, context.nowSeconds() + 2 * YEAR_SECONDS);
+        return context.volume().hasFormat(Formats.V4) ? context.volume().note(file.ino(), context.tier().locked(file, endSeconds, endsSoon))
+                : !endsSoon;
     }
 }

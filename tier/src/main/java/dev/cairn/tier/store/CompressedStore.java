@@ -272,4 +272,9 @@ final class CompressedStore implements ObjectStore {
     public void close() {
         inner.close();
     }
+
+    @Override
+    public boolean movesTimes() {
+        return inner.movesTimes();
+    }
 }

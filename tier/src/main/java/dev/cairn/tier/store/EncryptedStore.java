@@ -283,4 +283,9 @@ final class EncryptedStore implements StreamingStore {
     public void close() {
         inner.close();
     }
+
+    @Override
+    public boolean movesTimes() {
+        return inner.movesTimes();
+    }
 }

@@ -3,6 +3,8 @@ package dev.cairn.tier.store;
 import dev.cairn.tier.store.Keyring.Name;
 import java.time.Duration;
 import java.time.Instant;
+import java.util.Collections;
+import java.util.List;
 import java.util.Map;
 import java.util.concurrent.ConcurrentHashMap;
 import org.slf4j.Logger;
@@ -28,8 +30,9 @@ final class KeyringLocks {
     /// As [ObjectStore#retain].
     Instant retain(Name keyring, Instant until, boolean compliance) throws StoreException {
         var copy = compliance ? keyring.objectKeys().getFirst() : keyring.objectKeys().getLast();
-        if (!lockedUntil.getOrDefault(copy, Instant.MIN).isBefore(until)) {
-            return until;
+        var possible = Collections.min(List.of(until, ObjectStore.LOCK_DATE_MAX));
+        if (!lockedUntil.getOrDefault(copy, Instant.MIN).isBefore(possible)) {
+            return possible;
         }
         var end = store.retain(copy, until, compliance);
         lockedUntil.put(copy, end);
@@ -61,7 +64,7 @@ final class KeyringLocks {
     void inherit(Name keyring, String olderCopy) throws StoreException {
         var lock = store.retention(olderCopy).orElse(null);
         var end = lock == null ? null : retain(keyring, lock.until(), lock.compliance());
-        if (end != null && end.isBefore(lock.until())) {
+        if (end != null && end.isBefore(lock.until()) && end.isBefore(ObjectStore.LOCK_DATE_MAX)) {
             LOG.warn("the new keyring of {} has only the bucket's default lock, until {}: keep the old key, whose keyring stays locked",
                     store, end);
         }

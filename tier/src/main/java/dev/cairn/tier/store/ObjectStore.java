@@ -38,10 +38,18 @@ public interface ObjectStore extends AutoCloseable {
         return false;
     }
 
-    /// Has the store refuse to delete or replace an object before a date, or before 99 years have passed. It never shortens a lock.
+    /// Ceph 16 keeps 32 bits of a lock's date, so a date after 2106 would end the lock that the object has.
+    Instant LOCK_DATE_MAX = Instant.parse("2100-01-01T00:00:00Z");
+
+    /// Whether the store has been seen to give an object a new time when its lock is renewed.
+    default boolean movesTimes() {
+        return false;
+    }
+
+    /// Has the store refuse to delete or replace an object before a date, and reads that back. It never shortens a lock.
     ///
     /// @param compliance whether the lock also holds against the bucket's administrator
-    /// @return `until`, or the earlier end of a lock in compliance mode that a weaker one must not extend: call again after that end
+    /// @return `until`, or an earlier end: the latest that the store takes, or that of a lock in compliance mode, which a weaker one must not extend
     default Instant retain(String key, Instant until, boolean compliance) throws StoreException {
         throw new StoreException(StoreException.Kind.OTHER, this + " has no Object Lock", null);
     }
@@ -52,7 +60,8 @@ public interface ObjectStore extends AutoCloseable {
         for (var key : keys)
             try {
                 if (retain(key, until, compliance).isBefore(until))
-                    refusal = new StoreException(StoreException.Kind.OTHER, this + "/" + key + " or the keyring has a shorter lock in compliance mode, which governance mode cannot extend: set history.lock = compliance", null);
+                    refusal = new StoreException(StoreException.Kind.OTHER, this + "/" + key + " or the keyring cannot be locked until " + until
+                            + ": if it has a shorter lock in compliance mode, set history.lock = compliance; if the server takes no such date, lower history.keep", null);
             } catch (StoreException e) {
                 if (e.kind() == StoreException.Kind.UNREACHABLE) throw e;
                 if (e.kind() != StoreException.Kind.GONE) refusal = e;

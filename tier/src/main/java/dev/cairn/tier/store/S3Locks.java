@@ -6,6 +6,8 @@ import java.time.Instant;
 import java.time.OffsetDateTime;
 import java.time.ZoneOffset;
 import java.time.temporal.ChronoUnit;
+import java.util.Collections;
+import java.util.List;
 import java.util.Objects;
 import java.util.Optional;
 import java.util.Set;
@@ -19,8 +21,8 @@ import software.amazon.awssdk.services.s3.model.ObjectLockRetentionMode;
 /// The Object Lock of a bucket: nobody can delete or replace a version of an object before its date.
 final class S3Locks {
     private static final Logger LOG = LoggerFactory.getLogger(S3Locks.class);
-    /// S3 retains for a hundred years at most.
-    private static final Duration RETENTION_MAX = Duration.ofDays(99 * 365);
+    /// For servers that refuse a later date. Backblaze documents 3,000 days.
+    private static final Duration STEP = Duration.ofDays(2900);
     /// A bucket can get Object Lock later, and its default retention can change.
     private static final Duration ASK_AGAIN_AFTER = Duration.ofMinutes(10);
     private static final Set<String> NO_LOCK_CODES = Set.of("ObjectLockConfigurationNotFoundError", "NoSuchObjectLockConfiguration");
@@ -40,6 +42,8 @@ final class S3Locks {
     /// Null if the bucket has none.
     private DefaultRetention rule;
     private volatile boolean warnedOfWeakLock;
+    private volatile boolean knowsTimes;
+    private volatile boolean movesTimes;
 
     S3Locks(Bucket bucket, S3Client client, S3Failures failures) {
         this.bucket = bucket;
@@ -117,30 +121,67 @@ final class S3Locks {
         if (!until.isAfter(now)) {
             return until;
         }
-        var latest = now.plus(RETENTION_MAX).truncatedTo(ChronoUnit.DAYS);
-        var date = until.isAfter(latest) ? latest : until.plusNanos(999_999_999).truncatedTo(ChronoUnit.SECONDS);
+        var date = until.isAfter(ObjectStore.LOCK_DATE_MAX) ? ObjectStore.LOCK_DATE_MAX
+                : until.plusNanos(999_999_999).truncatedTo(ChronoUnit.SECONDS);
         var had = retention(key).orElse(null);
         if (had != null && had.compliance() && !compliance && had.until().isBefore(date)) {
             return had.until();
         }
-        var wanted = new Retention(date, compliance);
         if (had != null && (had.until().isAfter(date) || (had.until().equals(date) && (had.compliance() || !compliance)))) {
             if (compliance && !had.compliance() && !warnedOfWeakLock) {
                 warnedOfWeakLock = true;
                 LOG.warn("{}/{} stays in governance mode, because its lock is longer than the one that is wanted in compliance mode: "
                         + "shorten the bucket's default retention", bucket.url(), key);
             }
-            return until;
+            return Collections.min(List.of(until, date));
         }
+        try {
+            put(key, new Retention(date, compliance), had);
+        } catch (StoreException e) {
+            var nearer = now.plus(STEP).truncatedTo(ChronoUnit.DAYS);
+            if (!S3Failures.isUnsupported(e) || !nearer.isBefore(date)) {
+                throw e;
+            }
+            return retain(key, nearer, compliance);
+        }
+        return Collections.min(List.of(until, date));
+    }
+
+    /// Whether a renewal has changed an object's time, as in Ceph before version 18.
+    boolean movesTimes() {
+        return movesTimes;
+    }
+
+    private Instant storedTime(String key) throws StoreException {
+        return failures.call(key, () -> client.headObject(head -> head.bucket(bucket.name()).key(bucket.prefix() + key))).lastModified();
+    }
+
+    /// A lock counts when it has been read back: a server may answer 200 and keep another date.
+    private void put(String key, Retention wanted, Retention had) throws StoreException {
+        var before = had == null || knowsTimes ? null : storedTime(key);
         try {
             failures.call(key, () -> client.putObjectRetention(put -> put.bucket(bucket.name()).key(bucket.prefix() + key)
                     .retention(lock -> lock.retainUntilDate(wanted.until())
                             .mode(wanted.compliance() ? ObjectLockRetentionMode.COMPLIANCE : ObjectLockRetentionMode.GOVERNANCE))));
-            return until;
         } catch (StoreException e) {
             boolean changesMode = had != null && had.compliance() != wanted.compliance();
             throw explained(e, "s3:PutObjectRetention" + (changesMode ? ", and make compliance the bucket's default mode" : ""));
         }
+        var kept = retention(key).orElse(null);
+        boolean holds = kept != null && !kept.until().isBefore(wanted.until()) && (kept.compliance() || !wanted.compliance());
+        if (!holds && wanted.until().isAfter(Instant.now())) {
+            throw failures.of(StoreException.Kind.OTHER, key, "has %s, although the server accepted %s: upgrade the server, or use another"
+                    .formatted(describe(kept), describe(wanted)), null);
+        }
+        // The header has whole seconds.
+        if (before != null && before.isBefore(Instant.now().minusSeconds(2))) {
+            movesTimes = !before.equals(storedTime(key));
+            knowsTimes = true;
+        }
+    }
+
+    private static String describe(Retention lock) {
+        return lock == null ? "no lock" : "a %s lock until %s".formatted(lock.compliance() ? "compliance" : "governance", lock.until());
     }
 
     private StoreException explained(StoreException e, String permission) {

@@ -390,4 +390,9 @@ public final class S3Store implements StreamingStore {
         client.close();
         joiningClient.close();
     }
+
+    @Override
+    public boolean movesTimes() {
+        return locks.movesTimes();
+    }
 }

@@ -263,7 +263,7 @@ class AnyStoreTest {
         assertThatThrownBy(() -> store.retain("a", Instant.MAX, true)).hasMessageContaining("allow s3:PutObjectRetention");
         server.odd.clear();
         store.retain("a", Instant.MAX, true);
-        assertThat(server.locks.get("a").until()).isAfter(date.plus(Duration.ofDays(98 * 365)));
+        assertThat(server.locks.get("a").until()).isEqualTo("2100-01-01T00:00:00Z");
         assertThatThrownBy(() -> store.retain("b", date, true)).hasFieldOrPropertyWithValue("kind", Kind.GONE);
     }
 
@@ -441,5 +441,17 @@ class AnyStoreTest {
                 "of-the-role".equals(request.headers().get("x-amz-security-token")) ? server.usual(request) : Answer.error(403, "Denied"));
         store.put("a", SMALL);
         assertThat(tail("a")).containsExactly(2, 3);
+    }
+
+    @Test
+    void a_lock_counts_when_it_has_been_read_back() throws IOException {
+        server.hasObjectLock = true;
+        store.put("a", SMALL);
+        server.odd.put("PUT retention", _ -> Answer.ok(""));
+        assertThatThrownBy(() -> store.retain("a", Instant.MAX, false)).hasMessageContaining("has no lock, although the server accepted");
+
+        server.odd.put("PUT retention", put -> put.body().contains("2100-") ? Answer.error(400, "InvalidRequest") : server.usual(put));
+        assertThat(store.retain("a", Instant.MAX, false)).isEqualTo(server.locks.get("a").until())
+                .isBetween(Instant.now().plus(Duration.ofDays(2800)), Instant.now().plus(Duration.ofDays(3000)));
     }
 }
