@@ -13,11 +13,11 @@ import org.slf4j.LoggerFactory;
 ///          0  nothing of Cairn's: boot loaders and partition tables may have it
 ///     64 KiB  label, place 0: 4 KiB
 ///     68 KiB  [LabelNote#JOURNAL_ANCHOR]
-///     72 KiB  an owned disk only: [LabelNote#GENERATION]
+///     72 KiB  [LabelNote#GENERATION]
 ///    128 KiB  label, place 1: 4 KiB
 ///    132 KiB  metadata device only: [LabelNote#CLAIM]
 ///    136 KiB  metadata device only: [LabelNote#JOURNAL_WRITER]
-///    140 KiB  an owned disk only: [LabelNote#GENERATION_COPY]
+///    140 KiB  [LabelNote#GENERATION_COPY]
 ///    192 KiB  metadata device only: a [SlotMark] of 4 KiB for each quorum slot
 ///    252 KiB  metadata device only: [LabelNote#JOURNAL_MARK]
 ///    256 KiB  the first usable block

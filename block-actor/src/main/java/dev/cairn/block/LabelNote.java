@@ -16,7 +16,7 @@ import java.util.Optional;
 public enum LabelNote {
     /// Where the journal begins. Both devices have it.
     JOURNAL_ANCHOR("CAIRNJA1", 68),
-    /// Only on a [Disk]: a u64 that rises while the volume is written. The journal follows it, and so knows an old image of the disk.
+    /// See [DiskStamp].
     GENERATION("CAIRNGN1", 72),
     /// Which machine has the devices of a volume with one slot: see [DeviceClaim].
     CLAIM("CAIRNCL1", 132),

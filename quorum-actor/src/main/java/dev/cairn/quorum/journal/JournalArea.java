@@ -67,12 +67,25 @@ public record JournalArea(long firstBlock, long quarterBlocks) {
         var blocks = LongStream.range(0, Math.min(quarterBlocks, Math.max(PAIRS_MIN, 2 * imagePairs)))
                 .mapToObj(index -> pair(half, index)).toList();
         var log = DeviceLog.begin(disk, fsid, blocks, 0, eventNr, image);
+        eraseHead(disk, 1 - half);
+        return log;
+    }
+
+    /// Takes the replica away, durably. An area without one may hold copies of chunks, and is left alone.
+    public void erase(BlockDevice disk, long fsid) throws DeviceException {
+        for (int half = 0; half < 2; half++) {
+            if (LogScan.isUsed(disk, fsid, pair(half, 0))) {
+                eraseHead(disk, half);
+            }
+        }
+    }
+
+    private void eraseHead(BlockDevice disk, int half) throws DeviceException {
         var zeros = Arena.ofAuto().allocate(MetadataBlock.BYTES, LogSector.BYTES);
-        for (long block : pair(1 - half, 0).copies()) {
+        for (long block : pair(half, 0).copies()) {
             disk.write(block * MetadataBlock.BYTES, zeros);
         }
         disk.flush();
-        return log;
     }
 
     private int freeHalf(BlockDevice disk, long fsid) throws DeviceException {

@@ -47,6 +47,7 @@ public final class ServerState {
     private final Totals totals = new Totals();
     private long totalsMended;
     private long clockSeconds;
+    private long changedUnixSeconds;
     private final LimitTable limits = new LimitTable(totals);
     private SpacePools pools;
     private SnapshotTable snapshots;
@@ -177,6 +178,7 @@ public final class ServerState {
         if (log.hasRun()) {
             for (var extent : log.getRun().getExtentsList()) pools.useMetadata(holder, Extent.of(extent));
             runs.add(log.getRun());
+            changedUnixSeconds = log.getUnixSeconds();
         }
         if (changesRuns) runs.nextVersion();
         trimRound();
@@ -237,6 +239,7 @@ public final class ServerState {
         var snapshot = ServerSnapshot.newBuilder().setEventNr(eventNr).setTerm(term).setSlot(slot).setSeqEnd(seqEnd)
                 .setNextInodeGroup(nextInodeGroup).addAllTotals(totals.messages()).setTotalsMended(totalsMended)
                 .addAllLimits(limits.messages()).setLimitsSet(limits.setBy()).setClockSeconds(clockSeconds).setManifest(runs.manifest())
+                .setChangedUnixSeconds(changedUnixSeconds)
                 .addAllTasks(tasks.values()).setNextJobId(nextJobId).addAllRoundRunIds(round).addAllSlotNodes(slotNodes.values());
         if (geometry != null)
             snapshot.setGeometry(geometry).setMetadataAvail(encode(pools.metadataAvail()))
@@ -269,6 +272,7 @@ public final class ServerState {
         state.totalsMended = snapshot.getTotalsMended();
         state.limits.restore(snapshot.getLimitsList(), snapshot.getLimitsSet());
         state.clockSeconds = snapshot.getClockSeconds();
+        state.changedUnixSeconds = snapshot.getChangedUnixSeconds();
         state.runs = RunTable.restore(snapshot.getManifest());
         state.nextJobId = snapshot.getNextJobId();
         state.round.addAll(snapshot.getRoundRunIdsList());
@@ -385,6 +389,11 @@ public final class ServerState {
     /// The event that did it last, or 0.
     public long totalsMended() {
         return totalsMended;
+    }
+
+    /// When a commit has last changed a file; 0 if that is not known. Nothing is decided by it.
+    public long changedUnixSeconds() {
+        return changedUnixSeconds;
     }
 
     public long nextJobId() {

@@ -11,10 +11,11 @@ import dev.cairn.proto.ServerRequest;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
 import java.util.List;
+import java.util.function.LongSupplier;
 
 /// Records the commits of mounts, and refills their shares of the space.
 record CommitDesk(ServerState state, RequestValidator validator, ManifestNews manifest, LockDesk locks, HorizonDesk horizon,
-        FreeingDesk freeing, MergeDesk merges, SnapshotDesk snapshots) {
+        FreeingDesk freeing, MergeDesk merges, SnapshotDesk snapshots, LongSupplier unixMillis) {
     void commit(DecisionDraft draft, ServerRequest request, CommitLog commit, long nowNanos) {
         long rid = request.getRid();
         var wrong = validator.commit(rid, commit);
@@ -26,7 +27,7 @@ record CommitDesk(ServerState state, RequestValidator validator, ManifestNews ma
                 .addAllDataAllocated(commit.getDataAllocatedList()).addAllDataFreed(commit.getDataFreedList())
                 .addAllDataReturned(commit.getDataReturnedList()).addAllMetadataReturned(commit.getMetadataReturnedList())
                 .addAllTotals(commit.getTotalsList()).setQuarantines(commit.getQuarantines()).setEndsQuarantine(commit.getEndsQuarantine());
-        if (commit.hasRun()) log.setRun(commit.getRun());
+        if (commit.hasRun()) log.setRun(commit.getRun()).setUnixSeconds(unixMillis.getAsLong() / 1000);
         // What others have committed comes first; its own run the mount adds by itself.
         manifest.tell(draft, rid);
         draft.emit(ServerEvent.newBuilder().setLogRecorded(log));

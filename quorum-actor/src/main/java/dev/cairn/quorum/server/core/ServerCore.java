@@ -98,7 +98,7 @@ public final class ServerCore {
         formats = new FormatDesk(state, chunks.mirror);
         cuts = new CutDesk(state, snapshots, leases, lockTable, horizon, formats, clock);
         totals = new TotalsDesk(state);
-        commits = new CommitDesk(state, validator, manifest, locks, horizon, freeing, merges, snapshots);
+        commits = new CommitDesk(state, validator, manifest, locks, horizon, freeing, merges, snapshots, timeOfDay);
         mounts = new MountDesk(state, settings, clock, formats, leases, handovers, nodes, manifest, locks, horizon, fileLocks, openFiles,
                 archive, freeing, chunks);
         confirmations = new ConfirmationDesk(state, leases, handovers, nodes, mounts);

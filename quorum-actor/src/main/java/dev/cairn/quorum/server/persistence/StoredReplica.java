@@ -4,9 +4,8 @@ import com.google.protobuf.ByteString;
 import dev.cairn.block.BlockDevice;
 import dev.cairn.chunks.ChunkIo;
 import dev.cairn.proto.JournalPoint;
-import dev.cairn.proto.ServerSnapshot;
-import dev.cairn.proto.SnapshotInfo;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.history.JournalPoints;
 import dev.cairn.quorum.journal.JournalArea;
 import dev.cairn.quorum.state.ServerState;
 import java.io.IOException;
@@ -14,7 +13,6 @@ import java.time.Instant;
 import java.util.Collection;
 import java.util.List;
 import java.util.Optional;
-import java.util.UUID;
 
 /// The replica of the journal on a disk that no node has open.
 ///
@@ -28,13 +26,14 @@ public record StoredReplica(ServerState state, Instant written, boolean damaged)
                 new StoredReplica(DeviceJournal.stateOf(newest), newest.written(), newest.eventNr() < scan.durableEventNr()));
     }
 
+    /// Version 0.4 has not noted the last change of a file, so the last write stands in for it.
+    public JournalPoint point(ByteString disk) {
+        var point = JournalPoints.of(state, disk);
+        return point.getChangedUnixSeconds() != 0 ? point : point.toBuilder().setChangedUnixSeconds(written.getEpochSecond()).build();
+    }
+
     public static JournalPoint point(ServerState state) {
-        var contents = ServerSnapshot.newBuilder();
-        contents.getManifestBuilder().setVersion(state.manifest().getVersion());
-        contents.getChunkMapBuilder().addAllChunks(state.chunks().toMessage().getChunksList());
-        var bytes = state.snapshots().all().map(SnapshotInfo::toByteString).reduce(contents.build().toByteString(), ByteString::concat);
-        return JournalPoint.newBuilder().setEventNr(state.eventNr())
-                .setContents(ByteString.copyFromUtf8(UUID.nameUUIDFromBytes(bytes.toByteArray()).toString())).build();
+        return JournalPoints.of(state, ByteString.EMPTY);
     }
 
     /// Refuses disks that know of changes which a recovery has missed. Once they are in use, those changes are gone.

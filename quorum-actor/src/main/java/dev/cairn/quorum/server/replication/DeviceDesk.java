@@ -6,12 +6,15 @@ import dev.cairn.chunks.ChunkMap;
 import dev.cairn.proto.ChunkMapDelta;
 import dev.cairn.proto.DevicesHeard;
 import dev.cairn.proto.GatesWanted;
+import dev.cairn.proto.JournalPoint;
 import dev.cairn.proto.ProcessEnded;
 import dev.cairn.proto.VolumeDevice;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.server.decision.Incarnations;
 import dev.cairn.quorum.server.decision.NodeTable;
 import dev.cairn.quorum.server.decision.ServerSettings;
+import dev.cairn.quorum.history.HistoryRule;
+import dev.cairn.quorum.history.JournalPoints;
 import dev.cairn.quorum.state.ServerState;
 import java.time.Duration;
 import java.util.HashMap;
@@ -20,6 +23,7 @@ import java.util.Map;
 import java.util.Optional;
 import java.util.function.LongPredicate;
 import java.util.function.LongSupplier;
+import java.util.function.Predicate;
 import java.util.stream.Stream;
 import org.slf4j.Logger;
 import org.slf4j.LoggerFactory;
@@ -161,6 +165,12 @@ public final class DeviceDesk {
         var wanted = GatesWanted.newBuilder();
         for (var heard : report.getDevicesList()) {
             known(heard.getDevice()).ifPresent(device -> {
+                if (heard.getDevice().getOpening() != device.getOpening()
+                        && !HistoryRule.of(state).refused(heard.getPointsList()).isEmpty()) {
+                    refuse(draft, device);
+                    wanted.addGatesBuilder().setUuid(device.getUuid()).setNr(device.getNr()).setRefused(true);
+                    return;
+                }
                 follow(draft, device, heard);
                 reserveJournalArea(draft, maps.map().device(device.getNr()), heard.getDevice());
                 var now = maps.map().device(device.getNr());
@@ -171,10 +181,17 @@ public final class DeviceDesk {
                     watch.askedWrites = writes;
                 }
                 wanted.addGatesBuilder().setUuid(now.getUuid()).setNr(now.getNr()).setVersion(Math.max(gateVersion, now.getSinceVersion()))
-                        .setStoreGeneration(stores);
+                        .setStoreGeneration(stores).setStamp(JournalPoints.stamp(state, now));
             });
         }
         return wanted.build();
+    }
+
+    private void refuse(DecisionDraft draft, VolumeDevice device) {
+        var why = "it has changes that the journal lacks";
+        if (!why.equals(device.getWhyOut())) {
+            putOut(draft, device.toBuilder(), why);
+        }
     }
 
     /// For a disk of version 0.3, or of a pair. [PlacementDesk] has the copies moved that lie there.
@@ -207,7 +224,7 @@ public final class DeviceDesk {
         watch.busy = heard.getBusy();
         if (reported.getOpening() != device.getOpening()) {
             watch.gateVersion = 0;
-            openedAnew(draft, device, reported);
+            openedAnew(draft, device, heard);
             return;
         }
         watch.gateVersion = Math.max(watch.gateVersion, heard.getGateVersion());
@@ -232,29 +249,36 @@ public final class DeviceDesk {
         } else if (reported.getGeneration() > device.getGeneration()) {
             watch.generationAtTick = ticks;
             watch.generationWrites = watch.askedWrites;
-            maps.change(draft, ChunkMapDelta.newBuilder().addDevices(device.toBuilder().setGeneration(reported.getGeneration())));
+            maps.change(draft, ChunkMapDelta.newBuilder().addDevices(
+                    device.toBuilder().setGeneration(reported.getGeneration()).setUseCount(device.getUseCount() + 1)));
         }
     }
 
     /// The new opening enters the map while the device is out, so each mount knows of it before the gate lets that mount in.
-    private void openedAnew(DecisionDraft draft, VolumeDevice device, VolumeDevice reported) {
+    private void openedAnew(DecisionDraft draft, VolumeDevice device, DevicesHeard.Device heard) {
+        var reported = heard.getDevice();
+        // A disk that is added again brings the count of its former record.
+        long useCount = heard.getPointsList().stream().mapToLong(JournalPoint::getDiskUseCount).reduce(device.getUseCount(), Math::max);
         boolean oldImage = reported.getGeneration() < device.getGeneration();
         putOut(draft, device.toBuilder().setOpening(reported.getOpening()).setGeneration(reported.getGeneration())
                 .setNodeId(reported.getNodeId()).setNodeIncarnation(reported.getNodeIncarnation()).setHost(reported.getHost())
                 .setLinkAddress(reported.getLinkAddress()).setLinkPort(reported.getLinkPort()).setPath(reported.getPath())
-                .setMedium(reported.getMedium()).setDrive(reported.getDrive()),
+                .setMedium(reported.getMedium()).setDrive(reported.getDrive()).setUseCount(useCount + 1),
                 oldImage ? "it is older than it was" : faults.isFaulted(device) ? device.getWhyOut() : "its node has just opened it");
         if (oldImage) {
-            outdated(draft, device.getNr());
+            outdated(draft, device.getNr(), _ -> true);
+        } else if (heard.getPointsList().stream().anyMatch(JournalPoint::getGivenUp)) {
+            // Most of its blocks are sound, so they do not yield to a device that may be as bad or never come back.
+            outdated(draft, device.getNr(), other -> !other.getOut() && !other.getVerifyAll());
         }
     }
 
-    /// The device's copies miss whatever another device has. The rest is left to the checksums.
-    private void outdated(DecisionDraft draft, int nr) {
+    /// The device's copies miss whatever a trusted device has. The rest is left to the checksums.
+    private void outdated(DecisionDraft draft, int nr, Predicate<VolumeDevice> isTrusted) {
         var map = maps.map();
         var change = ChunkMapDelta.newBuilder().addDevices(ChunkMap.unverified(map.device(nr), true));
         for (var chunk : Stream.of(Role.values()).flatMap(space -> map.chunks(space).stream()).toList()) {
-            var others = chunk.copies().stream().filter(copy -> copy.device() != nr).toList();
+            var others = chunk.copies().stream().filter(copy -> copy.device() != nr && isTrusted.test(map.device(copy.device()))).toList();
             chunk.copies().stream().filter(copy -> copy.device() == nr)
                     .forEach(copy -> change.addMissed(ChunkMap.message(copy, map.heldByAny(others, chunk.blocks()).toList())));
         }

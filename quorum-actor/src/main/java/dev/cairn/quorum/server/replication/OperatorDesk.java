@@ -13,6 +13,7 @@ import dev.cairn.proto.ManageCopies;
 import dev.cairn.proto.ServerReply;
 import dev.cairn.proto.ServerRequest;
 import dev.cairn.proto.VolumeDevice;
+import dev.cairn.quorum.history.JournalPoints;
 import dev.cairn.quorum.journal.JournalArea;
 import dev.cairn.quorum.server.decision.DecisionDraft;
 import dev.cairn.quorum.state.ServerState;
@@ -60,7 +61,8 @@ public final class OperatorDesk {
             boolean changes = order.getAddCount() > 0 || order.getRemoveCount() > 0 || order.hasPolicy() || order.getReplacedCount() > 0
                     || order.getScrubbedCount() > 0;
             var outcome = changes ? change(draft, order) : CopiesReport.getDefaultInstance();
-            var report = protection.report(order.getWantsUsage()).mergeFrom(outcome);
+            var report = protection.report(order.getWantsUsage()).setJournal(JournalPoints.summary(state).clearDevices())
+                    .mergeFrom(outcome);
             if (order.getWantsMap()) {
                 report.setMap(maps.map().toMessage());
             }
