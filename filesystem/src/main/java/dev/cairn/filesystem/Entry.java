@@ -4,6 +4,7 @@ import dev.cairn.filesystem.values.Sizes;
 import java.lang.invoke.MethodHandles;
 import java.lang.invoke.VarHandle;
 import java.nio.ByteOrder;
+import java.nio.charset.StandardCharsets;
 import java.util.Arrays;
 
 /// One name of an inode in a directory. Three items carry the same value, found by name, by position and by target:
@@ -47,5 +48,10 @@ public record Entry(long ino, int type, long pos, byte[] name, long n) {
     static boolean named(byte[] value, byte[] name) {
         return value.length == NAME_AT + name.length
                 && Arrays.equals(value, NAME_AT, value.length, name, 0, name.length);
+    }
+
+    /// The name for a message.
+    String text() {
+        return new String(name, StandardCharsets.UTF_8);
     }
 }
