@@ -372,7 +372,7 @@ final class Window {
     private void lead(Mapping part) {
         reportOnFile();
         long stretch = part.first() / PIECE_BLOCKS_MAX;
-        if (file.countExtentIn(stretch) == Inspection.FRAGMENTED_EXTENTS && items.space().getSnapshotCount() == 0) {
+        if (file.countExtentIn(stretch) == Backfill.FRAGMENTED_EXTENTS && items.space().getSnapshotCount() == 0) {
             suspect(file.suspect(stretch * PIECE_BLOCKS_MAX, PIECE_BLOCKS_MAX));
         }
     }
