@@ -8,6 +8,8 @@ final class Piece {
     /// Nobody has a block of it, so its copies come and go without I/O.
     final boolean free;
     boolean spare;
+    /// A spare piece that is kept for writers: the rebuild of a device that may return does not get its places.
+    boolean reserved;
     boolean changed;
     /// It is in use, and a copy of it is lost.
     boolean rebuilt;

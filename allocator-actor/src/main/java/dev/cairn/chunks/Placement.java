@@ -30,6 +30,8 @@ import java.util.stream.Stream;
 /// 3. moves copies to a domain whose room could otherwise not be used, because the others have none for the further copies;
 /// 4. makes new chunks of data from the remaining room.
 ///
+/// The rebuild of devices that may return must not stop the writers. It leaves them a reserve, and is **deferred** if it cannot finish.
+///
 /// It comes to rest, because each move lessens the room that cannot be used, and only a lack of copies or metadata takes a place back.
 public final class Placement {
     /// Bounds the size of an event.
@@ -37,11 +39,15 @@ public final class Placement {
 
     /// Gaps are cut out of chunks only up to so many pieces, because the whole map travels in one message.
     private static final int PIECES_MAX = 200_000;
+    /// Of the data that the remaining devices can hold.
+    private static final int WRITERS_RESERVE_PERCENT = 2;
     /// @param change      the places of dropped copies have to be free when it is applied
     /// @param metadataEnd the spaces have to grow to these ends first
     /// @param unfinished  a later step may find more to do, when copies have been filled or blocks have been freed
     /// @param lacksRoom   some chunk in use cannot get its copies
-    public record Step(ChunkMapDelta change, long metadataEnd, long dataEnd, boolean unfinished, boolean lacksRoom) {
+    /// @param rebuildShortfallBytes the room that the rebuild of devices that may return lacks beside the writers' reserve
+    public record Step(ChunkMapDelta change, long metadataEnd, long dataEnd, boolean unfinished, boolean lacksRoom,
+            long rebuildShortfallBytes) {
         public boolean isEmpty() {
             return change.equals(ChunkMapDelta.getDefaultInstance());
         }
@@ -63,6 +69,7 @@ public final class Placement {
     private Room room;
     private boolean waitsForRoom;
     private boolean lacksRoom;
+    private boolean defersRebuild;
 
     private Placement(ChunkMap map, SpacePools pools, Spread spread, long gapUnits) {
         this.gapUnits = gapUnits;
@@ -81,7 +88,7 @@ public final class Placement {
     public static Step plan(ChunkMap map, SpacePools pools, long unixSeconds) {
         var spread = new Spread(map.devices(), map.policy(), unixSeconds);
         if (spread.usable().isEmpty()) {
-            return new Step(ChunkMapDelta.getDefaultInstance(), pools.end(Role.METADATA), pools.end(Role.DATA), false, false);
+            return new Step(ChunkMapDelta.getDefaultInstance(), pools.end(Role.METADATA), pools.end(Role.DATA), false, false, 0);
         }
         return fitting(map, pools, spread).step();
     }
@@ -194,12 +201,51 @@ public final class Placement {
         }
     }
 
+    /// Whether the piece has data on a lost device that may return, and none on a device that an operator removes.
+    private boolean yieldsToWriters(Piece piece) {
+        var copies = piece.chunk.copies();
+        return !piece.free && piece.chunk.space() == Role.DATA && copies.stream().anyMatch(this::isLost)
+                && copies.stream().noneMatch(copy -> leavesMap(map.device(copy.device())));
+    }
+
+    /// What was written since the device went out is not deferred, because the device has no copy of it to bring back.
+    private boolean isDeferred(Piece piece) {
+        return defersRebuild && yieldsToWriters(piece)
+                && piece.chunk.copies().stream().anyMatch(copy -> isLost(copy) && !map.missesAny(copy, piece.chunk.blocks()));
+    }
+
+    private boolean isLost(Copy copy) {
+        return spread.isLost(map.device(copy.device()));
+    }
+
+    /// Free blocks outside the spare pieces count towards the reserve, because no rebuild takes them.
+    ///
+    /// @return the bytes of the reserved pieces
+    private long reserveForWriters() {
+        var candidates = pieces.stream().filter(piece -> piece.spare && piece.chunk.space() == Role.DATA)
+                .sorted(Comparator.comparing(piece -> !isRegular(piece.chunk))).toList();
+        long gapBytes = pools.dataFree().blocks() * Role.DATA.blockBytes()
+                - candidates.stream().mapToLong(piece -> piece.chunk.bytes()).sum();
+        long wantedBytes = spread.dataCapacityBytes() / 100 * WRITERS_RESERVE_PERCENT - gapBytes;
+        long reservedBytes = 0;
+        for (var piece : candidates) {
+            piece.reserved = reservedBytes < wantedBytes;
+            reservedBytes += piece.reserved ? piece.chunk.bytes() : 0;
+        }
+        return reservedBytes;
+    }
+
     private Step step() {
+        long rebuildShortfallBytes = 0;
+        if (pieces.stream().anyMatch(this::yieldsToWriters)) {
+            defersRebuild = shortfallBytes() > 0;
+            rebuildShortfallBytes = shortfallBytes(neededBytes(Role.DATA) + reserveForWriters());
+        }
         room = new Room(map, spread, random);
         removeEmptyDevices();
         var irregular = pieces.stream().filter(piece -> !isRegular(piece.chunk)).toList();
         Stream.concat(irregular.reversed().stream(), pieces.reversed().stream().filter(piece -> isRegular(piece.chunk)))
-                .filter(piece -> piece.spare).forEach(piece -> piece.chunk.copies()
+                .filter(piece -> piece.spare).sorted(Comparator.comparing(piece -> piece.reserved)).forEach(piece -> piece.chunk.copies()
                         .forEach(copy -> spares.computeIfAbsent(room.domain(copy), _ -> new ArrayDeque<>()).add(piece)));
         var queue = new ArrayDeque<>(irregular.stream().sorted(Comparator.comparingInt(this::rank)).toList());
         while (!queue.isEmpty() && !isFull()) {
@@ -229,7 +275,7 @@ public final class Placement {
         markUnverified();
         boolean unfinished = lacksRoom || map.devices().stream().anyMatch(Placement::leavesMap)
                 || irregular.stream().anyMatch(piece -> piece.chunk.copies().size() > spread.copies(piece.chunk.space()));
-        return new Step(change.build(), metadataEnd, dataEnd, unfinished, lacksRoom);
+        return new Step(change.build(), metadataEnd, dataEnd, unfinished, lacksRoom, lacksRoom ? rebuildShortfallBytes : 0);
     }
 
     /// Repair copies without checksums. So a new copy has to be verified, and so has each one that stays while another one leaves.
@@ -301,8 +347,11 @@ public final class Placement {
                 && (spread.doubles(chunk.space()) || spread.domains(copies) == copies.size());
     }
 
-    /// Chunks in use by the domains that they have, then spare data, then spare metadata.
+    /// The writers' reserve, then chunks in use by the domains that they have, then spare data, then spare metadata.
     private int rank(Piece piece) {
+        if (piece.reserved) {
+            return -1;
+        }
         if (piece.spare) {
             return piece.chunk.space() == Role.DATA ? Integer.MAX_VALUE - 1 : Integer.MAX_VALUE;
         }
@@ -331,14 +380,16 @@ public final class Placement {
         }
         var space = piece.chunk.space();
         var kept = best(piece.chunk);
-        piece.rebuilt = !piece.free && piece.chunk.copies().stream().anyMatch(copy -> spread.isLost(map.device(copy.device())));
+        piece.rebuilt = !piece.free && piece.chunk.copies().stream().anyMatch(this::isLost);
         boolean waits = false;
-        while (kept.size() < spread.copies(space)) {
+        boolean takesReserve = !piece.spare && !yieldsToWriters(piece);
+        int wanted = spread.copies(space) - (isDeferred(piece) ? 1 : 0);
+        while (kept.size() < wanted) {
             var taken = takenBy(space, kept);
             var domain = room.domains().stream().filter(one -> !taken.contains(one) && one.freeUnits > 0)
                     .max(Comparator.comparingLong(Domain::projectedUnits));
             if (domain.isEmpty()) {
-                waits = !allIn || (!piece.spare && reclaim(taken, Room.units(piece.chunk)));
+                waits = !allIn || ((!piece.spare || piece.reserved) && reclaim(taken, Room.units(piece.chunk), takesReserve));
                 break;
             }
             var device = room.deviceIn(domain.get(), Room.units(piece.chunk), kept.stream().map(Copy::device).toList());
@@ -374,6 +425,7 @@ public final class Placement {
         long cut = chunk.blocks().start() + Room.blocks(chunk.space(), unitsLeft);
         var rest = new Piece(chunk.part(cut, chunk.blocks().end()), piece.free);
         rest.spare = piece.spare;
+        rest.reserved = piece.reserved;
         rest.added = piece.added;
         if (piece.changed) {
             touch(rest);
@@ -385,10 +437,10 @@ public final class Placement {
     /// A lost copy stays until it has been replaced in full, because its device may return. One that an operator has removed does not.
     private List<Copy> leaving(Piece piece, List<Copy> kept, boolean enough) {
         var others = piece.chunk.copies().stream().filter(copy -> !kept.contains(copy)).toList();
-        Predicate<Copy> lost = copy -> spread.isLost(map.device(copy.device()));
+        Predicate<Copy> lost = this::isLost;
         Predicate<Copy> removed = copy -> map.device(copy.device()).getRemoving();
         if (!enough) {
-            var dead = others.stream().filter(lost.and(removed)).toList();
+            var dead = others.stream().filter(lost.and(copy -> leavesMap(map.device(copy.device())))).toList();
             return dead.size() < piece.chunk.copies().size() ? dead : List.of();
         }
         boolean replaced = piece.added.isEmpty() && spread.domains(kept) == spread.domainsWanted(piece.chunk.space())
@@ -415,11 +467,11 @@ public final class Placement {
     /// Has spare chunks give up their places in one of the other domains, for the next step.
     ///
     /// @return false when there are none
-    private boolean reclaim(Set<Domain> taken, long units) {
-        var found = room.domains().stream().filter(domain -> !taken.contains(domain) && canReclaim(domain))
+    private boolean reclaim(Set<Domain> taken, long units, boolean takesReserve) {
+        var found = room.domains().stream().filter(domain -> !taken.contains(domain) && canReclaim(domain, takesReserve))
                 .max(Comparator.<Domain>comparingLong(domain -> domain.droppedUnits).thenComparingInt(domain -> spares(domain).size()));
         found.ifPresent(domain -> {
-            while (domain.droppedUnits < units && !spares(domain).isEmpty()) {
+            while (domain.droppedUnits < units && hasSpare(domain, takesReserve)) {
                 set(spares(domain).removeFirst(), List.of(), List.of());
             }
             domain.droppedUnits = Math.max(0, domain.droppedUnits - units);
@@ -429,8 +481,14 @@ public final class Placement {
         return found.isPresent();
     }
 
-    private boolean canReclaim(Domain domain) {
-        return domain.droppedUnits > 0 || !spares(domain).isEmpty();
+    private boolean canReclaim(Domain domain, boolean takesReserve) {
+        return domain.droppedUnits > 0 || hasSpare(domain, takesReserve);
+    }
+
+    /// The reserved pieces are the last in each queue.
+    private boolean hasSpare(Domain domain, boolean takesReserve) {
+        var next = spares(domain).peekFirst();
+        return next != null && (takesReserve || !next.reserved);
     }
 
     private Deque<Piece> spares(Domain domain) {
@@ -481,11 +539,11 @@ public final class Placement {
         for (long left = lacking - addresses.givenBlocks; left > 0 && !isFull(); left -= chunkUnits) {
             var taken = new HashSet<>(room.domains().stream().filter(domain -> !doubles && domain.freeUnits > 0).toList());
             // A place that is given up in vain would go to data again, and so on for ever.
-            if (room.domains().stream().filter(domain -> taken.contains(domain) || canReclaim(domain)).count() < (doubles ? 1 : copies)) {
+            if (room.domains().stream().filter(one -> taken.contains(one) || canReclaim(one, true)).count() < (doubles ? 1 : copies)) {
                 break;
             }
             for (int i = taken.size(); i < copies; i++) {
-                reclaim(doubles ? new HashSet<>() : taken, chunkUnits);
+                reclaim(doubles ? new HashSet<>() : taken, chunkUnits, true);
             }
         }
         return addresses.end;

@@ -64,7 +64,8 @@ public sealed class CopiesView permits PairView {
                 .setRepairBytesPerSecondMax(Spread.repairBytesPerSecond(policy, report.getDevicesCount()))
                 .setUnreadableBytes(unreadableBytes()).setRebuildAfterSeconds(policy.getRebuildAfterSeconds())
                 .setUnderprotectedBytes(report.getUnderprotectedBytes()).setUnreachableBytes(report.getUnreachableBytes())
-                .setLacksRoom(report.getLacksRoom()).setShortfallBytes(report.getShortfallBytes());
+                .setLacksRoom(report.getLacksRoom()).setShortfallBytes(report.getShortfallBytes())
+                .setRebuildShortfallBytes(report.getRebuildShortfallBytes());
         unverified().forEach(found -> copies.addUnverifiedDevices(found.getDevice().getNr()));
         if (report.hasDataCopiesAfter()) {
             copies.setDataCopiesAfter(report.getDataCopiesAfter());
@@ -190,6 +191,9 @@ public sealed class CopiesView permits PairView {
         if (unreadableBytes() > 0) {
             return "restore or delete the files that cannot be read from " + named(unreadable(), _ -> "");
         }
+        if (weak && report.getRebuildShortfallBytes() > 0 && !away.isEmpty()) {
+            return "bring back or replace " + named(away, _ -> "");
+        }
         if (weak && report.getLacksRoom()) {
             return "make room for copies: add a device with 'cairn device add PATH DIR'";
         }
@@ -240,11 +244,7 @@ public sealed class CopiesView permits PairView {
             found.add(new Condition(Name.DEVICE_OUT, "out: " + named(out(), this::whyOut)));
         }
         if (report.getUnderprotectedBytes() > 0) {
-            var what = "too few copies of " + Bytes.human(report.getUnderprotectedBytes());
-            found.add(!report.getLacksRoom() ? new Condition(Name.TOO_FEW_COPIES, what)
-                    : new Condition(Name.TOO_FEW_COPIES, what + ", and no room for more",
-                            "add a device with 'cairn device add PATH DIR'%s, or delete files"
-                                    .formatted(machinesWithDisks() < 2 ? "" : " on another machine than the copies have")));
+            found.add(tooFewCopies());
         }
         var troubled = troubled();
         var stalled = Duration.ofSeconds(report.getRepairStalledSeconds());
@@ -260,6 +260,20 @@ public sealed class CopiesView permits PairView {
                     + named(bad, device -> " (%d so far)".formatted(device.getDevice().getBadBlocks()))));
         }
         return found;
+    }
+
+    private Condition tooFewCopies() {
+        var what = "too few copies of " + Bytes.human(report.getUnderprotectedBytes());
+        if (!report.getLacksRoom()) {
+            return new Condition(Name.TOO_FEW_COPIES, what);
+        }
+        var makeRoom = "add a device with 'cairn device add PATH DIR'%s, or delete files"
+                .formatted(machinesWithDisks() < 2 ? "" : " on another machine than the copies have");
+        if (report.getRebuildShortfallBytes() == 0) {
+            return new Condition(Name.TOO_FEW_COPIES, what + ", and no room for more", makeRoom);
+        }
+        return new Condition(Name.TOO_FEW_COPIES, "%s, and no room for more: the rebuild lacks %s, and leaves the free space to writers"
+                .formatted(what, Bytes.human(report.getRebuildShortfallBytes())), "bring back the devices that are out, " + makeRoom);
     }
 
     private String whyOut(CopiesReport.Device found) {

@@ -33,6 +33,7 @@ public final class PlacementDesk {
     private long ticksSinceStep;
     private boolean unfinished;
     private boolean lacksRoom;
+    private long rebuildShortfallBytes;
 
     public PlacementDesk(ServerState state, MapDesk maps, LongSupplier unixSeconds) {
         this.state = state;
@@ -42,6 +43,10 @@ public final class PlacementDesk {
 
     boolean lacksRoom() {
         return lacksRoom;
+    }
+
+    long rebuildShortfallBytes() {
+        return rebuildShortfallBytes;
     }
 
     /// What a plan depends on, apart from the chunks and their blocks.
@@ -89,6 +94,7 @@ public final class PlacementDesk {
         ticksSinceStep = 0;
         unfinished = step.unfinished();
         lacksRoom = step.lacksRoom();
+        rebuildShortfallBytes = step.rebuildShortfallBytes();
         plannedFor = step.isEmpty() ? situation : List.of();
         if (!step.isEmpty()) {
             carryOut(draft, step);

@@ -81,7 +81,7 @@ final class ProtectionDesk {
             countedAtCopiedBytes = copies.copiedBytes();
             ticksSinceCount = 0;
         }
-        var report = counted.toBuilder().setLacksRoom(placement.lacksRoom());
+        var report = counted.toBuilder().setLacksRoom(placement.lacksRoom()).setRebuildShortfallBytes(placement.rebuildShortfallBytes());
         copies.troubles().forEach((copy, trouble) -> report.getDevicesBuilderList().stream()
                 .filter(device -> device.getDevice().getNr() == copy.device()).forEach(device -> device.setTrouble(trouble.why())));
         var unreadable = copies.errors.stuckBy(ReadErrors.Stuck::source);

@@ -137,6 +137,52 @@ class PlacementTest {
         assertThat(volume.report().getDevices(0).getPlacedBytes()).isZero();
     }
 
+    private static long freeBytesWithTwoCopies(PlacedVolume volume) {
+        return volume.map.chunks(Role.DATA).stream().filter(chunk -> chunk.copies().stream().filter(volume.map::isIn).count() == 2)
+                .mapToLong(chunk -> volume.state.pools().freeBlocks(Role.DATA, chunk.blocks())).sum() * Role.DATA.blockBytes();
+    }
+
+    private static PlacedVolume withoutOneMachine(double full) {
+        var volume = cluster("b", "c");
+        volume.fill(full);
+        volume.setOut(3, true);
+        waitForRebuild(volume);
+        volume.settle();
+        return volume;
+    }
+
+    @ParameterizedTest
+    @ValueSource(doubles = {0.6, 0.65, 0.66, 0.67, 0.68, 0.69, 0.7, 0.8, 0.9})
+    void writers_keep_room_while_a_machine_is_off_and_get_all_back_with_it(double full) {
+        var volume = withoutOneMachine(full);
+        assertThat(freeBytesWithTwoCopies(volume)).isGreaterThanOrEqualTo(32 * MIB);
+        assertThat(volume.report().getRebuildShortfallBytes() > 0).isEqualTo(volume.report().getUnderprotectedBytes() > 0);
+        volume.setOut(3, false);
+        volume.settle();
+        assertThat(volume.report().getLacksRoom()).isFalse();
+        assertAtItsBest(volume, -1);
+    }
+
+    @Test
+    void a_rebuild_that_cannot_finish_begins_when_it_has_room() {
+        var volume = withoutOneMachine(0.75);
+        assertThat(freeBytesWithTwoCopies(volume)).isGreaterThan(400 * MIB);
+        volume.add("d", volume.report().getRebuildShortfallBytes() + 32 * MIB);
+        volume.settle();
+        assertThat(volume.report().getUnderprotectedBytes()).isZero();
+    }
+
+    @Test
+    void what_the_absent_machine_never_had_is_rebuilt_although_the_rest_does_not_fit() {
+        var volume = withoutOneMachine(0.75);
+        var chunk = volume.map.chunks(Role.DATA).stream().filter(one -> one.isOn(3)).findFirst().orElseThrow();
+        var absent = chunk.copies().stream().filter(copy -> copy.device() == 3).findFirst().orElseThrow();
+        long before = volume.report().getUnderprotectedBytes();
+        volume.maps.change(volume.draft, ChunkMapDelta.newBuilder().addMissed(ChunkMap.message(absent, List.of(chunk.blocks()))));
+        volume.settle();
+        assertThat(volume.report().getUnderprotectedBytes()).isEqualTo(before - chunk.bytes());
+    }
+
     @Test
     void while_a_machine_is_away_new_data_goes_to_the_others() {
         var volume = cluster("b", "c");
