@@ -135,6 +135,12 @@ public final class Spread {
         return Math.min(domainCount, set != 0 ? set : space == Role.DATA ? DATA_COPIES : METADATA_COPIES);
     }
 
+    /// The usable domains that can take copies now. A device that has just been added comes in by itself.
+    public int workingDomains() {
+        return (int) usable.values().stream().filter(device -> !device.getOut() || device.getOpening() == 0)
+                .map(device -> domain(device.getNr())).distinct().count();
+    }
+
     /// Whether both copies lie in the only usable domain.
     boolean doubles(Role space) {
         return space == Role.METADATA && usableBytes.size() == 1;

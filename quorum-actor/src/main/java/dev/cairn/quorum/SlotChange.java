@@ -2,6 +2,7 @@ package dev.cairn.quorum;
 
 import dev.cairn.block.QuorumSlot;
 import dev.cairn.block.SlotTable;
+import dev.cairn.proto.SlotReport;
 import java.util.Collection;
 import java.util.Set;
 import java.util.TreeSet;
@@ -89,6 +90,12 @@ public sealed interface SlotChange {
     private static void mustBeThere(SlotTable now, int nr) {
         if (now.slot(nr).isEmpty()) throw new QuorumException("there is no slot %d; the volume has %s"
                 .formatted(nr, named(now.all().stream().map(QuorumSlot::nr).toList())));
+    }
+
+    /// The rule for a removal, by a node's report, so that a command can apply it before its first change.
+    static void requireMajorityWithout(int nr, Collection<SlotReport> slots) {
+        mustDoWithout(nr, slots.stream().filter(SlotReport::getVotes).map(SlotReport::getNr).collect(Collectors.toSet()),
+                slots.stream().filter(SlotReport::getUp).map(SlotReport::getNr).collect(Collectors.toSet()));
     }
 
     /// The others go on without it: more than half of them run.

@@ -65,7 +65,7 @@ public sealed class CopiesView permits PairView {
                 .setUnreadableBytes(unreadableBytes()).setRebuildAfterSeconds(policy.getRebuildAfterSeconds())
                 .setUnderprotectedBytes(report.getUnderprotectedBytes()).setUnreachableBytes(report.getUnreachableBytes())
                 .setLacksRoom(report.getLacksRoom()).setShortfallBytes(report.getShortfallBytes())
-                .setRebuildShortfallBytes(report.getRebuildShortfallBytes());
+                .setRebuildShortfallBytes(report.getRebuildShortfallBytes()).setGivenUpBytes(report.getGivenUpBytes());
         unverified().forEach(found -> copies.addUnverifiedDevices(found.getDevice().getNr()));
         if (report.hasDataCopiesAfter()) {
             copies.setDataCopiesAfter(report.getDataCopiesAfter());

@@ -23,8 +23,8 @@ import java.util.NavigableMap;
 import java.util.TreeMap;
 import java.util.function.LongSupplier;
 
-/// Carries out what operators ask about devices and copies. It only changes the records of devices and the policy: [PlacementDesk] does
-/// the rest.
+/// Carries out what operators ask about devices and copies. It changes the records of devices and the policy, and moves
+/// nothing: [PlacementDesk] does that. All checks come before the first change.
 public final class OperatorDesk {
     private static final int COPIES_MAX = 8;
     private static final long DEVICE_BYTES_MIN = 1 << 20;
@@ -59,7 +59,7 @@ public final class OperatorDesk {
     public void manage(DecisionDraft draft, ServerRequest request, ManageCopies order) {
         try {
             boolean changes = order.getAddCount() > 0 || order.getRemoveCount() > 0 || order.hasPolicy() || order.getReplacedCount() > 0
-                    || order.getScrubbedCount() > 0;
+                    || order.getScrubbedCount() > 0 || order.getCancelCount() > 0;
             var outcome = changes ? change(draft, order) : CopiesReport.getDefaultInstance();
             var report = protection.report(order.getWantsUsage()).setJournal(JournalPoints.summary(state).clearDevices())
                     .mergeFrom(outcome);
@@ -87,6 +87,9 @@ public final class OperatorDesk {
         for (int nr : order.getRemoveList()) {
             remove(devices, nr, order.getForce());
         }
+        for (int nr : order.getCancelList()) {
+            cancel(devices, nr);
+        }
         for (int nr : order.getReplacedList()) {
             devices.computeIfPresent(nr, (_, device) -> !device.getOut() || device.getRemoving() ? device
                     : lost(device).toBuilder().setRemoving(true).setReplaced(true).build());
@@ -107,16 +110,19 @@ public final class OperatorDesk {
         long shortfallBytes = order.getRemoveCount() > 0 || order.hasPolicy() ? shortfallBytes(draft, order, devices, policy, spread) : 0;
         var change = ChunkMapDelta.newBuilder();
         devices.values().stream().filter(device -> !device.equals(map.device(device.getNr()))).forEach(change::addDevices);
+        keepCopies(change, order.getCancelList());
         if (!policy.equals(map.policy())) {
             change.setPolicy(policy);
         }
+        long givenUpBytes = order.getForce() && order.getRemoveCount() > 0 ? bytesOnlyOnDead(devices) : 0;
         if (!order.getDryRun() && (change.hasPolicy() || change.getDevicesCount() > 0)) {
             maps.change(draft, change);
         }
         if (!order.getDryRun() && order.getForce()) {
             copies.giveUpUnreadable(draft, order.getRemoveList());
         }
-        return CopiesReport.newBuilder().setShortfallBytes(shortfallBytes).setDataCopiesAfter(spread.domainsWanted(Role.DATA)).build();
+        return CopiesReport.newBuilder().setShortfallBytes(shortfallBytes).setDataCopiesAfter(spread.domainsWanted(Role.DATA))
+                .setGivenUpBytes(givenUpBytes).build();
     }
 
     /// A pair can get a second copy of its metadata, and nothing else.
@@ -183,6 +189,24 @@ public final class OperatorDesk {
         }
     }
 
+    private static void cancel(Map<Integer, VolumeDevice> devices, int nr) throws Refusal {
+        var device = devices.get(nr);
+        if (device == null) {
+            throw unknown(nr);
+        }
+        devices.put(nr, device.toBuilder().clearRemoving().clearAbandoned().clearReplaced().build());
+    }
+
+    /// The planner never takes a move back, so a copy that stayed marked as leaving would move away, and later back.
+    private void keepCopies(ChunkMapDelta.Builder change, List<Integer> cancelled) {
+        for (var chunk : maps.map().chunksWithLeavingCopies()) {
+            var leaving = chunk.leaving().stream().filter(copy -> !cancelled.contains(copy.device())).toList();
+            if (leaving.size() < chunk.leaving().size()) {
+                change.addChunks(chunk.with(chunk.copies(), leaving).toMessage());
+            }
+        }
+    }
+
     private static CopyPolicy checked(CopyPolicy policy) throws Refusal {
         var effective = Spread.effective(policy);
         if (effective.getDataCopies() < 1 || effective.getDataCopies() > COPIES_MAX
@@ -198,7 +222,8 @@ public final class OperatorDesk {
         return policy;
     }
 
-    /// A dead device protects nothing, so it may go even if its copies find no room elsewhere.
+    /// A dead device protects nothing, so it may go even if its copies find no room elsewhere. A whole machine may only be off, and
+    /// its removal would drop its copies at once and take all free space.
     private long shortfallBytes(DecisionDraft draft, ManageCopies order, Map<Integer, VolumeDevice> devices, CopyPolicy policy,
             Spread spread) throws Refusal {
         var map = maps.map();
@@ -209,11 +234,16 @@ public final class OperatorDesk {
         if (!order.getForce() && removed.stream().anyMatch(VolumeDevice::getOut)) {
             requireOtherCopies(devices);
         }
+        if (!order.getForce() && removed.stream().anyMatch(device -> !device.getOut())) {
+            requireWorkingDomains(spread);
+        }
         long shortfallBytes = Placement.shortfallBytes(map, state.pools(), spread);
         var before = Spread.effective(map.policy());
         var after = Spread.effective(policy);
-        boolean needsRoom = removed.stream().anyMatch(device -> !device.getOut()) || after.getDataCopies() > before.getDataCopies()
-                || after.getMetadataCopies() > before.getMetadataCopies();
+        boolean endsMachine = removed.stream().anyMatch(device -> devices.values().stream()
+                .allMatch(other -> other.getRemoving() || !other.getNodeId().equals(device.getNodeId())));
+        boolean needsRoom = endsMachine || removed.stream().anyMatch(device -> !device.getOut())
+                || after.getDataCopies() > before.getDataCopies() || after.getMetadataCopies() > before.getMetadataCopies();
         if (shortfallBytes > 0 && needsRoom && !order.getForce()) {
             // Mounts may hold the blocks of deleted files. The node repeats the order while the figure in this text falls.
             draft.askBack(0, false, true);
@@ -221,6 +251,15 @@ public final class OperatorDesk {
                     + "add a device or delete files first, or go on with --force").formatted(Math.ceilDiv(shortfallBytes, 1 << 20)));
         }
         return shortfallBytes;
+    }
+
+    /// Such a removal would stand still while the other device is out, and drop a good copy once that device counts as lost.
+    private void requireWorkingDomains(Spread after) throws Refusal {
+        var before = new Spread(maps.map().devices(), maps.map().policy(), unixSeconds.getAsLong());
+        if (after.workingDomains() < Math.min(before.workingDomains(), after.domainsWanted(Role.DATA))) {
+            throw new Refusal("the copies of a working device have nowhere to go while others are out, which 'cairn device list DIR' "
+                    + "shows; bring those back or remove them first, or go on with --force");
+        }
     }
 
     private void requireOtherCopies(Map<Integer, VolumeDevice> devices) throws Refusal {

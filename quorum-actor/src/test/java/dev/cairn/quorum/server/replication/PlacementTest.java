@@ -167,7 +167,9 @@ class PlacementTest {
     void a_rebuild_that_cannot_finish_begins_when_it_has_room() {
         var volume = withoutOneMachine(0.75);
         assertThat(freeBytesWithTwoCopies(volume)).isGreaterThan(400 * MIB);
-        volume.add("d", volume.report().getRebuildShortfallBytes() + 32 * MIB);
+        long lacking = volume.report().getRebuildShortfallBytes();
+        volume.add("a", lacking / 2);
+        volume.add("b", lacking / 2);
         volume.settle();
         assertThat(volume.report().getUnderprotectedBytes()).isZero();
     }
@@ -382,11 +384,67 @@ class PlacementTest {
         assertThat(volume.report().getFewestMachines()).isEqualTo(2);
 
         volume.setOut(2, true);
+        assertThat(volume.order(ManageCopies.newBuilder().addRemove(2)).getRefused().getWhy()).as("a machine").contains("would not fit");
+        volume.add("b", 128 * MIB);
         assertThat(volume.order(ManageCopies.newBuilder().addRemove(2)).getCopiesReport().getShortfallBytes()).isPositive();
         volume.settle();
         assertThat(volume.map.device(2)).isNull();
         assertThat(volume.report().getLacksRoom()).isTrue();
         assertThat(volume.report().getUnreachableBytes()).isZero();
+    }
+
+    @ParameterizedTest
+    @ValueSource(booleans = {false, true})
+    void a_working_machine_is_not_emptied_while_the_third_one_is_out(boolean lost) {
+        var volume = cluster("b", "c");
+        int second = volume.add("b", GIB);
+        volume.settle();
+        volume.fill(0.2);
+        volume.setOut(3, true);
+        if (lost) {
+            waitForRebuild(volume);
+        }
+        assertThat(volume.order(ManageCopies.newBuilder().addRemove(2).addRemove(second)).getRefused().getWhy()).contains("nowhere to go");
+        assertThat(volume.map.devices()).noneMatch(VolumeDevice::getRemoving);
+        assertThat(volume.order(ManageCopies.newBuilder().addRemove(second)).getRefused().getWhy()).isEmpty();
+    }
+
+    @ParameterizedTest
+    @ValueSource(ints = {0, 5, 1000})
+    void a_cancelled_removal_copies_next_to_nothing_more_and_gives_the_room_back(int jobs) {
+        var volume = cluster("b", "c");
+        volume.fill(0.5);
+        long total = volume.totalBytes(Role.DATA);
+        long used = volume.report().getDevices(1).getUsedBytes();
+        volume.verifies = false;
+        volume.order(ManageCopies.newBuilder().addRemove(2));
+        volume.plan();
+        volume.plan();
+        for (int i = 0; i < jobs; i++) {
+            volume.runJob();
+        }
+        long copied = volume.copies.copiedBytes();
+        volume.order(ManageCopies.newBuilder().addCancel(2));
+        volume.plan();
+        volume.verifies = true;
+        volume.settle();
+        assertThat(volume.copies.copiedBytes() - copied).isLessThan(used / 10);
+        assertThat(volume.totalBytes(Role.DATA)).isCloseTo(total, withinPercentage(2));
+        assertAtItsBest(volume, -1);
+    }
+
+    @Test
+    void a_lower_number_of_copies_is_taken_back_for_nothing_until_the_scrub_has_ended() {
+        var volume = cluster("b", "c");
+        volume.fill(0.5);
+        long copied = volume.copies.copiedBytes();
+        volume.verifies = false;
+        for (int copies : new int[] {1, 2}) {
+            volume.order(ManageCopies.newBuilder().setPolicy(CopyPolicy.newBuilder().setDataCopies(copies)));
+            volume.settle();
+        }
+        assertThat(volume.copies.copiedBytes()).isEqualTo(copied);
+        assertThat(volume.report().getFewestMachines()).isEqualTo(2);
     }
 
     @Test
@@ -398,6 +456,10 @@ class PlacementTest {
         assertThat(volume.report().getUnreachableBytes()).isPositive();
         assertThat(volume.order(ManageCopies.newBuilder().addRemove(0).addRemove(2)).getRefused().getWhy()).contains("last copy");
 
+        long version = volume.map.version();
+        assertThat(volume.order(ManageCopies.newBuilder().addRemove(0).addRemove(2).setForce(true).setDryRun(true)).getCopiesReport()
+                .getGivenUpBytes()).isEqualTo(volume.report().getUnreachableBytes());
+        assertThat(volume.map.version()).isEqualTo(version);
         volume.order(ManageCopies.newBuilder().addRemove(0).addRemove(2).setForce(true));
         volume.settle();
 
